@@ -93,9 +93,9 @@ class Console(Listener):
         self.cluster = ""  # the name of the cluster, if it was chosen by name
         self.prompt_color = "none"
         self.is_watching = False  # results follow each other by themselves, so no pager may wait for a key
-        self.must_be_fresh = False  # whether stale reads must be detected: see check_reads
+        self.must_be_fresh = False  # whether stale reads must be detected; see check_reads in sql/executor.py
         self.lacks: Container[str] = ()  # options that the command does not have, so that no hint names them
-        self.listed: Mapping[int, str] = {}  # addresses by id from a cluster.yaml, until `joined` has compared them
+        self.listed: Mapping[int, str] = {}  # a given cluster.yaml's addresses by id, until `joined` has checked them
         self._status = ""  # the kind of text in the status line: "waiting", "progress", "writing", or "" for none
         self._writing = ""  # the last text of `writing`
         self._last_detail = ""
@@ -163,7 +163,7 @@ class Console(Listener):
         except OSError:
             if self._output_file is None:
                 raise
-            raise SeenEnough from None  # `done` reports the cause
+            raise SeenEnough from None  # the method `done` reports the cause later
 
     def send_to(self, output_file: OutputFile | None) -> None:
         """Send results to a file or command from now on; None means stdout.
@@ -208,7 +208,7 @@ class Console(Listener):
             self.settings = before
 
     def line(self, text: str, end: str = "\n") -> None:
-        """Write a line of our own, which may contain data."""
+        """Write a line among the results. It may contain stored data, so a terminal gets no control characters."""
         if self.on_terminal:
             text = safe(text)
         self.write(text + end)
@@ -304,7 +304,7 @@ class Console(Listener):
 
     @property
     def has_footer(self) -> bool:
-        """Whether `summary` writes a line below each result, which includes the time."""
+        """Whether `summary` writes a line below each result, with the time that the statement took."""
         return False
 
     def edited(self, text: str) -> None:
@@ -380,7 +380,7 @@ class Console(Listener):
             self.tell("detail", message, shown=self._verbosity.verbose)
 
     def debug(self, level: str, line: str, is_repeated: bool) -> None:
-        """Show a line of the debug log. `is_repeated` says that its message has come before, and is ignored here.
+        """Show a line of the debug log. Only the prompt uses `is_repeated`, which says that the message came before.
 
         Unlike `say`, it never waits for the reader of the results, which could endanger a node.
         """
@@ -541,7 +541,7 @@ class Console(Listener):
             self._assume_yes = before
 
     def confirm_change(self, question: str, session: Session) -> None:
-        """`confirm` before data are replaced or deleted. It names the cluster, which a variable may have chosen."""
+        """Ask before data are replaced or deleted. Name the cluster, which an environment variable may have chosen."""
         self.confirm(f"{_cluster_in_words(session, self.environment.choices)}: {question}")
 
     def confirm(self, question: str, plan: Sequence[str] = ()) -> None:
@@ -574,8 +574,8 @@ class Console(Listener):
     def ask(self, question: str, answers: Collection[str]) -> str | None:
         """Ask on the terminal. Returns one of the `answers`; "" for any other, and None for Ctrl-D. Raises Cancelled.
 
-        Input that was typed ahead counts only if it is one of the `answers`. Other input is kept for the prompt. So is
-        a wrong answer that is more than a word of letters, because it may be SQL.
+        Input that was typed ahead counts only if it is one of the `answers`, and is otherwise kept for the prompt. A
+        wrong answer also goes to the prompt if it has other characters than letters, because it may be SQL.
         """
         keyboard = self.environment.keyboard
         self.say("", end="")  # a pager has the terminal until the user leaves it

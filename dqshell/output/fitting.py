@@ -22,7 +22,7 @@ _MIN_WRAPPED_COLUMNS = 20
 
 def table_width(rows: Rows) -> int:
     """The width of a table, including its frame."""
-    return 1 + sum(width + 3 for width in _widths(rows))
+    return 1 + sum(width + 3 for width in _widths(rows))  # the left edge, and two blanks and a bar for each column
 
 
 def aligned(rows: Rows, width: int) -> Iterator[str]:
@@ -36,11 +36,12 @@ def aligned(rows: Rows, width: int) -> Iterator[str]:
 def fitted(rows: Rows, width: int) -> Iterator[str]:
     """Lines in place of a table that is too wide. The first row has the names of the columns.
 
-    Empty columns are left out. If that is not enough, the widest comes last, and wraps. If the others leave it no room,
-    each value gets a line with its name.
+    Empty columns are left out. If that is not enough, the widest column comes last, and wraps. If the other columns
+    leave too little room for it, each value gets a line of its own, with the name of its column.
     """
     columns = [column for column in zip(*rows, strict=True) if any(column[1:])]
     widths = [max(map(len, column)) for column in columns]
+    # By how much the lines are too long. Two blanks separate the columns, and the terminal's last cell stays empty.
     excess = sum(room + 2 for room in widths) - 1 - width
     if excess > 0:
         columns.append(columns.pop(widths.index(max(widths))))

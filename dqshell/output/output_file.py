@@ -48,9 +48,9 @@ def start_command(
 class OutputFile:
     """A destination for results: a file, or a command if the path begins with "|".
 
-    If it `adds`, the content of the file is kept. Raises InterfaceError if the file cannot be opened, or if plain text
-    would be written to an .xlsx file. The caller that writes a sheet, `.excel`, is recognized by its `settings` for
-    that format.
+    With `adds`, results are appended to the file. Raises InterfaceError if the file cannot be opened, or if plain text
+    would be written to an .xlsx file. So such a file is accepted only with `settings`, which `.excel` passes to choose
+    the format of a sheet.
 
     The console sets the function `is_pressed`, which tells whether we are pressed for time: the session has a
     transaction open that endangers the node for as long as it lasts. Writes then do not wait for a slow reader, and
@@ -61,7 +61,7 @@ class OutputFile:
         self, path: str, lasts: int | None = None, adds: bool = False, settings: Settings | None = None
     ) -> None:
         self.path = path
-        self.lasts = lasts  # for how many more commands it is used; None for no limit
+        self.lasts = lasts  # after how many more statements or dot-commands it is closed; None for no limit
         self.settings = settings  # how results look in it, if not as on the console
         self.is_pressed: Callable[[], bool] = bool  # `bool()` returns False
         self.written = 0  # characters

@@ -36,9 +36,12 @@ def confirm_plan(
 ) -> View:
     """Ask the question, if there is one, about a plan that was made from `view`. Returns the cluster afterwards.
 
-    `summary`: the plan in a few lines. Raises Refused, also if the plan no longer fits the cluster; NoLeader.
+    `summary` is the plan in a few lines. Raises Refused if the user declines, or if the plan no longer fits the
+    cluster. Raises NoLeader if no leader is found after the answer.
     """
     waits = question is not None and console.will_ask
+    # This keeps a connection to each voter while the question waits. If all are closed afterwards, the cluster may have
+    # been rebuilt, and the change is refused.
     with noticing_a_rebuild(view, target.network) if waits else nullcontext():
         if question is not None:
             console.confirm(question, summary)

@@ -32,12 +32,12 @@ class RecentStatement:
     def __init__(self, statement: Statement, read_time: Callable[[], float] | None = None) -> None:
         self.statement = statement
         self.sql = statement.sql
-        self.values: Sequence[Value] | None = None  # those that were given with it, rather than by .parameter
+        self.values: Sequence[Value] | None = None  # parameter values that came with it, rather than from .parameter
         self.outcome: Outcome | None = None  # None while it depends on the transaction
         self.node: str | None = None
         self.began = time()  # the time of day
         self.seconds = 0.0  # until the answer, or its first rows
-        self.rows: int | None = None  # the number of rows in its result; None if not counted, or if there are none
+        self.rows: int | None = None  # the number of rows in its result; None if not counted, or if it has no result
         self.changed: int | None = None  # the number of changed rows
         self.error = ""
         self.was_run = True  # False if it was never sent; see `add_unsent`
@@ -59,7 +59,9 @@ class RecentStatement:
     def failed(self, error: Error) -> None:
         if not self.seconds:
             self.answered(error.node)
-        if not error.stays:  # a part that remains also depends on the transaction
+        # `stays` means that a part of the statement was done, and is not undone. The outcome of that part depends on
+        # the transaction, so `RecentStatements.add` decides it.
+        if not error.stays:
             self.outcome = error.outcome
         self.error = error.message
 
@@ -69,7 +71,7 @@ class RecentStatements:
 
     def __init__(self) -> None:
         self._done: deque[RecentStatement] = deque(maxlen=MAX_KEPT_STATEMENTS)
-        self._undecided = False  # whether an outcome depends on a transaction
+        self._undecided = False  # whether some statements still wait for the outcome of their transaction
 
     def add(self, done: RecentStatement, transaction: Transaction) -> None:
         """Add a finished statement. `transaction`: its state now."""
@@ -101,12 +103,12 @@ class RecentStatements:
         return self._done[-1] if self._done else None
 
     def replace(self, unsent: RecentStatement | None) -> None:
-        """Remove a statement from `add_unsent`, if a command has run it since, and has thereby added it again."""
+        """Remove an entry that `add_unsent` has made, if a command has since run its statement and added it again."""
         if unsent and unsent is not self.latest and unsent in self._done:
             self._done.remove(unsent)
 
     def forget(self, sql: str) -> None:
-        """Remove the latest statement if it is this one, because dqshell has made it up, or will add it again."""
+        """Remove the latest statement if it is `sql`. This is for SQL that dqshell has generated, or will add again."""
         if self._done and self._done[-1].sql == sql:
             self._done.pop()
 

@@ -78,6 +78,7 @@ def explain(
         first_line = place.line if place is not None and place.file is not None else 1
         excerpt = pointed_out(error, first_line, width, _without_secrets)
         lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
+    # A mismatch means that our certificate or transport does not fit that of the nodes. It has a shorter advice.
     mismatch = mismatch_of(error) if in_short else None
     advice = f"{mismatch.advice} -v shows the details." if mismatch else error.advice
     resumes = place is not None and place.resume
@@ -89,14 +90,16 @@ def explain(
 
 
 def _asks_only_for_rollback(error: Error) -> bool:
+    """Whether the whole advice is to end a lost transaction with ROLLBACK. A `caution` is a warning before that."""
     return isinstance(error, TransactionLost) and error.asks_for_rollback and not error.caution
 
 
 def _about_the_nodes(error: Error, in_short: bool, for_screen: bool) -> list[str]:
     """What each node has answered, if the error is that no leader was found.
 
-    With `in_short`, nodes with the same role and answer share a line, and voters come first. The nodes of the error's
-    "mismatch" (see errors/short_form.py) are left out, because the headline already tells what is wrong with them.
+    Without `in_short`, this is the error's own `report`. With it, nodes with the same role and answer share a line, and
+    voters come first. Nodes with a "mismatch" are then left out, because the headline already tells what is wrong with
+    them: our certificate or transport does not fit theirs (see errors/short_form.py).
     """
     if not isinstance(error, NoLeader):
         return []
@@ -158,7 +161,7 @@ def _with_outcome(line: str, error: Error) -> str:
 
 
 def _without_doubt(error: Error) -> str:
-    """The message, without the clause that "outcome UNKNOWN" at the end of the line would repeat."""
+    """The message without its clause on an in-doubt transaction, because the line ends with "outcome UNKNOWN"."""
     if error.statement is None or Effect.TRANSACTION_IN_DOUBT not in error.effects:
         return error.message
     effects = tuple(effect for effect in error.effects if effect is not Effect.TRANSACTION_IN_DOUBT)
@@ -189,6 +192,7 @@ def _needs_statement(error: Error, place: InputPlace | None) -> bool:
 
 
 def _how_to_resume(error: Error, place: InputPlace) -> str:
+    """The hint for resuming at `place.resume`: this statement, the next one, or the beginning of its transaction."""
     if error.outcome is Outcome.UNKNOWN:
         return (
             f"To resume, run the same input with `--resume-from {place.number + 1}` if the statement was applied, "

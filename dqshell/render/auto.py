@@ -1,8 +1,8 @@
 """Fit a result to the terminal without cutting anything: the mode auto.
 
-It is a table whose long cells continue on further lines. Only if the columns themselves do not fit side by side, the
-result is vertical. If later rows need other widths than the first ones, the table goes on in those, below a
-horizontal line, which the code calls a rule. On a screen of 26 columns:
+The result is a table whose long cells continue on further lines. If the columns do not fit side by side even then, the
+result is vertical: one value per line (see lines.py). If later rows need other widths than the first ones, the table
+continues with the new widths below a horizontal line, which the code calls a rule. On a screen of 26 columns:
 
     +----+-------------------+
     | id |       title       |
@@ -165,6 +165,7 @@ class FittedTable(TableRenderer):
         return self._lines(rows, ends)
 
     def _must_break(self, rows: Sequence[Row]) -> bool:
+        """Whether a cell needs several lines, because it is wider than its column, or has a control character."""
         return any(
             not "".join(column).isprintable() or max(map(self._width, column)) > abs(width)
             for width, column in zip(self._widths, zip(*rows, strict=True), strict=False)  # there may be no rows

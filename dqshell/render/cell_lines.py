@@ -21,7 +21,7 @@ from .values import is_narrow
 # The width that sqlite3 uses for a column without a limit.
 _UNLIMITED_WIDTH_CHARACTERS = 1_000_000
 
-_RUN = re.compile(rb"[\x20-\xff]+")
+_RUN = re.compile(rb"[\x20-\xff]+")  # printable bytes, up to the next control character
 _CHARACTER = re.compile(rb"[\x20-\xff][\x80-\xbf]*")
 _CONTINUATION_BYTES = bytes(range(0x80, 0xC0))  # in UTF-8, they begin no character
 _SPACES = b"\t\n\v\f\r "
@@ -45,9 +45,10 @@ def lines(text: str, width: int, word_wrap: bool) -> list[str]:
 
 
 def wrapped(line: str, width: int, cell_width: Callable[[str], int]) -> Iterator[str]:
-    """Break a printable line into pieces of at most `width` cells of the screen, after a blank if there is a good one.
+    """Break a printable line into pieces that are at most `width` wide on the screen.
 
-    Unlike `lines`, this is not sqlite3's way: it knows wide characters, and the pieces together are the whole line.
+    A piece ends after a blank if its second half has one. Unlike `lines`, this is not sqlite3's way: it knows wide
+    characters, and the pieces together are the whole line.
     """
     start = 0
     while (end := end_of_piece(line, start, width, cell_width)) < len(line):
@@ -92,7 +93,7 @@ def _line(data: bytes, start: int, width: int, word_wrap: bool) -> tuple[str, in
         while data[next_start : next_start + 1] == b" ":
             next_start += 1
     follows = data[next_start : next_start + 3]
-    if is_full and follows and follows[0] >= 0x20:
+    if is_full and follows and follows[0] >= 0x20:  # bytes below 0x20 are control characters
         pass  # the line ends only because it is full, so there is no control character to skip
     elif follows[:2] == b"\r\n":
         next_start = next_start + 2 if len(follows) > 2 else -1
@@ -111,7 +112,7 @@ def _fill(data: bytes, start: int, width: int) -> tuple[int, bool]:
         room = width - column
         run = _RUN.match(data, end, end + 4 * (room + 1))  # a character has at most 4 bytes in UTF-8
         if run and _length(run.group()) <= room:
-            run = _RUN.match(data, end)  # in invalid UTF-8, so few characters may reach beyond that limit
+            run = _RUN.match(data, end)  # invalid UTF-8 can have longer characters, so match without the limit
         if run:
             characters = _length(run.group())
             if characters > room:
@@ -134,7 +135,10 @@ def _length(run: bytes) -> int:
 
 
 def _word_end(data: bytes, start: int, end: int) -> int:
-    """The last good place to break a line: after a blank or between words; 0 if its second half has none."""
+    """The last good position in the second half of a line to break it; 0 if there is none.
+
+    A position after a blank is preferred to one at which a word begins or ends.
+    """
     half = start + (end - start) // 2
     for place in range(end, half, -1):
         if data[place - 1] in _SPACES:

@@ -26,8 +26,8 @@ class List(Renderer):
     """list, ascii: nothing is quoted.
 
     Programs guess the format of a `lossless` file by its first row, or by all rows if there is only one column. So in
-    those rows, the subclasses quote or escape a separator of another format, and other characters that would mislead.
-    `_is_first` and `_has_one_column` tell them when.
+    those rows, the subclasses quote or escape any character that suggests another format. For example, csv quotes a|b
+    there. `_is_first` and `_has_one_column` tell the subclasses when this applies.
     """
 
     is_reusable = True
@@ -117,6 +117,7 @@ class Csv(List):
             self._convert[float] = lambda column: self._quoted(self._reals(column))
 
     def form(self) -> Form | None:
+        """The format for the C module; None if the separator is unusual, or every row needs the stricter quoting."""
         separator = self._separator
         if len(separator) != 1 or not separator.isascii() or separator in _IN_NUMBERS or self._has_one_column:
             return None
@@ -211,7 +212,10 @@ class Tsv(List):
 
     @property
     def _is_ambiguous(self) -> bool:
-        """Whether a reader could still take the file for csv, because a single column has no tabs."""
+        """Whether a program could still take the file for csv.
+
+        A single column has no tabs, so only an escaped separator shows that the file is tsv.
+        """
         return self._has_one_column and (self._is_first or not self._has_escaped_separator)
 
     def form(self) -> Form | None:

@@ -31,7 +31,8 @@ class Json(Renderer):
     have.
     """
 
-    _nul = "\\u0000"  # as in sqlite3, a text is cut at a NUL, but not in lossless output (`keeps_nul`)
+    # This is how a NUL appears in the output. As in sqlite3, a text is cut there, except in lossless output.
+    _nul = "\\u0000"
     _null = "null"
     keeps_nul = True
     _sanitizes = False
@@ -65,6 +66,7 @@ class Json(Renderer):
 
         With the setting `lossless`, the base class already writes that [].
         """
+        # `_started` says that rows were written. `_last`, the closing bracket, is empty for jsonl.
         if self._settings.always_json and not (self._started or self._settings.lossless) and self._last:
             self._write("[]\n")
         super().finish()

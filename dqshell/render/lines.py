@@ -29,7 +29,7 @@ class Line(Renderer):
 
     def _prepare(self) -> None:
         self._between = self._settings.row_separator
-        # sqlite3 pads names by their number of bytes.
+        # sqlite3 pads names by their number of bytes, to at least 5.
         sizes = [len(name.encode("utf-8", "surrogateescape")) for name in self._names]
         self._row = _template(self._names, sizes, max([5, *sizes]), " = %s" + self._between.replace("%", "%%"))
 
@@ -37,7 +37,7 @@ class Line(Renderer):
 class Vertical(Renderer):
     """vertical: a numbered block for each row, with `name: value`. Further lines of a value are indented."""
 
-    _nul = ""
+    _nul = ""  # a text is not cut at a NUL
 
     def _prepare(self) -> None:
         self._count = 0

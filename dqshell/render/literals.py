@@ -121,7 +121,8 @@ def _real_literal(x: float) -> str:
     text = real_text(x)
     if not isfinite(x) or (abs(x) < 1e12 and "." in text[-4:]):
         return text
-    # The middle between x and the next double is 0.5 ulp away. The digits must stay a little nearer to x than that.
+    # The middle between x and the next double is 0.5 ulp away, where an ulp is the distance between those doubles. The
+    # digits are kept if they are clearly nearer to x than that middle is.
     is_near = abs(float(Decimal(text) - Decimal(x))) <= 0.485 * ulp(x)
     if is_near:
         return text

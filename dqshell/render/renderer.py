@@ -122,7 +122,10 @@ class Renderer:
             self._write(tail)
 
     def _safe(self, page: Page) -> Page:
-        """The rows as a terminal may get them."""
+        """Return the rows with their control characters made visible, if the output goes to a terminal.
+
+        Blobs become literals such as x'00ff' there, unless the format or the settings have another notation for them.
+        """
         settings = self._settings
         if not (settings.for_terminal and self._sanitizes):
             return page
@@ -144,6 +147,7 @@ class Renderer:
     # Values as texts.
 
     def _cells(self, page: Page) -> list[Sequence[str]]:
+        """Convert the values of a page to texts. Returns a list of columns, not of rows."""
         if len(page) == 1:  # a single row gains nothing from being sorted into columns
             convert = self._convert
             return [convert[type(cell)]((cell,)) for cell in page[0]]
@@ -175,7 +179,7 @@ class Renderer:
     def _blob(self, blob: bytes) -> str:
         """A blob as a text, in the notation of `settings.blobs`.
 
-        For a terminal and for lossless output, that notation is "exact" by default.
+        For a terminal and for lossless output, the default is the notation "exact": a backslash, an x, and hex digits.
         """
         settings = self._settings
         needs_sanitizing = settings.for_terminal and self._sanitizes

@@ -167,6 +167,7 @@ class Settings:
             words += ["--wrap", str(self.wrap), "--wordwrap", word_wrap, quoting]
             if self.exact_widths:
                 words += ["--exact-widths"]
+            # The alignment of numbers is shown only if it is the opposite of the default.
             if self.numbers == ("left" if self.mode == "auto" and self.for_terminal else "right"):
                 words += ["--numbers", self.numbers]
         if self.big_integers_as_text:

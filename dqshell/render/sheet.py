@@ -35,7 +35,7 @@ class Sheet(Renderer):
     _last = "</sheetData></worksheet>"
 
     def _prepare(self) -> None:
-        self._room = _MAX_SHEET_ROWS
+        self._room = _MAX_SHEET_ROWS  # the number of rows that still fit
         if self._settings.headers:
             self._room -= 1
         if len(self._names) > _MAX_SHEET_COLUMNS:

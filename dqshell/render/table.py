@@ -10,8 +10,9 @@ second, up to SAMPLE_BYTES. A result that ends before that looks exactly like in
                 | 1  | Ada  |
                 +----+------+
 
-If later rows need more room, a terminal gets a new table. Programs expect only one heading, so for them a wider cell
-moves the cells after it. No value is cut, however narrow the screen is.
+If later rows need more room, a terminal gets a new table with a new heading. A program expects only one heading, so in
+a file or pipe, a cell that is too wide pushes the following cells to the right. No value is cut, however narrow the
+screen is.
 
 In the code, a rule is the horizontal line between two rows, and a negative width means alignment to the right.
 """
@@ -60,11 +61,11 @@ class ColumnRenderer(Renderer):
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
-        self._width = settings.cell_width
+        self._width = settings.cell_width  # a function that measures a text; `_widths` are those of the columns
         self._since: float | None = None  # time of the sample's first row
         self._sample: IO[bytes] = BytesIO()
         self._is_sampling = True
-        self._kinds: list[set[type]] = []  # of the values in each column, if numbers are aligned to the right
+        self._kinds: list[set[type]] = []  # the types of the values in each column; only with `numbers_right`
         self._ruled = False  # whether rules separate the rows, because some have several lines
         self._rule_due = False  # whether the last line that was written ended a row
 
@@ -144,7 +145,7 @@ class ColumnRenderer(Renderer):
         self._write_lines(rows, ends)
 
     def _write_lines(self, rows: Sequence[Row], ends: list[bool]) -> None:
-        count = _CHARACTERS_PER_WRITE // (sum(map(abs, self._widths)) + 1) + 1
+        count = _CHARACTERS_PER_WRITE // (sum(map(abs, self._widths)) + 1) + 1  # lines in one write
         for start in range(0, len(rows), count):
             self._write(self._lines(rows[start : start + count], ends[start : start + count]))
 

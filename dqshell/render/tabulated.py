@@ -27,7 +27,7 @@ class Tabulated(Renderer):
         super().__init__(settings, write)
         self._rows: list[tuple[str, ...]] = []
         self._kinds: list[set[type]] = []  # types of the values, by column
-        self._room = MAX_RESULT_CHARACTERS
+        self._room = MAX_RESULT_CHARACTERS  # the number of characters that may still be added
 
     def rows(self, page: Page) -> None:
         """Add rows. Raises InterfaceError if there are too many; then nothing is written."""

@@ -75,7 +75,7 @@ class Prompt:
         self._has_cancelled_exit = False  # whether the last input was an attempt to leave, ended by Ctrl-C
         self._has_script_failed = False  # whether a script that was fed to the prompt has stopped before its end
         self._is_private = False  # whether the current input stays out of the history, as after a leading space
-        self._private_sql: str | None = None  # the last statement that such input has run
+        self._private_sql: str | None = None  # the last statement that was run from private input
         console.on_edited = self._add_edited_to_history
         self._writer = PromptWriter(self._interpreter)
         self._is_plain = input is None and console.environment.is_dumb
@@ -110,6 +110,7 @@ class Prompt:
 
     def _run_until_left(self) -> None:
         self._greet()
+        # Input that is there before the first prompt suggests a script. `_run_next` corrects this guess.
         self._console.input_is_script = self._console.environment.keyboard.has_input
         try:
             for notice in self._console.preferences.notices:
@@ -148,7 +149,8 @@ class Prompt:
     def _can_run(self, text: str) -> bool:
         """Whether a startup command can run without a long wait for a leader.
 
-        In an outage, the user needs the prompt at once. A command `is_offline` if it needs no connection.
+        In an outage, the user needs the prompt at once. So a command is run only if it needs no connection
+        (`is_offline`), if the session is connected (`session.node`), or if a probe has found a leader with a quorum.
         """
         if self._runner.is_offline(items_of(text)):
             return True
@@ -159,7 +161,7 @@ class Prompt:
         return self._interpreter.session.node is not None or (view is not None and view.leader_is_confirmed)
 
     def _follow_colour(self) -> None:
-        """Give the prompt the colour that is configured for this cluster, even if it was reached by an address."""
+        """If the cluster was chosen by an address and not by its name, give the prompt its configured colour, too."""
         console = self._console
         if not console.cluster and console.prompt_color == "none":
             console.prompt_color = console.preferences.colour_at(self._interpreter.session.addresses)
@@ -168,7 +170,7 @@ class Prompt:
         message = "no database was chosen. Open one with `.use DATABASE`; .nodes and .health work without one"
         view = self._console.view
         members = []
-        if view is not None and view.authority is not None:
+        if view is not None and view.authority is not None:  # the node whose list of members counts
             members = view.authority.members
         databases = self._interpreter.session.databases
         names = databases.names(members) if databases else []
@@ -177,8 +179,8 @@ class Prompt:
     def _may_leave(self) -> bool:
         """Deal with an open transaction, and with a query that still runs. Returns False if the user stays.
 
-        If the user stays, all that belonged to the attempt to leave is reset, and `must_stop` drops the input that
-        waits.
+        If the user stays, the exit code and the guess that the input is a script are reset. `must_stop` then makes the
+        loop drop the input that waits.
         """
         if self._end_transaction() and self._wait_for_query():
             return True
@@ -246,7 +248,8 @@ class Prompt:
         except KeyboardInterrupt as interrupt:  # a plain one only discards the line
             self._runner.must_stop = isinstance(interrupt, Cancelled)  # Ctrl-C between two statements stops a paste
             return True
-        # Input that we had to wait for shows that a person types. A quit does not: script(1) may send the end late.
+        # If we had to wait for the input, a person is typing. A command that leaves the prompt proves nothing, because
+        # script(1) may send the end of its input late.
         if not (was_waiting or leaves(text)):
             self._console.input_is_script = False
         self._is_private = text.startswith(" ")
@@ -281,14 +284,16 @@ class Prompt:
         self._runner.refuse(
             InterfaceError(reason, advice="Put the input into a file, and run the file with `.read FILE`.")
         )
-        self._interpreter.recent.add_unsent("")  # \g must run neither what is left of it, nor the statement before
+        self._interpreter.recent.add_unsent("")  # so that \g runs neither the cut line nor the statement before it
 
     def _stop_paste(self) -> None:
         """Drop the input that waits after a failure, a "no" or Ctrl-C, and say how many statements were not run.
 
-        `items` are those that the interpreter has read but not run, and `rest` is what still waits in the terminal.
-        `rest.leaves` means that it has a `.quit` or Ctrl-D, which suggests a script. The editor keeps the dropped text,
-        and `way_back` tells the user how to get it back.
+        The dropped input has two parts: the `items` that the interpreter has read but not run, and the `rest`, which
+        still waits in the terminal. If the rest has a `.quit` or Ctrl-D (`rest.leaves`), it is taken for a script. A
+        script has failed if anything is dropped, or if it leaves a transaction open.
+
+        The editor keeps the dropped text, and `way_back` tells the user how to get it back.
         """
         keyboard = self._console.environment.keyboard
         self._runner.must_stop = keyboard.has_cut_line = False

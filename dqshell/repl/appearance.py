@@ -85,9 +85,10 @@ def transaction_reminder(transaction: Transaction, now: float) -> str:
 
 
 def toolbar(view: View | None, width: int, waiting: str = "", reminder: str = "") -> StyleAndTextTuples:
-    """Build the toolbar from as much as fits: the leader, nodes that do not answer or are cut off, and the others.
+    """Build the toolbar from as much as fits: the leader, nodes that do not answer or are cut off, and healthy nodes.
 
-    What a background task is `waiting` for replaces all of that. A `reminder` comes before it.
+    A voter is cut off if it answers us, but does not follow the leader. A `reminder` is shown before the nodes. If a
+    background task is `waiting` for something, the toolbar shows only that text.
     """
     if waiting:
         return [("", safe(f" {waiting}")[:width])]
@@ -137,6 +138,8 @@ def _problems(view: View, cut_off: Sequence[Node], room: int) -> list[str]:
     texts += [f"{safe(name(node))} voter is cut off" for node in cut_off]
     if not texts or sum(len(f"│ {text} ") for text in texts) < room:
         return texts
+    # "Do not answer" would be wrong for a node that is cut off, that answers but cannot be asked (`unusable`), or that
+    # answers but is not the listed member (`is_replaced`).
     some_answer = cut_off or view.absent(silent).unusable or any(node.is_replaced for node in silent)
     verb = "work" if some_answer else "answer"
     return [f"{len(texts)} of {len(view.nodes)} nodes {plural(len(texts), 'does', 'do')} not {verb}"]

@@ -49,9 +49,9 @@ class Background:
         )
         self.catalog = SchemaNames()
         self.interpreter = interpreter
-        self._names_from: object = None  # the connection on which the catalog was read
-        self._wake = Inbox(most=1)
-        self._has_probed = Inbox(most=1)
+        self._names_from: object = None  # the session and the node for which the catalog was read; None if outdated
+        self._wake = Inbox(most=1)  # a message here ends the pause between two probes
+        self._has_probed = Inbox(most=1)  # gets a message after each probe, for `wait`
         self._is_ended = False
 
     def start(self) -> None:
@@ -80,6 +80,8 @@ class Background:
         while not self._is_ended:
             begun = clock.monotonic()
             session = self.interpreter.session
+            # The probe gets a copy of the session's network with shorter time limits. The copy keeps the members that
+            # are remembered from earlier runs, and what is known about the application.
             usual = session.network
             network = Network(usual.for_watching(_STEP_TIMEOUT_SECONDS), usual.dial, usual.transport)
             network.remembered = usual.remembered
@@ -103,7 +105,7 @@ class Background:
         session = self.interpreter.session
         source = session, session.node
         if anew:
-            self._names_from = None  # also remembers a change inside a transaction, until that has ended
+            self._names_from = None  # if a transaction is open, this makes the first call after its end read the names
         is_up_to_date = source == self._names_from
         # The names are read on another connection, which would not see what an open transaction has changed.
         if session.node is None or session.transaction.is_open or is_up_to_date:
@@ -135,7 +137,7 @@ class SessionKeeper:
         self._given_up_on: Session | None = None  # the session for which connecting failed permanently
         self._last_use = 0.0  # when the foreground was last done with the session
         self._leaderless = 0  # number of consecutive probes without a leader
-        self._is_outage_told = False  # whether the user knows that there is no leader to connect to
+        self._is_outage_told = False  # whether the user was told of the present outage, in which no leader is found
 
     @contextmanager
     def using(self, waiting: Callable[[str], object] = ignore) -> Iterator[None]:
@@ -184,9 +186,11 @@ class SessionKeeper:
     def check_connection(self, view: View, begun: float) -> None:
         """Check the connection after a probe of the cluster that started at `begun`.
 
+        `session.check` drops a dead connection, and with it an open transaction, whose loss is announced. Then the
+        session is connected if the probe has found a leader. Otherwise, the outage is reported.
+
         Nothing is done if the session is in use, or was used after `begun`, because it may know more than the probe.
-        `session.node` is None while the session is not connected. `session.check` drops a dead connection, and with it
-        an open transaction.
+        Nor is anything done if it is connected (`session.node`), and was used a moment ago.
         """
         if not self._lock.acquire(blocking=False):
             return
@@ -198,7 +202,7 @@ class SessionKeeper:
                 self._is_outage_told = False
                 if clock.monotonic() - self._last_use < _RECENT_USE_SECONDS:
                     return
-            elif session.found_no_leader:  # a statement has failed with that error
+            elif session.found_no_leader:  # the user knows already, from the error of a statement
                 self._is_outage_told = True
             was_lost = session.transaction.is_lost
             session.check()
@@ -235,6 +239,8 @@ class SessionKeeper:
         self._leaderless += 1
         nobody_there = not any(node.is_online for node in view.nodes)
         if nobody_there or self._leaderless == 2:  # one probe may fall into an election
+            # `no_members` says why no node has a list of members. `out_of_reach` returns an error if the voters name a
+            # leader that does not answer us.
             problem = view.no_members if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
                 problem = unreached.message

@@ -1,10 +1,10 @@
 """Find and rank completions for SQL at the cursor. Independent of any terminal.
 
 The words before the cursor decide what is offered (context.py): tables after FROM, columns after `alias.`, and so on.
-Each offer has a *rank*, and lower ranks come first. A name ranks best if it begins with the typed text, then if a part
-of it does, and last if it has the text elsewhere. So `SELECT * FROM us` offers users, group_users and abusers in this
-order, and then the keyword USING. The numbers that are passed as `rank` below only fix the order of the kinds of
-offers. completer.py passes the result to prompt_toolkit.
+Each offer has a *rank*, and lower ranks come first. A name ranks best if it begins with the typed text, next if the
+text follows an underscore in it, and last if the text is elsewhere in it. So `SELECT * FROM us` offers users,
+group_users and abusers in this order, and then the keyword USING. The numbers that are passed as `rank` below only fix
+the order of the kinds of offers. completer.py passes the result to prompt_toolkit.
 
 `context.before` has the earlier words and signs of the statement, in capitals. A "relation" is a table or a view, and a
 "source" is a relation or subquery that the statement names, with its alias and its columns.
@@ -66,7 +66,9 @@ class _Offers:
         self.typed = word.lower()
         if self._is_quoted:
             self.typed = self.typed[1:]
-        self.wanted = bool(self.typed) or requested  # without a typed letter or Tab, only some places get offers
+        # Whether the user has typed a letter or pressed Tab. Otherwise, names are offered only where few can follow,
+        # and keywords are not offered at all.
+        self.wanted = bool(self.typed) or requested
         self._capitals = not word or not word[-1].islower()
         self._ranked: dict[str, tuple[int, int, int, str]] = {}  # by text: rank, place in its list, arrival, kind
 
@@ -158,7 +160,7 @@ def _offer_by_position(offers: _Offers, context: CursorContext, catalog: SchemaN
         _offer_relations(offers, context, catalog)
     elif offers.wanted:
         _offer_expression(offers, context, catalog)
-    elif last in ("SET", "BY") or before[-2:-1] == ["INTO"]:
+    elif last in ("SET", "BY") or before[-2:-1] == ["INTO"]:  # here, columns are offered even before the first letter
         _offer_columns(offers, context.sources(catalog.columns_of))
 
 
@@ -205,7 +207,7 @@ def _offer_joins(offers: _Offers, context: CursorContext, catalog: SchemaNames) 
 
 
 def _is_on_of_join(before: list[str]) -> bool:
-    """ON also begins ON CONFLICT, and names the table of an index or a trigger."""
+    """Whether the ON at the end of `before` belongs to a JOIN, and not to ON CONFLICT, an index or a trigger."""
     return next((word for word in reversed(before[:-1]) if word in ("JOIN", "ON", "WHERE")), "") == "JOIN"
 
 

@@ -111,6 +111,7 @@ class InputLexer(Lexer):
                 return []
             text = document.lines[number]
             begin = document.translate_row_col_to_index(number, 0)
+            # Find the first token that reaches into this line. A blank line may have none.
             index = bisect_right(tokens, begin, key=lambda token: token.end)
             if index == len(tokens) or tokens[index].begin >= begin + len(text):
                 return [("", text)]
@@ -131,7 +132,7 @@ def _highlight_line(opening: str, line: str) -> StyleAndTextTuples:
     """The styled parts of a line. `opening` is the quote, or the beginning of the comment, that is open before it."""
     from .lexer import SqliteLexer  # only now, so that the first prompt does not wait for Pygments
 
-    # Pygments sees only this line. So it gets the opening in front, which is then cut off again.
+    # Pygments sees only this line. So `opening` is put in front of the line, and is cut off the result again.
     before = f"{opening} " if opening else ""
     parts: StyleAndTextTuples = []
     for begin, token, text in SqliteLexer().get_tokens_unprocessed(before + line):

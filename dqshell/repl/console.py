@@ -55,9 +55,9 @@ class PromptConsole(Console):
     news     messages to show above the input line
     changed  a descriptor that `refresh` makes readable, as in eventfd(2)
 
-    `input_is_script` is a guess that no person types, but a script is fed to the terminal, as by `ssh -tt`. app.py sets
-    it if all input so far has arrived before the prompt asked for it, or if input that was dropped after an error has a
-    `.quit`.
+    `input_is_script` is a guess that the input comes from a script that is fed to the terminal, as by `ssh -tt`, and
+    not from a person. app.py sets it in two cases: all input so far has arrived before the prompt asked for it; or the
+    input that was dropped after an error contains a `.quit`.
     """
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
@@ -70,7 +70,7 @@ class PromptConsole(Console):
         self.on_edited: Callable[[str], None] | None = None
         self._pager: Pager | None = None  # for the current result
         self._shows_table = False  # whether that result is a table
-        self._elsewhere = ""  # a notice on what a statement did, if its result went to a file
+        self._elsewhere = ""  # if a result went to a file: the notice for `done` to show in place of the footer
         self._warnings: list[str] = []  # those that wait for the end of the current result
         self._session: Session | None = None
 
@@ -108,7 +108,11 @@ class PromptConsole(Console):
             super().write(text)
 
     def _pager_command(self) -> str:
-        """The pager to use; "" for none. The setting `pager` is a command, or on or off."""
+        """The pager to use; "" for none.
+
+        The setting `pager` is a command, or on or off. On means $PAGER, or else the usual pager. Without the setting,
+        the usual pager is used, except on a terminal that can only show text.
+        """
         chosen = self.preferences["pager"]
         if chosen is None:
             return "" if self.environment.is_dumb else Pager.USUAL
@@ -143,9 +147,11 @@ class PromptConsole(Console):
         return NO
 
     def ask(self, question: str, answers: Collection[str]) -> str | None:
-        """Ask a question, but do not wait for an answer if a script has a transaction open, and its end has arrived.
+        """Ask a question, as `Console.ask` does.
 
-        No more input would come, and the transaction would stay open. So only an answer that is waiting counts.
+        There is one exception: the input is a script, its end has already arrived, and it has a transaction open.
+        Waiting would then keep the transaction open, because no more input will come. So only an answer that has
+        already arrived counts, and without one the result is None.
         """
         keyboard = self.environment.keyboard
         if self.input_is_script and self._session is not None and self._session.transaction.is_open:
@@ -161,8 +167,8 @@ class PromptConsole(Console):
     def error(self, error: Error, place: InputPlace | None = None) -> None:
         """Report an error. If a result is in the pager, mark it there as incomplete, too.
 
-        After an error, app.py drops the rest of a paste. `keyboard.collect` fixes what belongs to that paste, by
-        reading all input that has arrived so far.
+        After an error, app.py drops the rest of a paste. `keyboard.collect` reads all input that has arrived so far,
+        and only that input counts as part of the paste.
         """
         if self._pager is not None and self._pager.is_open:
             with suppress(SeenEnough):
@@ -260,8 +266,9 @@ class PromptConsole(Console):
 def _for_this_release(error: Interrupted, session: Session) -> Error:
     """Reword the error for an interrupted statement that may still run, with what this release of dqlite does.
 
-    GOES_ON and ANSWERS_NOTHING are the general words that the new advice replaces. With RUNS_ALONE, a node answers
-    nothing else during a statement. With WAITS_FOR_STATEMENTS, it stops answering if it loses the leadership meanwhile.
+    GOES_ON and ANSWERS_NOTHING are the general words that the new advice replaces. `session.kind.may(X)` tells whether
+    the node's release may have the behaviour X. With RUNS_ALONE, a node answers nothing else during a statement. With
+    WAITS_FOR_STATEMENTS, it stops answering if it loses the leadership meanwhile.
     """
     if set(error.details) - {GOES_ON}:  # keep an error that has other details, too
         return error
@@ -314,12 +321,16 @@ def _further_rows(done: RecentStatement) -> str:
         return ""
     # The number is not exact if it may include the internal rows of a virtual table.
     count = f"{statement.further_rows:,}" if statement.is_exact else "some"
-    if not done.changed:  # as in a view
+    if not done.changed:  # a DELETE from a view changes rows only through triggers
         return f" directly, but {count} by triggers"
     return f", and {count} more by foreign keys or triggers"
 
 
 def _effect_in_words(done: RecentStatement, in_transaction: bool) -> str:
+    """What a statement did: the rows that it returned, its effect on the transaction, or the rows that it changed.
+
+    `done.rows` is None if there is no counted result, and `done.changed` if there is no count of changed rows.
+    """
     control = done.statement.control
     if done.rows == 0 and not _further_rows(done):
         return "no rows"

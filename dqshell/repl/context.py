@@ -116,8 +116,9 @@ class FromItem:
 class CursorContext:
     """What surrounds the cursor in a text: the word that is being typed, and the statement that it belongs to.
 
-    If `quiet` is set, the attributes `qualifier` and `before` are missing, and the methods must not be called. Their
-    argument `columns_of` returns the columns of a stored table or view, by its name.
+    If `quiet` is set, the attributes `qualifier` and `before` are missing, and the methods must not be called.
+
+    The methods take a function `columns_of`, which returns the columns of a stored table or view, by its name.
     """
 
     def __init__(self, text: str, cursor: int) -> None:
@@ -130,7 +131,7 @@ class CursorContext:
         before = behind
         if behind and (tokens[behind - 1].end > cursor or _may_go_on(tokens[behind - 1], cursor)):
             typed = tokens[behind - 1]  # the cursor is inside it, or at its end
-            if typed.is_comment or typed.text[0] in "'?:@#$.0123456789":
+            if typed.is_comment or typed.text[0] in "'?:@#$.0123456789":  # or a string, parameter, command or number
                 self.quiet = True
                 return
             self.word = text[typed.begin : cursor]
@@ -139,6 +140,7 @@ class CursorContext:
         first = next((index for index in range(before, 0, -1) if tokens[index - 1].ends_statement), 0)
         last = next((index for index in range(behind, len(tokens)) if tokens[index].ends_statement), len(tokens))
         earlier = [token for token in tokens[first:before] if not token.is_comment]
+        # `_tokens` has the statement without the word at the cursor, and `_cursor_index` of them precede that word.
         self._cursor_index = len(earlier)
         self._tokens = earlier + [token for token in tokens[behind:last] if not token.is_comment]
         self.qualifier = ""  # the name before a dot in front of the word
@@ -184,6 +186,7 @@ class _Queries:
         whole: Level = []
         stack = [whole]
         self.around = [whole]  # the queries around the cursor, the innermost first
+        # `stack` has the whole statement, and a level for each parenthesis that is open at this token.
         for count, token in enumerate(tokens, 1):
             if token.text == "(":
                 inner: Level = []

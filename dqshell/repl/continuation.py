@@ -26,10 +26,10 @@ class Continuation(Processor):
     """
 
     def __init__(self) -> None:
-        self._drawn: Sequence[str] = ()
-        self._seen: Sequence[str] = ()  # the lines of the last call
-        self._above: Sequence[str] = ()  # all of them but the last
-        self._open: list[str] = []  # what is open at the end of each of those
+        self._drawn: Sequence[str] = ()  # the lines that prompt_toolkit is drawing
+        self._seen: Sequence[str] = ()  # the lines that `text` got in its last call
+        self._above: Sequence[str] = ()  # `_seen` without its last line
+        self._open: list[str] = []  # what is open at the end of each line of `_above`
 
     def apply_transformation(self, transformation_input: TransformationInput) -> Transformation:
         self._drawn = transformation_input.document.lines

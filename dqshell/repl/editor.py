@@ -88,7 +88,7 @@ class PlainEditor:
             raise
 
     def has_ctrl_c_waiting(self) -> bool:
-        """Here, Ctrl-C is always a signal."""
+        """Always False, because with this editor Ctrl-C comes as a signal, and never as a key."""
         return False
 
     def apply_preferences(self) -> None:
@@ -184,12 +184,12 @@ class Editor:
         read but not used go back to the keyboard (`take_back`), and a Ctrl-C that was noted meanwhile is discarded
         (`forget`).
         """
-        # prompt_toolkit processes keys typed in advance before it disables echoing. Ctrl-L asks for the cursor's
-        # position, and the answer would be echoed.
         handler = signal.getsignal(signal.SIGINT)
         self._keyboard.collect()
         self._keyboard.is_in_paste &= self._keyboard.has_text
         try:
+            # Raw mode is entered early, because prompt_toolkit processes keys typed in advance before it disables
+            # echoing. Ctrl-L asks the terminal for the cursor's position, and the answer would be echoed.
             with self.app.input.raw_mode():
                 raise_if_interrupted()  # from here on, Ctrl-C is a key
                 return self._session.prompt(
@@ -201,7 +201,7 @@ class Editor:
         finally:
             self._reader.take_back()
             signal.signal(signal.SIGINT, handler)  # prompt_toolkit before 3.0.42 leaves another one
-            listen()  # asyncio has redirected the signals in the meantime
+            listen()  # lets signals wake our own waits again; asyncio has redirected them in the meantime
             forget()
 
     def has_ctrl_c_waiting(self) -> bool:

@@ -25,8 +25,9 @@ _RESET_TERMINAL = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"
 def orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[None]:
     """Restore the `terminal`, a file descriptor, before SIGTERM or SIGHUP ends the program as usual.
 
-    `stop_work` interrupts what is running, and returns whether there is anything. Then the program ends when this block
-    is left, so that the statement's result is read and its outcome told. A second signal ends it at once.
+    `stop_work` interrupts the running statement or command, and returns whether there was one. If there was, the
+    program ends only when this block is left, so that the statement's result is read and its outcome is reported.
+    Otherwise, or after a second signal, the program ends at once.
     """
     try:
         modes = termios.tcgetattr(terminal)
@@ -52,7 +53,7 @@ def orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[N
         clock.sleep_uninterrupted(SAME_SIGNAL_SECONDS)  # a terminal that is closed sends its signal twice
         signal.signal(number, on_signal)
         if not stop_work():
-            finish_all()  # the background may be reading the schema
+            finish_all()  # ends the work of other threads in order; one may be reading the schema
             end(number)
 
     earlier_handlers = {number: signal.signal(number, on_signal) for number in (signal.SIGTERM, signal.SIGHUP)}

@@ -28,10 +28,11 @@ _TAIL_BYTES = 1 << 20
 class InputHistory(History):
     """A history that leaves out lines with a leading space, which often contain secrets.
 
-    Very long entries, and those with a private key, are kept only in memory. So are all entries if `path` is "", or
-    while the callback `kept` returns False. `notice` is called if the file cannot be written. The file has the format
-    of prompt_toolkit's FileHistory: a line with the time, and then each line of the entry behind a `+`. Several prompts
-    may add to the file at the same time.
+    Very long entries, and those with a private key, are kept only in memory. Nothing is written to the file if `path`
+    is "", or while the callback `kept` returns False. `notice` is called if the file cannot be written.
+
+    The file has the format of prompt_toolkit's FileHistory: a line with the time, and then each line of the entry
+    behind a `+`. Several prompts may add to the file at the same time.
     """
 
     def __init__(self, path: str, notice: Callable[[str], None], kept: Callable[[], bool]) -> None:
@@ -101,8 +102,8 @@ class InputHistory(History):
     def speed_up(self, buffer: Buffer) -> None:
         """Make Ctrl-R quick for a text that no entry has.
 
-        prompt_toolkit goes through the entries one by one, several times per keystroke. That is now skipped if one
-        search of all entries together does not find the text.
+        prompt_toolkit goes through the entries one by one, several times per keystroke. So the text is first looked
+        for in all entries together, and prompt_toolkit searches only if it is there.
         """
         search = buffer.document_for_search
 

@@ -1,8 +1,8 @@
 """Decide whether Enter at the prompt runs the input, or begins another line.
 
-`Script` decides where a statement ends, as it does for a file. The prompt adds only what no statement can be: the words
-of other shells, and endings like `\\g`. Somebody who types line by line, and sees each answer, gets two more things: a
-first word that is not SQL is reported at once, and a command works in the middle of a statement.
+`Script` decides where a statement ends, as it does for a file. The prompt adds only input that is never valid SQL: the
+words of other shells, and endings like `\\g`. Two more rules apply to lines that are typed and not pasted: a first word
+that is not SQL is reported at once, and a command works in the middle of a statement.
 
     the input                          Enter
     SELECT 1                           begins another line
@@ -64,7 +64,7 @@ class EnterRule:
 def is_complete(text: str) -> bool:
     """Whether the input can be run, no matter whether it was typed or pasted.
 
-    A phrase of the mysql client counts as complete even without a semicolon.
+    A command of the mysql client, such as `DESCRIBE t`, counts as complete even without a semicolon.
     """
     if is_quit(text) or asks_for_help(text) or is_yes(text) or backslash_ending(text) is not None:
         return True
@@ -130,7 +130,7 @@ def command_in_statement(text: str, is_command: IsCommand) -> tuple[str, str] | 
     if parts is None or not is_complete(text):
         return parts
     statement, command = parts
-    # `\g FILE` does not work as an ending, but the statement need not be lost for that.
+    # `\g FILE` does not work as an ending. It is treated as a command, so that the unfinished statement is not lost.
     is_kept = command.split()[0] in ("\\g", "\\gx", "\\watch") and backslash_ending(text) is None
     return parts if is_kept and not is_complete(statement) else None
 
@@ -151,7 +151,7 @@ def open_quote(text: str) -> str:
 
 
 def how_to_leave_statement(line: str) -> str:
-    """How to leave the statement, for somebody who probably wanted to by typing this line; "" otherwise."""
+    """A notice on how to discard the unfinished statement, if this line of it looks like a command; otherwise ""."""
     is_command = is_quit(line) or asks_for_help(line) or re.fullmatch(r"\s*[.\\][a-z]+\s*", line)
     if is_command:
         return f"{line.strip()} is now part of the unfinished statement. Ctrl-C discards the statement."
@@ -169,12 +169,12 @@ def leaves(text: str) -> bool:
 
 
 def is_yes(text: str) -> bool:
-    """Whether this is the answer to a question that was expected, but not asked."""
+    """Whether this input is "y" or "yes", which a program may send in advance for a question that is never asked."""
     return text.strip().lower() in YES
 
 
 def asks_for_help(text: str) -> bool:
-    """Whether this shows the help of other shells, perhaps about a command or a statement."""
+    """Whether this is a single line that begins with `help` or `?`, as in other shells. A topic may follow."""
     words = _bare(text).split()
     return bool(words) and words[0] in _HELP and "\n" not in text.strip()
 

@@ -56,6 +56,7 @@ class KeyReader(Input):
         return positions if get_app().is_done else positions + self.next_line()
 
     def _take_positions(self) -> list[KeyPress]:
+        """Remove the terminal's reports of the cursor's position from the waiting bytes, and return them as keys."""
         waiting = self._keyboard.waiting
         positions = [KeyPress(Keys.CPRResponse, found.decode()) for found in _CURSOR_POSITION.findall(waiting)]
         if positions:
@@ -85,14 +86,15 @@ class KeyReader(Input):
             part = part.rstrip(b"\r\n") + b"\r"
             keyboard.is_in_paste = keyboard.has_text
         if self.is_pasted and (line := _PLAIN_LINE.fullmatch(part)):
-            return _PASTE_BEGINS + line[1] + _PASTE_ENDS + line[2]  # so that it is inserted as it is, and quickly
+            # Put brackets around the text, so that it is inserted as it is, and quickly. The Enter follows them.
+            return _PASTE_BEGINS + line[1] + _PASTE_ENDS + line[2]
         return part
 
     def _add_key(self, press: KeyPress) -> None:
         if press.key is Keys.BracketedPaste:
             self._is_in_brackets = False
             *above, last = re.split(r"[\r\n]", press.data)
-            if above and last.strip():  # that line still needs an Enter
+            if above and last.strip():  # the paste has several lines, and its last one still needs an Enter
                 self._keyboard.is_in_paste = True
         self._keys.append(press)
 

@@ -121,9 +121,10 @@ def _up(event: KeyPressEvent) -> None:
 class _HistoryKeys:
     """Ctrl-P and Ctrl-N. Unlike Up and Down, they visit every entry, whatever was typed before.
 
-    They skip over an entry of several lines in one step. But once the user has moved the cursor or typed in such an
-    entry, they go through its lines. `_recalled` is the entry as it was recalled, with its cursor, to notice that.
-    `next` does not need it, because a recalled entry has the cursor on its last line.
+    The keys skip over an entry of several lines in one step. But once the user has moved the cursor or typed in such
+    an entry, they go through its lines. To notice that, `previous` compares the input with `_recalled`, which is the
+    entry as it was recalled, with its cursor. `next` needs no such test, because a recalled entry has the cursor on its
+    last line.
     """
 
     def __init__(self) -> None:

@@ -116,6 +116,7 @@ _IN_CLAUSE = {
 _BEGIN_TESTS = frozenset(("WHERE", "HAVING", "ON", "AND", "OR", "NOT", "WHEN"))  # a condition begins after these
 _CONSTRAINTS = ("PRIMARY KEY", "NOT NULL", "DEFAULT", "UNIQUE", "REFERENCES", "CHECK")
 _OPERATORS = frozenset("= < > <= >= <> != == || + - * / % , ( .".split())
+# The keywords that cannot be the end of an operand.
 _WORDS = frozenset(KEYWORDS) - {"END", "NULL", "TRUE", "FALSE", "ROWID", "KEY", "ASC", "DESC"}
 
 # Patterns for the outline of a CREATE or ALTER statement (see `_in_definition`), each with what can follow.
@@ -192,7 +193,7 @@ def _after_keyword(before: Sequence[str]) -> Sequence[str] | None:
 
 
 def _after_sign(before: Sequence[str]) -> Sequence[str] | None:
-    """What follows a sign, or one of the _WORDS, which are the keywords that cannot be the end of an operand."""
+    """What follows an operator, an opening parenthesis or one of the _WORDS; None after anything else."""
     last = before[-1]
     previous = before[-2] if len(before) > 1 else ""
     if last == "(" and previous == "OVER":

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 class Pager:
     """The output of one statement or command. After one screenful, or after a moment, it goes to the pager `command`.
 
-    So does a table that is wider than the screen, to be scrolled sideways; the console sets `has_table` for that. Other
-    long lines are folded.
+    A table that is wider than the screen also goes to the pager, where it can be scrolled sideways. The console sets
+    `has_table` if the output is a table. Other long lines are folded.
 
     `is_left()` is called before the pager gets the terminal, and returns whether the user has already typed q to leave
     it. Then no pager is started. Its default, `bool`, always returns False.
@@ -33,9 +33,9 @@ class Pager:
     If the pager cannot be run, the output goes to the screen, and nothing is lost. Text takes one of three ways:
 
         held      there is no `_process` yet. If the output ends now, `finish` writes it to the screen
-        paged     it goes to `_input`. The beginning is also kept in `_sent`, because the shell tells only by its exit
-                  code that it could not run the command
-        direct    after that exit code (`_is_missing`), it goes to the screen
+        paged     it goes to the pager's `_input`. The beginning is also kept in `_sent`, because we learn only later,
+                  from the shell's exit code, if the pager could not be run
+        direct    once that is known (`_is_missing`), `_sent` and all further text go to the screen
     """
 
     USUAL = "less -SRXF"
@@ -81,7 +81,7 @@ class Pager:
             self._begun = clock.monotonic()
         self._held.append(text)
         width, height = self._environment.size
-        # The further lines of the screen that long lines take.
+        # How many additional rows of the screen the long lines take when they are folded.
         folded = sum([max(cell_width(line) - 1, 0) // width for line in without_colours(text).split("\n")])
         self._has_long_lines = self._has_long_lines or folded > 0
         self._lines += text.count("\n") + folded

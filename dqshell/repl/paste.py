@@ -37,7 +37,8 @@ def drop_rest(keyboard: Keyboard) -> DroppedInput:
     """Drop what the keyboard has collected. Three things stay, because they run nothing of the paste:
 
     - what was typed after a Ctrl-C;
-    - an unfinished statement on an unfinished line. Somebody may be typing it, and its end must not run by itself;
+    - an unfinished statement whose last line has no Enter yet. Somebody may still be typing it, and if its beginning
+      were dropped, the rest would run as a statement of its own;
     - a quit command or Ctrl-D, for which a program may be waiting.
     """
     keyboard.is_in_paste = False

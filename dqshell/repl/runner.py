@@ -50,16 +50,13 @@ class Runner:
         self.must_stop = False
 
     def run_typed(self, text: str) -> None:
-        """Run input, or what a word of another shell stands for.
-
-        `word` is the first word of the last statement if no SQL can begin with it, and otherwise "". It matters only if
-        that statement is the whole input. One item does not prove that, because an incomplete statement is no item:
-        for `SELECT 1; foo 'a`, the only item is `SELECT 1`, but `word` is foo.
-        """
+        """Run input, or what a word of another shell stands for."""
         interpreter = self._interpreter
         items = items_of(text)
         sql = (items[0].text if items else text).strip(" \t\n")
-        word = unknown_word(text)
+        word = unknown_word(text)  # the first word of the last statement, if no SQL can begin with it; otherwise ""
+        # The word matters only if its statement is the whole input. A single item does not prove that, because an
+        # incomplete statement is no item: for `SELECT 1; foo 'a`, the only item is `SELECT 1`, but `word` is foo.
         is_one_unknown_statement = bool(word) and len(items) <= 1 and sql.startswith(word)
         if is_yes(text):  # a program that answers in advance cannot always know whether it will be asked
             self._console.notice(f"the input {text.strip()!r} was ignored, because there was no question to answer")
@@ -82,10 +79,12 @@ class Runner:
     def _run_ended(self, ending: BackslashEnding) -> bool:
         """Run input that ends with a command of psql, which does its work on the last statement.
 
-        For example, `SELECT 1 \\g`. `ending.before` has the earlier items, which run first. If they fail, the last
-        statement is only noted as left out. For another command than \\g, the statement is put among the recent ones,
-        where the command finds it. A command that runs it adds it a second time. Only in that case does `replace`
-        remove our `unsent` entry; otherwise it does nothing.
+        An example is `SELECT 1 \\gx`. `ending.before` has the earlier items, which run first. If they fail, the last
+        statement is only noted as left out.
+
+        \\g simply runs the statement. The other commands work on the latest of the recent statements, so the statement
+        is first added there as `unsent`. If the command runs it, it is added a second time, and `replace` removes the
+        `unsent` entry.
         """
         interpreter = self._interpreter
         if ending.before and not interpreter.run(as_text(ending.before)):
@@ -131,7 +130,8 @@ class Runner:
             self.is_working = False
             is_unknown = interpreter.exit_code is ExitCode.UNKNOWN
             latest = interpreter.recent.latest
-            if is_unknown or (latest and latest is not before and latest.was_run):  # only a statement clears it
+            # An unknown outcome stays noted until another statement was run. Other input does not clear it.
+            if is_unknown or (latest and latest is not before and latest.was_run):
                 self.is_outcome_unknown = is_unknown
             failures.forgive()  # input at a prompt does not affect the program's exit code
         has_succeeded = goes_on and failures.count == count
@@ -146,7 +146,7 @@ class Runner:
         return has_succeeded
 
     def _with_session(self, items: list[Item], action: Callable[[], bool]) -> bool:
-        """Call `action` when the session is free, and leave that ready for the next input."""
+        """Call `action` when the session is free. Afterwards, reconnect if necessary, and check for stale reads."""
         interpreter = self._interpreter
         before = interpreter.recent.latest
         has_begun = False
@@ -179,8 +179,8 @@ class Runner:
     def _reconnect(self, code: ExitCode) -> None:
         """Reconnect before the next statement, if the connection was cut.
 
-        That is left to the background threads after an interrupt, if a search for the leader has just failed, or if no
-        majority answers. The user would otherwise have to wait for it.
+        In three cases, the background threads reconnect instead, so that the user need not wait: after an interrupt,
+        after a search for the leader has just failed, and if no majority answers.
         """
         if not self._interpreter.session.was_cut_off:
             return

@@ -42,9 +42,9 @@ def state_of_cluster(name: str, view: View | None, addresses: Sequence[str]) -> 
 def run_startup(
     commands: Sequence[StartupCommand], run: Callable[[str], bool], can_run: Callable[[str], bool], console: Console
 ) -> bool:
-    """Run each command once. The rest may depend on one that fails, or that lacks a leader, so that ends them all.
+    """Run each command once. Returns whether all have succeeded.
 
-    Returns whether all have succeeded.
+    If a command fails, or cannot be run without a leader, the later ones are skipped, because they may depend on it.
     """
     for index, command in enumerate(commands):
         problem = "was not run, because no leader was found"
@@ -57,7 +57,7 @@ def run_startup(
         lines = [f"the startup command `{shortened(command.text, 60)}` ({command.origin}) {problem}."]
         if left := len(commands) - index - 1:
             lines.append(f"{counted(left, 'later command')} {plural(left, 'was', 'were')} not run.")
-        console.environment.keyboard.collect(patiently=True)  # what was typed ahead depends on it, too
+        console.environment.keyboard.collect(patiently=True)  # so that the caller also drops what was typed ahead
         console.warning("\n".join(lines))
         return False
     return True

@@ -37,12 +37,15 @@ class PromptWriter(ShellWriter):
     def _as_dot_command(self, words: Sequence[str]) -> str:
         """The line to type; "" if the command needs a shell, as with -s or --help."""
         command = COMMANDS.get(words[0]) if words else None
+        # With these options, dqshell has opened the database from files, so the prompt has no cluster.
         is_on_files = self.choices.options.get("directory") or self.choices.options.get("at")
         if not isinstance(command, ClusterCommand) or is_on_files:
             return ""
         rest = list(words[1:])
+        # `.health --write` makes its test write in the session's database. So that database (`choices.opened`), or the
+        # placeholder DATABASE, need not be named.
         if rest in (["--write", "--", "DATABASE"], ["--write", "--", self.choices.opened]):
-            rest = ["--write"]  # it goes to the session's database
+            rest = ["--write"]
         rest = [word for word in rest if word != "--"]
         flags = {flag for option in command.options for flag in option.opts}
         if any(word.startswith("-") and word not in flags for word in rest):

@@ -100,6 +100,7 @@ def _dialect_advice(error: Error, script: str) -> str:
 
 
 def _other_shell_advice(error: Error, session: Session) -> str:
+    """The advice for a backslash command, a SHOW, or a function that only sqlite3's shell has; otherwise ""."""
     sql = error.statement or ""
     if not isinstance(error, DatabaseError):
         return ""
@@ -111,6 +112,7 @@ def _other_shell_advice(error: Error, session: Session) -> str:
 
 
 def _habit_advice(error: Error, session: Session) -> str:
+    """The advice for SQL of another database (_ADVICE_BY_ERROR); otherwise "". ATTACH and DROP have their own."""
     reason = error.reason.lower()
     if not isinstance(error, DatabaseError) or reason not in _ADVICE_BY_ERROR:
         return ""
@@ -118,7 +120,7 @@ def _habit_advice(error: Error, session: Session) -> str:
     if verb == "ATTACH" and reason == "not authorized":
         return f"No privilege is missing: dqlite allows nobody to attach a file. {instead_of_attach()}"
     if verb == "DROP" and reason == _NEAR_DATABASE:
-        if session.kind.may(CANNOT_DELETE):
+        if session.kind.may(CANNOT_DELETE):  # `kind` is the range of releases that the server may have
             return "This server cannot drop a database, which needs dqlite 1.18.3. You can only drop its tables."
         return "Open the database that you want to drop, and run `PRAGMA delete_database` in it."
     return _ADVICE_BY_ERROR[reason]
@@ -136,8 +138,8 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
             return console.no_such_database(session.database)
         if not error.advice and (name := _similar_name(error.reason, error.statement or "", session)):
             return f"Did you mean {name}?"
-    except (Cancelled, Interrupted):  # the interrupt is noted, and takes effect after the error was reported
-        note()  # records the interrupt again
+    except (Cancelled, Interrupted):
+        note()  # records the interrupt again, so that it takes effect after the error was reported
     except Error:  # the next statement will run into the same problem, and report it
         pass
     return ""
@@ -172,8 +174,9 @@ def _column_names(session: Session, sql: str) -> list[str]:
 def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent.
 
-    `ask_aside` runs a query, and returns no rows if that fails. A dump wraps its statements in one transaction, so a
-    script with an open transaction is taken for a dump.
+    There are three cases: a row refers to a table that does not exist yet; a foreign key fails in a dump; or one fails
+    in another script, where the table may refer to itself. A dump wraps its statements in one transaction, so a script
+    with an open transaction is taken for a dump. `ask_aside` runs a query, and returns no rows if that fails.
     """
     if not in_script or error.context:  # the context is a line of an imported file, which is no dump
         return ""

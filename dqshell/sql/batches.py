@@ -9,9 +9,9 @@ A dump has an INSERT for each row, and a round trip for each makes it slow. So t
 Statements are of one kind if they differ only in their values. The key of a kind is either a head, which is an INSERT
 up to the word VALUES, or a form, such as `DELETE FROM t WHERE id = ?` (see sqltext/forms.py).
 
-This must change nothing except the time. So we combine only statements that change rows inside a transaction, and only
-after one of the same kind was run there alone, with all checks. If one of them fails, none is applied, and all are run
-again one by one, so that the error names a single statement and its line.
+Batches must change nothing except the time. So we combine only statements that change rows inside a transaction, and
+only after one of the same kind was run there alone, with all checks. If a statement of a batch fails, none is applied,
+and all are run again one by one, so that the error names a single statement and its line.
 
 To "join" INSERTs means to turn them into one INSERT with many rows, which is faster still. The "counters" are SQL
 functions such as changes(), whose values depend on the statements before them. A batch that is rolled back does not
@@ -45,7 +45,8 @@ from .script import Item
 
 Run = Callable[[Statement, OneRequest], object]
 
-# Statements in a row that share a head, each without it. Any other statement is a group of its own, with the head "".
+# A head, and what follows it in each of the consecutive statements that share it: ("INSERT INTO t VALUES", [" (1)",
+# " (2)"]). A statement without a head is a group of its own, with the head "".
 Group = tuple[str, list[str]]
 
 _FIRST_BATCH_STATEMENTS = 16  # in the first batch of a kind
@@ -59,7 +60,7 @@ _TARGET_BATCH_SECONDS = 0.025
 _MAX_REMEMBERED_KINDS = 200
 _MAX_CHANGE_CHARACTERS = 4000  # characters of a statement that is known by its form
 
-# This pattern only finds the key under which a kind is looked up. The tokens decide whether it is one (see _kind_of).
+# This pattern only finds the key under which a kind is looked up. `_kind_of` checks that it is a real head.
 _up_to_values = re.compile(r"(?is)(?:INSERT|REPLACE)\b.{0,50000}?\bVALUES\b").match
 
 # A statement with one of these words returns rows, may take long, or may see statements that were rolled back.
@@ -73,8 +74,8 @@ _NOT_JOINED = frozenset(("CONFLICT", "UNION", "EXCEPT", "INTERSECT", "IN"))
 class CombinedStatements(SplitStatement):
     """A batch: statements that run together. Its `text` and `line` are those of the first one.
 
-    texts  the SQL that is sent, with the same effect. INSERTs into one table become one with many rows where that means
-           the same, which takes half the time
+    texts  the SQL that is sent in place of the statements. INSERTs into one table are joined if that has the same
+           effect, because a joined INSERT takes half the time
     kinds  the keys of its kinds; the time that this batch takes adjusts the size of their next batches
     done   how many statements are finished: all after a success, and 0 if they must be run again one by one. It stays
            1 if `Combiner.run` raises an error
@@ -138,7 +139,7 @@ class Combiner:
                 self._is_harmless = None
 
     def next(self, items: Sequence[Item], begin: int, session: Session) -> CombinedStatements | None:
-        """The items from `begin` on that can run together, or None."""
+        """The items from `begin` on that can run together; None if the item at `begin` must run alone."""
         if self._alone:
             self._alone -= 1
             return None
@@ -147,7 +148,8 @@ class Combiner:
             return None
         statements, groups, keys = self._collect(items, begin, len(items))
         if session.declared.has_virtual_tables:
-            # Such a table may write at the end of a batch, and overwrite changes(). So the last statement runs alone.
+            # A virtual table may write at the end of a batch, and overwrite changes(). So the last statement is left
+            # out of the batch, and runs alone.
             statements, groups, keys = self._collect(items, begin, begin + len(statements) - 1)
         if len(statements) < _MIN_BATCH_STATEMENTS:
             return None
@@ -198,7 +200,8 @@ class Combiner:
 
     def _texts(self, groups: list[Group], session: Session) -> list[str]:
         """The SQL to send for these statements; none if they must run one by one. Raises Error."""
-        # Check what follows the heads. Statements with a form need no check, because their form has had one.
+        # Check what follows the heads. Statements with a form need no check, because `_has_plain_form` has checked it.
+        # `words` is None if a row has a parameter, a quoted name or a comment.
         words = plain_words(";".join([";".join(rows) for head, rows in groups if head]))
         if words is None or words & _NOT_IN_BATCHES or any("\0" in "".join(rows) for _, rows in groups):
             return []
@@ -236,7 +239,11 @@ class Combiner:
         return bool(kind.can_join)
 
     def run(self, batch: CombinedStatements, run: Run, transaction: Transaction) -> None:
-        """Run the batch, or arrange that its statements run one by one. Raises Error if the transaction has ended."""
+        """Send the batch with the function `run`.
+
+        If the batch fails, its statements are marked to be run one by one. But if the failure is an interrupt, or has
+        ended the transaction, this raises Error.
+        """
         begun = clock.monotonic()
         try:
             run(Statement(batch.text), OneRequest(batch.texts))
@@ -279,9 +286,9 @@ def _form(sql: str) -> str:
 
 
 def _kind_of(statement: Statement) -> _Kind:
-    """The kind of all statements that have the same head or form as this one."""
+    """The kind of all statements that have the same head or form as this one; _ALONE if they must not be in a batch."""
     target = statement.target
-    if target is None or fold(target.schema) not in ("", "main", "temp"):  # only these are searched for hazards
+    if target is None or fold(target.schema) not in ("", "main", "temp"):  # `_texts` checks only these schemas
         return _ALONE
     # SQLite's own tables may change the schema. ROLLBACK would end the transaction, and FAIL keeps rows.
     if fold(target.name).startswith("sqlite_") or target.on_conflict in ("ROLLBACK", "FAIL"):

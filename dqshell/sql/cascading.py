@@ -55,6 +55,8 @@ def tables_reached(query: Callable[[str], Sequence[Sequence[Any]]], table: str) 
 def _actions(keys: Sequence[ForeignKey], parent: _Change) -> Iterator[tuple[ForeignKey, _Change]]:
     """Yield each foreign key that acts on this change, with what it does to its own table."""
     for key in keys:
+        # `parent.columns` is empty if the parent's rows are deleted. An update matters only if it sets a column that
+        # the key refers to.
         action = key.on_update if parent.columns else key.on_delete
         if fold(key.parent) != fold(parent.table) or action not in CHANGING_ACTIONS or not key.fits_parent:
             continue

@@ -26,8 +26,8 @@ _MAX_COUNTED_ROWS = 100_000  # rows are counted only up to here, to keep it chea
 def ask_about(statement: Statement, session: Session, console: Console) -> None:
     """Ask for confirmation, unless the session refuses the statement anyway. Raises Refused.
 
-    The setting `confirm` switches the question off, except for a deletion of the database. That deletion is asked about
-    only as a PRAGMA outside a transaction, because the session refuses it after EXPLAIN, and inside a transaction.
+    The setting `confirm` can switch all questions off, except the one before a deletion of the database. That question
+    is skipped only where the session refuses the deletion anyway: after EXPLAIN, and inside a transaction.
     """
     transaction = session.transaction
     if session.readonly or transaction.is_lost:

@@ -110,15 +110,15 @@ class Executor:
     ) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
 
-        `place`: its position in the input, for errors under --transaction. `is_typed`: it does not come from a script.
-        `behind`: the items that follow, of which some may be sent in advance, `along` with this statement. `sent` is
-        the parsed statement if it has itself been sent in advance, and None if it has not.
+        place     its position in the input, for errors under --transaction
+        is_typed  it does not come from a script
+        behind    the items that follow it, of which some may be sent in advance
         """
-        sent = self._pipeline.take(sql)
+        sent = self._pipeline.take(sql)  # the parsed statement if it was itself sent in advance; otherwise None
         statement = sent or _parse(sql)
         if statement.verb == "DELETE" and self._console.has_footer:
             statement = MeasuredDelete(sql)  # also counts the rows that foreign keys and triggers change
-        along: Sequence[Statement] = ()
+        along: Sequence[Statement] = ()  # the later queries that are sent together with this statement
         if sent is None and params is None and behind and self._may_send_ahead():
             along = self._pipeline.fill(statement, behind)
         if not self._admits(statement, is_typed):
@@ -156,21 +156,20 @@ class Executor:
 
         That is allowed only if a failure ends the input. If the input went on, a query that was sent in advance, and
         may have crashed a node, would be sent a second time. With `.timer`, each query needs its own round trip, or its
-        time would be wrong.
+        time would be wrong. Nothing is sent in advance either after a slow answer, with --transaction, or while any
+        parameter has a stored value.
         """
         if not self._in_script or self.options.keeps_going:
             return False
         return self._was_quick and not (self.one_transaction or self._parameters or self.options.timer)
 
     def _admits(self, statement: Statement, is_typed: bool) -> bool:
-        """Ask the user if the statement is dangerous. Returns False if it is to be skipped. Raises Error.
-
-        `holds_snapshot` is not about Raft's snapshots. It means that a read transaction is open, on a release that
-        crashes from long reads. `deliver` flushes standard output, and waits for the program that reads it.
-        In such a transaction, output does not wait for that program, so we may not have noticed yet that it has left.
-        """
+        """If the statement is dangerous, ask the user. Returns False if it is to be skipped. Raises Error."""
+        # `holds_snapshot` means that a read transaction is open, on a release that crashes from long reads. Our output
+        # then does not wait for the program that reads it, so that program may have left unnoticed. No write may run
+        # in that case. `deliver` waits for the program to take all output, and raises an error if it has left.
         if statement.writes and self.session.holds_snapshot():
-            self._console.environment.deliver()  # do not write if the reader of our output has left too early
+            self._console.environment.deliver()
         was_asked = not statement.reads and self._application.guard(statement, is_typed)
         if self.one_transaction is not None and self.one_transaction.skips(statement):
             return False
@@ -183,6 +182,7 @@ class Executor:
         return True
 
     def _ask_if_long(self, statement: Statement, params: Sequence[Value]) -> None:
+        """Ask before a statement that may run for long. Under `.watch`, only its first round is asked about."""
         from .long_statements import ask_if_long
 
         is_watching = self._console.is_watching
@@ -400,8 +400,8 @@ def _parse(sql: str) -> Statement:
 def check_reads(session: Session, console: Console, step: str = "read the data again") -> None:
     """Have a majority confirm that no read was stale. If it does not, warn, or raise Outdated with --fresh.
 
-    A `doubt` is the reason why the results may be out of date, or "" if they are confirmed. The warning advises
-    the `step`.
+    A `doubt` is the reason why the results may be out of date, or "" if they are confirmed. `step` is what the warning
+    advises the user to do.
     """
     doubt = "dqshell was interrupted before it had checked that they came from the present leader"
     if console.must_be_fresh:

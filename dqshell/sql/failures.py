@@ -45,7 +45,7 @@ class ResumePoints(Protocol):
     is_in_file  the current item comes from a file or from stdin
     obstacle    returns why a run that begins with the item `first` would not continue this one exactly, or ""
     caveat      returns what the user must know before resuming at `first`, or ""
-    went_on     notes that the input goes on after an error that it could otherwise be resumed at
+    went_on     notes that the input goes on after an error, so that it cannot be resumed at the failed item
     failed      notes that an item has failed
     """
 
@@ -141,8 +141,12 @@ class Failures:
     def _how_to_go_on(self, error: Error, place: InputPlace | None, goes_on: bool) -> tuple[InputPlace | None, str]:
         """Return the place to report for any error of a script, and advice on running the rest of the input.
 
-        `goes_on`: the input continues after this error. `error.stays` means that a part of the item was done, and is
-        not undone.
+        There are three cases with advice:
+
+        - The input continues after this error (`goes_on`). The advice, given only once, is that it cannot be resumed.
+        - A dot-command has done a part of its work, which is not undone (`error.stays`). The input can be resumed only
+          after that command.
+        - The input stops at an error that may pass, such as a missing leader. `_resume_advice` finds the number.
         """
         position = self._position
         is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
@@ -191,13 +195,14 @@ class Failures:
     def _resume_advice(self, error: Error, place: InputPlace, is_done: bool) -> tuple[InputPlace, str]:
         """Return the place with the number for --resume-from if that is exact, and what else is to be said about it.
 
-        `is_done`: the item had ended before the error came. No number is offered with --transaction
-        (`one_transaction`), where the whole input is one transaction. If the outcome is unknown and there is no
-        obstacle, the number is the one for the case that the statement was not applied.
+        `is_done` means that the item had ended before the error came. The number follows the table in the module's
+        docstring. If the outcome is unknown and there is no obstacle, it is the number for the case that the statement
+        was not applied. No number is offered with --transaction, where the whole input is one transaction.
         """
         position = self._position
         if not self._is_of_script(place) or self._executor.one_transaction is not None:
             return place, ""
+        # Whether this item need not be run again, so that a resumed run begins with the next one.
         is_over = error.outcome is Outcome.APPLIED or (is_done and not self._executor.session.transaction.in_progress)
         if error.stays and not is_over:  # a part of this item would be applied twice
             return place, ""
@@ -218,7 +223,8 @@ class Failures:
     def output_failed(self, failure: OutputFailed, *, in_statement: bool = False, at_end: bool = False) -> bool:
         """Stop the input because its results cannot be written, and say how far it has come. Returns False.
 
-        Output is buffered, so this may happen during any item, between two of them, or `at_end`.
+        Output is buffered, so this may happen during any item, between two of them, or `at_end` of the input.
+        `in_statement` means that the current item is a statement. Only the first such failure is reported.
         """
         environment = self._console.environment
         if environment.has_lost_output:

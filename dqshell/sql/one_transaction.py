@@ -43,8 +43,12 @@ class OneTransaction:
     Savepoints work as usual.
 
     With --exactly-once, a transaction that was lost, and certainly not applied, is run again once from the stored
-    input. That is not done after rows were shown, which may be wrong now, nor if the input is large, nor after a
-    command that rules it out (see commands/sql/resumable.py).
+    input. Each of these rules that second attempt out:
+
+    - Rows were shown, and the second attempt might find other rows.
+    - The input is too large to be stored.
+    - One of the _PRAGMAS_WITH_RULES was set inside the transaction.
+    - A command has called `run_only_once` (see commands/sql/resumable.py).
     """
 
     def __init__(self, session: Callable[[], Session], console: Console) -> None:
@@ -57,7 +61,7 @@ class OneTransaction:
         self._kept: list[Run] | None = [] if session().exactly_once else None
         self._kept_for = session()  # the session on which that input was run
         self._size = 0  # characters of SQL so far
-        self.failed_at: InputPlace | None = None  # of an earlier statement that failed in the second attempt
+        self.failed_at: InputPlace | None = None  # the place of an earlier statement that failed in the second attempt
 
     @property
     def is_committed(self) -> bool:
@@ -135,8 +139,9 @@ class OneTransaction:
         kept, self._kept = self._kept, None
         if kept is None or not self.has_begun:
             raise error
-        attempts.check(error)
-        effects = tuple(effect for effect in error.effects if effect is not Effect.NOT_RUN)  # it is about to be run
+        attempts.check(error)  # raises the error if this transaction may have stopped the node
+        # The notice must not say that the statement was not run, because it is about to be run.
+        effects = tuple(effect for effect in error.effects if effect is not Effect.NOT_RUN)
         loss = describe(error.context, error.reason, error.details, effects, error.partial)
         self._console.notice(f"{loss}. dqshell is running the whole transaction again")
         if self._session().transaction.is_lost:

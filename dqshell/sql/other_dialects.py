@@ -78,7 +78,7 @@ class DialectDetector:
             return
         text = piece.decode("utf-8", "replace")
         statements = [item for item in items if isinstance(item, SplitStatement)]
-        is_first = not self._has_begun
+        is_first = not self._has_begun  # whether only comments and blanks have come before this piece
         if is_first:
             text = self._read_header(text)
             self._is_for_sqlite = any(re.match(_SQLITE, statement.text) for statement in statements)
@@ -94,7 +94,7 @@ class DialectDetector:
     def _may_be_foreign(self, piece: bytes) -> bool:
         """A quick test that is False for nearly all pieces of a script for SQLite.
 
-        If it lets the first piece pass unchecked, it sets `_has_begun`, which `_read_header` would otherwise do.
+        If the first piece needs no check, `_read_header` never sees it. So this method then sets `_has_begun` itself.
         """
         if self._is_for_sqlite:
             return False

@@ -51,7 +51,7 @@ class Parameters:
         return bool(self._values)
 
     def give(self, name: str, text: str) -> None:
-        """Set a value from `--param`. The name may end with `:text` or `:null`, which decides what the value is."""
+        """Set a value from `--param`. A name that ends with `:text` gets the text as it is, and `:null` gets NULL."""
         text = from_locale(text)
         bare, _, kind = name.rpartition(":")
         if bare:  # the option's parser has refused any other `kind` than text and null
@@ -137,7 +137,9 @@ class Parameters:
         """Check the statements of a command line before the first one is run. Raises NoValue.
 
         A dot-command may set more values, so what follows it is not checked.
-        All names are noted as used first, so that an error does not call a value unused that a later statement needs.
+
+        The error also lists the values that are not used. So the names in all statements are first marked as used,
+        which keeps a value that a later statement needs off that list.
         """
         statements = list(_statements(texts))
         self._used.update(key for sql in statements for name in numbered_names(sql) for key in (name, name[1:]))
@@ -170,8 +172,9 @@ def _without_value(names: Sequence[str]) -> str:
 def _is_plain_word(text: str, name: str) -> bool:
     """Whether a value that begins like an unknown parameter is meant as a text, such as @node-1, $5 or :8080.
 
-    A sign followed by digits is always a text. Any other single word is a text if it has an unusual sign. The usual
-    signs are the colon, and the sign of the parameter `name` that is being set.
+    A sign followed by digits is always a text. Any other single word is a text unless it begins with a colon, or with
+    the same sign as the parameter `name` that is being set. So for the parameter :host, the value @node is a text, but
+    :node refers to another parameter.
     """
     if len(text.split()) != 1 or len(parameter_names(text)) != 1:
         return False

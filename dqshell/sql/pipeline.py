@@ -112,7 +112,8 @@ class Pipeline:
     def _let_answers_gather(self, shown: int) -> None:
         """Pause once after the queries were sent, and again whenever many answers were `shown` at once.
 
-        Large results are read one at a time, and so are most answers through TLS. Pauses would only delay those.
+        If only few were shown, a pause would gather nothing, and only cause a delay. That is so for large results, and
+        for most answers through TLS, because they are read one at a time.
         """
         waiting = len(self._sent)
         if waiting > _MANY_ANSWERS and (not self._has_paused or shown >= waiting * _MIN_SHARE_FOR_PAUSE):

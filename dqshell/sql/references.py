@@ -42,7 +42,8 @@ class ReferringRows:
 def references(session: Session, table: str, key: Sequence[str]) -> list[ReferringRows]:
     """Count the references to the row with this `key`: the values of its primary key, or words like COLUMN=VALUE.
 
-    References to a referring row are followed, too, unless that row would outlive a DELETE. Raises Error.
+    The children of each child are counted, too. That is not done for a child that would outlive the DELETE of its
+    parent, because of ON DELETE SET NULL or SET DEFAULT. Raises Error.
     """
     with session.atomic(write=False):
         return _Search(session).run(table, key)
@@ -143,7 +144,7 @@ class _ChildFinder:
             else:
                 count += sum(number for (number,) in self._rows(self._query("count(*)", chunk)))
         count += len(children)
-        if not self._is_followed:  # `_fetched` has only placeholders for them
+        if not self._is_followed:  # `_fetch_all` has then read only an empty text for each child, to count it
             return count, []
         return count, children
 
@@ -158,7 +159,10 @@ class _ChildFinder:
         return f"SELECT {selected} FROM {_table_as(self._child, 'child')} WHERE {refers}"
 
     def _would_scan(self, parents: Sequence[Identity]) -> bool:
-        """Only the server can tell, because types and collations also decide whether an index is used."""
+        """Whether the query for these parents would scan a whole table.
+
+        Only the server can tell, because types and collations also decide whether an index is used.
+        """
         plan = list(self._rows(f"EXPLAIN QUERY PLAN {self._query('1', parents)}"))
         return any(re.match(_SCAN, step) for *_, step in plan)
 

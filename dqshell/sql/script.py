@@ -104,7 +104,8 @@ class Script:
                 raise unreadable
         last = self.finish()
         ends_within_line = piece[-1:] not in ("\n", b"\n")
-        # A single line without a newline is normal, and a query that is cut off does no harm.
+        # A last statement with neither a semicolon nor a newline may be cut off. It is accepted in two cases: if it
+        # begins in the first line, as with `echo -n`, which is normal; and if it only reads, which does no harm.
         if last and ends_within_line and last[0].line > 1 and not Statement(last[0].text).reads:
             raise IncompleteStatement(
                 "the input ends in the middle of a line, so its last statement may be cut off",
@@ -119,7 +120,8 @@ class Script:
 
         The text consists of whole lines, or is a piece of one. Only the last line may lack its newline.
         """
-        first_line = text.find("\n") if self._is_within_line else 0  # no command begins in the middle of a line
+        # The offset from which to search for commands. None begins in the rest of a line from the previous piece.
+        first_line = text.find("\n") if self._is_within_line else 0
         self._is_within_line = not text.endswith("\n")
         begin = 0
         for place, end in _commands(text, first_line):
@@ -145,7 +147,11 @@ class Script:
         yield from self._split(text[begin:])
 
     def _split(self, text: str) -> Iterator[SplitStatement]:
-        r"""Split SQL. An ending like \gset stays in its statement, which fails, but does not swallow the next one."""
+        r"""Split SQL at semicolons, and at the endings of other shells, such as \gset.
+
+        Such an ending, and the rest of its line, stay in the text of the statement, which therefore fails. The next
+        line begins a new statement.
+        """
         begin = 0
         for ending in re.finditer(_OTHER_ENDING, text) if "\\" in text else ():
             if ending.start() < begin:  # it is in the rest of a line that an earlier ending has taken
@@ -161,7 +167,7 @@ class Script:
         yield from self._split_at_semicolons(text[begin:])
 
     def _split_at_semicolons(self, text: str) -> Iterator[SplitStatement]:
-        """Split SQL with the splitter, and apply the two changes for dumps, and the limit on the size.
+        """Split SQL with the splitter. Also mark failed dumps, replace unistr(), and enforce the limit on the size.
 
         `from_locale` reads bytes that are not UTF-8 in the encoding of the locale. `begun` is the line on which the
         open statement begins, or 0.
@@ -230,7 +236,11 @@ def _conditional_error(line: int) -> UnreadableScript:
 
 
 def _mark_failed_dumps(statements: Sequence[SplitStatement], text: str, first_line: int) -> None:
-    """Turn the ROLLBACK of a failed dump into FAILED_DUMP. Only its comment tells, and the splitter drops that."""
+    """Turn the ROLLBACK of a failed dump into FAILED_DUMP.
+
+    Only the comment behind it shows that the dump has failed. The splitter drops comments between statements, so the
+    comment is looked for in `text`, which begins in the line `first_line`.
+    """
     ends = {number for number, line in enumerate(text.split("\n"), first_line) if line.strip() in _ENDS_OF_FAILED_DUMPS}
     for statement in statements:
         if statement.line in ends and statement.text == "ROLLBACK":
@@ -293,7 +303,8 @@ def _character(escape: re.Match[str]) -> str:
     """What a match of _ESCAPE stands for. Raises ValueError."""
     if escape[1]:
         return "\\"
-    return chr(int(escape[escape.lastindex or 0], 16))  # without digits, int() fails on the backslash
+    # The last group that has matched holds the digits. If none has, int() gets the bare backslash, and fails.
+    return chr(int(escape[escape.lastindex or 0], 16))
 
 
 def _text_of(call: re.Match[str]) -> str:

@@ -39,7 +39,7 @@ _RETURN = rf"{OPEN_RUN}|--[^\r\n]*|{BLOCK_COMMENT}|\r\n?".encode()
 
 
 def check_script(path: str) -> None:
-    """Check that the script can be read, without reading from a pipe. Raises InterfaceError."""
+    """Check that the script can be opened. A named pipe is accepted without opening it. Raises InterfaceError."""
     try:
         if stat.S_ISFIFO(os.stat(path).st_mode):
             return
@@ -160,9 +160,9 @@ def _recode_to_utf8(data: Iterable[bytes], encoding: str) -> Iterator[bytes]:
 def _with_newlines(data: Iterator[bytes]) -> Iterator[bytes]:
     """Replace the line ends of old Macs, if the first line end outside of strings is a carriage return alone.
 
-    The data is held back until its first newline shows whether it comes from an old Mac. Other data is then passed on
-    as it arrives, but a file of an old Mac is held whole, and converted at once. At most PIECE_BYTES are held while no
-    carriage return was seen, and at most _MAX_CR_ONLY_FILE_BYTES afterwards.
+    The data is held back up to its first newline, to see whether a line has ended with a carriage return before that.
+    If so, the file comes from an old Mac: it is held whole, and converted at once. Otherwise, the data is passed on as
+    it arrives. At most PIECE_BYTES are held until a carriage return is seen, and at most _MAX_CR_ONLY_FILE_BYTES then.
     """
     held: list[bytes] = []
     size = 0

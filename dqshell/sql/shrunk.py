@@ -2,7 +2,8 @@
 
 Some releases of dqlite crash if a client asks for the files of a database (the request DUMP) soon after the database
 has shrunk. A VACUUM can shrink it, and with auto_vacuum any transaction can. driver/quirks/shrinking.py has the rule;
-its `Shape` holds the figures of the database that decide it. The executor calls this module after both statements.
+its `Shape` holds the figures of the database that the rule needs. The executor calls this module after a VACUUM, and
+after a PRAGMA auto_vacuum.
 """
 
 from __future__ import annotations
@@ -18,13 +19,15 @@ from .reading import ask_aside
 
 def warn_of_copies(statement: Statement, session: Session, console: Console) -> None:
     """After a VACUUM or PRAGMA auto_vacuum: warn if a member may have the flaw, and the database is in danger."""
-    is_question = statement.pragma is not None and statement.pragma[1] is None
+    is_question = statement.pragma is not None and statement.pragma[1] is None  # a PRAGMA without an argument
+    # `session.kind` is the range of releases that the leader may have. If that is safe, the other members are checked.
     if is_question or not (
         session.kind.may(CRASHES_ON_DUMP)
         or members_that_may(CRASHES_ON_DUMP, session.members, session.network, WARNING_PROBE_SECONDS)
     ):
         return
     for shape in map(Shape.from_row, ask_aside(session, SHAPE)):
+        # `shape.danger` is the reason why a DUMP may crash a node, or "".
         if shape.auto_vacuum or (statement.verb == "VACUUM" and shape.danger):
             effect = "turns auto_vacuum off, and grows" if shape.auto_vacuum else "grows"
             message = (

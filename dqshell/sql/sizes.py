@@ -63,10 +63,11 @@ def can_measure(ask: Ask) -> bool:
 
 
 def measure(ask: Ask) -> DatabaseSizes:
-    """Read all pages of the database. Each query is short, and needs no transaction; so others may write between.
+    """Read all pages of the database. Each query is short and needs no transaction, so others may write meanwhile.
 
-    To find one object, dbstat goes through the whole schema, so a query for each takes quadratic time. Listing all
-    pages takes linear time, but that one query is short only in a small database.
+    There are two ways. To find one object, dbstat goes through the whole schema, so asking for each object takes
+    quadratic time. Listing all pages takes linear time, but that one query is short only in a small database. So the
+    pages are listed if the database is small and has many objects.
 
     An object is a table or an index. In its row from _OBJECTS, `is_index` is also true for a table WITHOUT ROWID.
     """
@@ -121,7 +122,7 @@ def _dbstat_names(name: str) -> str:
 
 
 def _leaves_needed(cells: int, size: int, room: int) -> int:
-    """How many pages with so much `room` hold cells of this total `size`, if all are alike."""
+    """How many pages with `room` bytes each are needed for cells of `size` bytes in all, if the cells are alike."""
     if not cells:
         return 1
     in_a_page = max(room * cells // size, 1)

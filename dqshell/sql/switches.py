@@ -46,6 +46,6 @@ class RunOptions:
             console.line(f"changes: {last}   total_changes: {self._total}")
         if self.timer:
             done.ended()
-            # The footer has the same time, unless more rows came long after the first ones.
+            # The prompt's footer shows the same time, unless more rows came long after the first ones (`went_on`).
             if done.went_on or not console.has_footer:
                 console.say(f"Run Time: real {done.lasted():.3f}")

@@ -21,7 +21,7 @@ def not_run(error: Error) -> Error:
         return Declined("the statement was not run", statement=error.statement)
     if not (isinstance(error, Interrupted) or GOES_ON in error.details):
         return error
-    advice = advice_without(error, ANSWERS_NOTHING)
+    advice = advice_without(error, ANSWERS_NOTHING)  # drops the warning about a node that still runs our query
     plain = type(error)(error.reason, node=error.node, advice=advice or None)
     effects = [effect for effect in error.effects if effect is not Effect.INCOMPLETE_RESULT]
     return plain.amended(Effect.NOT_RUN, *effects, asks_for_rollback=error.asks_for_rollback)

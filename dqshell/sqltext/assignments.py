@@ -18,7 +18,8 @@ from .tokens import Token, read_tokens
 
 _ENDS_SET = frozenset("FROM WHERE RETURNING ORDER LIMIT ON".split())
 _NOW = frozenset("""CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME 'NOW' "NOW" 'SUBSEC' 'SUBSECOND'""".split())
-# SQLite takes a name in double quotes for a text if no column has it.
+# Words in an expression that name no column. Those in double quotes are modifiers of the time functions: SQLite takes
+# a name in double quotes for a text if no column has that name.
 _NO_COLUMNS = frozenset('AS SELECT CASE WHEN THEN ELSE END IS NOT NULL AND OR OLD NEW "LOCALTIME" "UTC"'.split())
 _TIME_FUNCTIONS = frozenset("DATE TIME DATETIME JULIANDAY UNIXEPOCH STRFTIME".split())
 
@@ -45,7 +46,7 @@ def assignments(sql: str) -> Iterator[tuple[str, bool]]:
 
 
 def _is_current_time(words: Sequence[str], column: str) -> bool:
-    """Whether an expression, in capitals, reads the clock and no other column than this one."""
+    """Whether an expression, in capitals, reads the clock. It may also read `column`, but no other column."""
     calls_time = not _TIME_FUNCTIONS.isdisjoint(words)
     reads_clock = False
     for place, word in enumerate(words):
@@ -53,7 +54,7 @@ def _is_current_time(words: Sequence[str], column: str) -> bool:
         if word in _NOW:
             reads_clock |= calls_time or word.startswith("CURRENT")
         elif following[:1] == ["("]:
-            # Without a time among their arguments, these functions take the current one.
+            # Without a time among their arguments, time functions take the current one: date(), or strftime('%s').
             end = 2 if word == "STRFTIME" else 1
             reads_clock |= word in _TIME_FUNCTIONS and following[end : end + 1] == [")"]
         elif not (_is_no_column(word) or folded_name(word) == column or words[place - 1] == "AS"):  # a type follows AS
@@ -62,4 +63,5 @@ def _is_current_time(words: Sequence[str], column: str) -> bool:
 
 
 def _is_no_column(word: str) -> bool:
+    """Whether a token is a literal, a sign, one of _NO_COLUMNS, or a format of strftime() in double quotes."""
     return word[0] in "'0123456789.,()+-*/%|<>=!;" or word in _NO_COLUMNS or word.startswith('"%')

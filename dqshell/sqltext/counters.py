@@ -14,7 +14,7 @@ LAST_INSERT_ROWID, CHANGES, TOTAL_CHANGES = COUNTERS = ("last_insert_rowid", "ch
 
 
 def counters_called(sql: str) -> set[str]:
-    """The counters that any SQL calls. A table with a list of columns is no call: INSERT INTO changes(id)."""
+    """The counters that this SQL calls. A table with a list of columns, as in INSERT INTO changes(id), is no call."""
     lowered = sql.lower()
     if CHANGES not in lowered and LAST_INSERT_ROWID not in lowered:  # only saves the time for reading the tokens
         return set()

@@ -23,7 +23,7 @@ _FIXED_TIME = re.compile(r"'\d{4}-\d\d-\d\d.*|'\d\d:\d\d.*|\d+(\.\d+)?")
 
 
 def is_constant(expression: str) -> bool:
-    """Whether it has the same value at any time and on any connection, if its parameters have.
+    """Whether an expression has the same value at any time and on any connection, given the same parameters.
 
     A text that is not SQL counts as constant, unless it looks like a query.
     """
@@ -37,12 +37,13 @@ def is_constant(expression: str) -> bool:
 
 
 def is_subquery(expression: str) -> bool:
-    """Whether it has a SELECT in parentheses, which no plain text has by chance."""
+    """Whether an expression has a SELECT in parentheses. Plain text is unlikely to have that by chance."""
     words = list(tokens(expression))
     return any(words[place : place + 2] == ["(", "SELECT"] for place in range(len(words)))
 
 
 def _reads_table(words: list[str]) -> bool:
+    """Whether the tokens name a table after FROM, JOIN or IN. Mere words without a SELECT count as plain text."""
     if not any(tables_read(words)):
         return False
     is_prose = all(word.isalpha() for word in words)  # such as: made in Italy
@@ -54,5 +55,6 @@ def _has_fixed_time(words: list[str], place: int) -> bool:
     function = words[place]
     if function == "TIMEDIFF":
         return False
-    time = place + (4 if function == "STRFTIME" else 2)  # behind the parenthesis, and the format
+    # The time is the first argument, as in date(TIME), or the second one, as in strftime(FORMAT, TIME).
+    time = place + (4 if function == "STRFTIME" else 2)
     return any(_FIXED_TIME.fullmatch(word) for word in words[time : time + 1])

@@ -56,7 +56,8 @@ def _chooses_rows(words: Sequence[str], table: StatementTarget) -> bool:
     condition = _condition(words)
     if condition is None or condition in _ALWAYS_TRUE:
         return False
-    # In UPDATE ... FROM, it is easy to forget the part of the condition that joins the tables.
+    # In UPDATE ... FROM, it is easy to forget the part of the condition that joins the tables. So a condition chooses
+    # no rows if all its columns belong to other tables. A `qualifier` is the table before a column, as `u` in `u.id`.
     own_name = folded_name(words[1]) if words[0] == "AS" else fold(table.name)
     qualifiers = {folded_name(word) for word, following in pairwise(condition) if following == "."}
     return not qualifiers or own_name in qualifiers or _has_unqualified_name(condition)

@@ -46,7 +46,8 @@ class ParameterRow(NamedTuple):
 
 
 def insert_head(statement: Statement) -> InsertHead | None:
-    """Read an INSERT or REPLACE up to its rows, whose size does not matter. Returns None for other statements."""
+    """Read an INSERT or REPLACE up to its rows, which are not read. Returns None for other statements."""
+    # Each span is a token's offset, its text, and whether it is a comment.
     if statement.verb not in ("INSERT", "REPLACE") or statement.target is None:
         return None
     code = (span for span in spans(statement.sql, statement.target.end) if not span[2])
@@ -67,9 +68,9 @@ def insert_head(statement: Statement) -> InsertHead | None:
 
 
 def parameter_row(statement: Statement) -> ParameterRow | None:
-    """Split an INSERT around its only row, if that consists of question marks, and only ON CONFLICT follows.
+    """Split an INSERT around its only row, which must consist of question marks. Only ON CONFLICT may follow the row.
 
-    Returns None for any other statement, also for one that has more parameters.
+    Returns None for any other statement, and for an INSERT that also has parameters outside of the row.
     """
     sql = statement.sql
     head = insert_head(statement)
@@ -93,8 +94,8 @@ def plain_words(sql: str) -> set[str] | None:
     This is for the rows of a dump, whose tokens would take longer to read than the rows take to insert. Digits separate
     words here. So no keyword is missed, but one may be found in a name such as in2.
     """
-    # Every second piece is a literal, unless a quoted name or a comment contains a quote. But the first of those would
-    # begin in a piece of code, where _NOT_PLAIN finds it.
+    # Every second piece is a literal. A quote inside a quoted name or a comment would break that rule. But the first
+    # such name or comment begins in a piece of code, where _NOT_PLAIN finds it.
     code = " ".join(sql.split("'")[::2])
     if any(mark in code for mark in _NOT_PLAIN):
         return None

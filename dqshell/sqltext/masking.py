@@ -43,6 +43,7 @@ def masked_sql(sql: str) -> str:
         return "SELECT <value>"
     remaining = spans(sql)
     found = list(islice(remaining, _MAX_TOKENS))
+    # A `run` is a stretch between two quotes, or a comment. Only the last one can lack its closing quote.
     has_open_quote = any(_is_open(run[0]) for run in re.finditer(NO_CODE, sql) if run.end() == len(sql))
     following = next(remaining, None)
     if following is None:
@@ -111,7 +112,7 @@ def _placeholder(token: str, before: list[str], after: str, is_in_rows: bool) ->
 
 
 def _is_name(before: list[str], after: str) -> bool:
-    """Whether a token in double quotes is certainly a name."""
+    """Whether a token in double quotes is certainly a name, given the three tokens before it and the one after it."""
     if before[-2:] == ["DISTINCT", "FROM"] or (before[-1] == "INTO" and "VACUUM" in before):
         return False  # an expression follows these
     if before[-1] == "AS" and after in ("", ";"):  # the AS at the end of ATTACH takes an expression, too
@@ -122,7 +123,8 @@ def _is_name(before: list[str], after: str) -> bool:
 def _takes_name_as_text(before: list[str], after: str) -> bool:
     """Whether SQLite reads a bare word between these tokens as a text.
 
-    It does in DEFAULT word, in RAISE(ABORT, word), and in PRAGMA key = word from a script for an encrypted file.
+    It does in three places, which are tested in this order: `PRAGMA key = word` in a script for an encrypted file,
+    `DEFAULT word`, and `RAISE(ABORT, word)`. `before` has three tokens, such as ["PRAGMA", "KEY", "="].
     """
     if before[0] in ("PRAGMA", ".") and before[1] in ("KEY", "REKEY", "HEXKEY") and after in ("", ";", ")"):
         return before[2] in ("=", "(")

@@ -25,7 +25,8 @@ _MAX_PARAMETER_NUMBER = 32766  # SQLite's limit, which Debian raises to 250,000
 _MAX_CACHED_CHARACTERS = 1 << 12  # characters of SQL; longer texts are rarely run twice
 _NAME = r"[^\x00-\#%-/:-@\[-^`{-\x7f]"  # a character of a name, as in tokens.py
 # A parameter, or anything that could contain one. As in Tcl, a name may contain :: and end with (...) (src/tokenize.c).
-# The last two are errors that the server reports. They are skipped as a whole: scanning them again takes too long.
+# Only a real parameter is captured. The last line of _PARAMETER matches two errors that the server reports: a name with
+# an unclosed parenthesis, and a series of colons. They are skipped as a whole, because scanning them again is too slow.
 _SIGNED = rf"(?:[:@]|\#(?![0-9])|(?<!{_NAME})\$) (?:::)*{_NAME}(?:{_NAME}|::)*"
 _PARAMETER = rf"""(?xs)
         {NO_CODE}
@@ -49,7 +50,7 @@ def numbered_names(sql: str) -> list[str]:
 
 
 def _may_have_parameters(sql: str) -> bool:
-    """A quick test, because most of those signs are inside of values."""
+    """Whether one of the _SIGNS stands outside of quotes and comments. This saves time: most are inside of values."""
     code = "".join(sql.split("'")[::2])  # without text literals, if nothing else can contain a quote
     if any(mark in code for mark in _MAY_CONTAIN_A_QUOTE):
         code = re.sub(NO_CODE, "", sql)

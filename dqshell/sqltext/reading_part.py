@@ -20,9 +20,8 @@ from .tree import TreeNode, items, leaves, read_tree, split, word_at, written
 def reading_part(statement: Statement, all_columns: bool = False) -> str:
     """A query that reads what the statement reads; "" if it reads no rows. Upserts and RETURNING are left out.
 
-    `all_columns`: an UPDATE or a DELETE reads them all, as it does of a view.
-
-    `rest` is the SQL after the name of the target, and `common_tables` the WITH clause before the verb.
+    With `all_columns`, the query for an UPDATE or a DELETE selects all columns of the target. That is for a view, of
+    which these statements read every column.
     """
     if statement.verb in ("SELECT", "VALUES"):
         return statement.sql
@@ -35,6 +34,7 @@ def reading_part(statement: Statement, all_columns: bool = False) -> str:
     if not statement.changes_rows:
         return _of_creation(target.kind, rest) if statement.verb == "CREATE" else ""
 
+    # Of the SQL before the target, keep only the WITH clause, which ends with a subquery.
     common_tables = read_tree(statement.sql[: target.begin])
     while common_tables and not common_tables[-1].is_subquery:
         common_tables.pop()
@@ -55,6 +55,7 @@ def has_other_subqueries(statement: Statement) -> bool:
 
 
 def _of_creation(kind: str, rest: list[TreeNode]) -> str:
+    """The query for CREATE INDEX or CREATE TABLE ... AS; otherwise "". `rest` is the SQL after the object's name."""
     if kind == "index":
         return f"SELECT * FROM {written(rest[1:2])}"  # `rest` is ON, the table, and its columns
     if kind == "table" and word_at(rest, 0) == "AS":
@@ -79,6 +80,7 @@ def _of_change(table: str, rest: list[TreeNode], all_columns: bool) -> str:
 
 
 def _of_insert(rest: list[TreeNode]) -> str:
+    """The query that yields the rows of an INSERT; "" if it has no SELECT. `rest` is the SQL after the table's name."""
     rows = list(dropwhile(lambda node: node.word not in ("SELECT", "VALUES", "WITH"), rest[: _end_of_rows(rest)]))
     return written(rows) if _has_select(rows) else ""
 

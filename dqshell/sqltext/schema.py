@@ -98,7 +98,7 @@ class Table(NamedTuple):
 
     @property
     def defaults(self) -> dict[str, str]:
-        """An expression for the default of each column that has one. SQLite ignores that of the rowid."""
+        """An expression for the default of each column that has one, except the rowid, whose default SQLite ignores."""
         return {
             column.name: _default_expression(column.default)
             for column in self.writable_columns
@@ -177,8 +177,11 @@ class ForeignKey(NamedTuple):
 class SchemaReader:
     """Reads one schema of a database: "main", "temp", an attached one, or MAIN_AND_TEMP.
 
-    To list the objects of "temp" opens the temporary database, which matters to some servers (see `spills` in
+    Listing the objects of "temp" opens the temporary database, which matters to some servers (see `spills` in
     driver/quirks/refusals.py).
+
+    The queries use these aliases: `s` for a row of sqlite_master, `c` for a column, `i` for an index, and `k` for a
+    column of a foreign key.
     """
 
     def __init__(self, query: Query, schema: str = "main") -> None:
@@ -190,8 +193,9 @@ class SchemaReader:
     def objects(self, *kinds: str, table: str | None = None, mentioning: Sequence[str] = ()) -> list[SchemaObject]:
         """The objects of these kinds, or of all, in the order of their creation.
 
-        `table`: only that table, and its indexes and triggers. `mentioning`: only those with one of these words
-        anywhere in their SQL. That only saves the transfer of the others; ask each `definition` what the word means.
+        `table` limits the result to that table, and its indexes and triggers. `mentioning` limits it to the objects
+        that have one of these words anywhere in their SQL. This filter only makes the result smaller. The word may be
+        part of a name or a comment, so ask the `definition` of each object what it means.
         """
         conditions = [_is_one_of(kinds)]
         params = []

@@ -86,10 +86,12 @@ class _Reference(NamedTuple):
 
 
 class SideEffects:
-    """The triggers, conflict clauses and foreign keys in these `schemas`, except triggers with the `ignored_prefix`.
+    """The triggers, conflict clauses and foreign keys in these `schemas`.
 
-    After `read_all`, no method runs a query. Without it, each table is read when a change first reaches it. The
-    methods raise what `ask` raises.
+    Triggers whose names begin with `ignored_prefix` are left out. Callers use that for dqshell's own triggers.
+
+    After `read_all`, no method runs a query. Until then, the schema of a table is read when a change first reaches
+    that table. The methods raise what `ask` raises.
     """
 
     def __init__(self, schemas: Sequence[str], ignored_prefix: str) -> None:
@@ -125,6 +127,7 @@ class SideEffects:
         return change.replaces or "REPLACE" in self.conflict_actions_of(change.table, ask)
 
     def _caused_by(self, change: RowChange, ask: Ask) -> Iterator[RowChange]:
+        """The changes that this one may cause directly: through REPLACE, through triggers, and through foreign keys."""
         if self.may_replace(change, ask):
             yield RowChange(change.table, "DELETE", replaces=True)
         for trigger in self.triggers_of(change, ask):

@@ -56,7 +56,8 @@ _WORD = r"[^\x00-#%-/:-@\[-\^`{-\x7f]"  # letters, digits, _, $ and anything bey
 _BLANK = r"[ \t\r\n\f]"
 _SPACE = rf"{_BLANK}*(?:(?:{_COMMENT}){_BLANK}*){{0,500}}"
 
-# These two match everywhere, if only the empty text.
+# These two never return None, because their patterns also match the empty text. `_run` skips ordinary text up to a
+# semicolon, and `_between` skips the blanks and comments between two tokens.
 _run = cast("Callable[[str, int], re.Match[str]]", re.compile(_RUN).match)
 _between = cast("Callable[[str, int], re.Match[str]]", re.compile(_SPACE).match)
 _word = re.compile(f"{_WORD}+").match
@@ -110,8 +111,9 @@ def skip_plain_text(sql: str) -> int:
 def _one_a_line(text: str) -> Sequence[str]:
     """The statements of a text with exactly one on each line, as in dumps; empty if the text must be scanned.
 
-    `code` is the text without its strings. If the four counts are equal, each line has exactly one semicolon outside of
-    strings, which is at its end. Quoted names, comments and triggers (_NOT_PLAIN) would spoil that test.
+    The test compares four counts: the lines, the semicolons outside of strings, those of them that end a line, and the
+    supposed statements. If all are equal, each line has exactly one semicolon outside of strings, which is at its end.
+    Quoted names, comments and triggers (_NOT_PLAIN) would spoil that test.
     """
     if not text.endswith(";\n") or text[0] in " \t\r\f;" or _begins_late(text):
         return ()
@@ -146,12 +148,15 @@ class Splitter:
         self._closer = ""  # the end of the open string, quoted name or comment
         self._open_line = 0  # the line in which it begins
         self._parts: list[str] = []  # earlier pieces of the current statement
-        self._code: list[int] = []  # for each part, the offset after a string or comment from the part before
+        # For each part, the offset at which its code begins. That is 0, unless the part begins inside a string, a
+        # quoted name or a comment.
+        self._code: list[int] = []
         self._counted = 0  # number of parts whose parentheses were counted
         self._depth = 0  # open parentheses after them
 
     @property
     def unfinished(self) -> SplitStatement | None:
+        """The first piece of the statement that has begun but not ended; None if there is no such statement."""
         return SplitStatement(self._parts[0], self.begun) if self._parts else None
 
     @property
@@ -225,7 +230,7 @@ class Splitter:
     def _take_whole_statements(
         self, text: str, position: int, match_whole: Callable[[str, int], re.Match[str] | None]
     ) -> int:
-        """Take the statements that need no states, one match each. Returns the position after them."""
+        """Take the complete statements that cannot be triggers, one match each. Returns the position after them."""
         while whole := match_whole(text, position):
             self.line += text.count("\n", self._seen, position)
             self._seen = position
@@ -279,7 +284,7 @@ class Splitter:
 
         Raises IncompleteStatement if more is missing.
         """
-        self.feed("\n")  # resolves the last characters
+        self.feed("\n")  # makes `feed` read the characters in `_carry`; the newline is cut off again below
         inside = _OPEN.get(self._closer, "")
         if not inside and self._state in (_BODY, _SEMICOLON):
             inside = "trigger"

@@ -142,6 +142,8 @@ class Statement:
             if argument in ("-", "+"):
                 argument += next(words, "")
         self.pragma = (name, argument)
+        # A PRAGMA acts if it sets a value, as `user_version = 1` does, or if it needs none, as `optimize`. One that
+        # does not act is a question, and returns rows unless it is among the SILENT_PRAGMAS.
         sets = argument is not None and name not in READING_PRAGMAS
         acts = sets or name in ACTING_PRAGMAS
         self.reads = not acts
@@ -177,7 +179,8 @@ def _only_statement(sql: str) -> str:
     before, _, behind = sql.partition(";")
     if not behind.strip("; \t\n\r\f"):
         return before
-    # If text follows a semicolon, that semicolon is mostly in a value, or the text is a comment. No splitter is needed.
+    # Text follows the first semicolon. Mostly, that semicolon is inside a value, or the text is only a comment. These
+    # two cases need no splitter. What remains is a trigger, a very long statement, or several statements.
     end = skip_plain_text(sql)
     if end == len(sql) or (sql[end] == ";" and not next(tokens(sql, end), "")):
         return sql[:end]

@@ -1,8 +1,8 @@
 """Find the place of a syntax error, of which dqlite sends only the token: `near "FROM": syntax error`.
 
 A token may occur many times. SQLite's parser reads from left to right, and stops at the first token that cannot
-follow. So the place is the end of the shortest beginning of the statement for which this machine's SQLite has the same
-complaint. output/caret.py then points at it:
+follow. So this machine's SQLite parses beginnings of the statement, each of which ends with that token. The shortest
+one that gives the same error ends at the place of the error. output/caret.py then points at it:
 
     SELECT a FROM t WHERE b IN (SELECT FROM u)
                                        ^
@@ -28,7 +28,8 @@ _REACHED_STOP = f'unrecognized token: "{_STOP}"'
 # Tokens of SQLite that `spans` takes apart.
 _COMPOUND = re.compile(r"->>?|<[=><]|>[=>]|[=!]=|\|\||[xX]'[^']*'?|[\d.]+[eE][-+]\d\w*")
 
-# Where these are allowed depends on the version of SQLite, which may be another on the server, or on the next token.
+# Whether one of these tokens is allowed depends on the next token, or on the version of SQLite, which may differ
+# between the server and this machine. So the search cannot choose among several occurrences.
 _AMBIGUOUS = frozenset("> DISTINCT FILTER MATERIALIZED ORDER OVER RETURNING WINDOW".split())
 
 
@@ -39,7 +40,7 @@ def error_offset(sql: str, reason: str) -> int | None:
     if complaint is None or len(sql) > _MAX_SEARCHED_CHARACTERS or has_open_comment(sql):
         return None
     token = complaint[1] or complaint[2]
-    ours = _complaint_about(sql)
+    ours = _complaint_about(sql)  # the error of this machine's SQLite; `reason` is that of the server
     if token is None:  # the statement ends too early
         ends = [begin + len(text) for begin, text in _tokens(sql)]
         return ends[-1] if ends and ours == _REACHED_STOP else None
@@ -51,6 +52,7 @@ def error_offset(sql: str, reason: str) -> int | None:
         return places[0]
     if ours != reason or token.upper() in _AMBIGUOUS:
         return None
+    # Find the first occurrence of the token after which the statement, cut off there, already has the same error.
     first = bisect_left(places, True, key=lambda begin: _complaint_about(sql[: begin + len(token)]) == reason)
     return places[first] if first < len(places) else None
 

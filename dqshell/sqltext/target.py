@@ -174,7 +174,7 @@ def tables_read(words: Iterable[str]) -> Iterator[tuple[str, str]]:
 
 
 def _with_qualifiers(words: Iterable[str]) -> Iterator[tuple[str, str]]:
-    """Each word with "", but `a . b` as b with a."""
+    """Pair each word with the name before its dot, or with "". The tokens of `main.t` give only (t, main)."""
     held = qualifier = ""
     for word in words:
         if word == ".":

@@ -94,13 +94,15 @@ def outside_parentheses(words: Iterator[str]) -> Iterator[str]:
 
 
 def called_functions(words: Iterable[str]) -> frozenset[str]:
-    """The folded names of the functions that these tokens call. Keywords before a parenthesis are among them.
+    """The folded names of the functions that these tokens call.
 
-    A table before the list of its columns is not, so `INSERT INTO changes(a)` does not call changes().
+    The result also has keywords that stand before a parenthesis, such as IN. It leaves out a table before the list of
+    its columns, so `INSERT INTO changes(a)` does not call changes().
     """
     upper = ["", "", *(word.upper() for word in words)]  # so that each has two words before it
     if upper[2:4] == ["CREATE", "INDEX"] or upper[2:4] == ["CREATE", "UNIQUE"]:
-        upper = ["TABLE" if word == "ON" else word for word in upper]  # an index has no join
+        # In an index, ON begins no join condition. A table follows it, as one follows TABLE.
+        upper = ["TABLE" if word == "ON" else word for word in upper]
     functions = set()
     opened = []  # the positions of the parentheses that are open
     for place, word in enumerate(upper):

@@ -76,7 +76,10 @@ def leaves(nodes: Sequence[TreeNode]) -> Iterator[TreeNode]:
 
 
 def split(nodes: Sequence[TreeNode], keywords: Collection[str]) -> list[tuple[str, list[TreeNode]]]:
-    """Cut at these keywords. Each part comes with the keyword before it, and the first with ""."""
+    """Cut at these keywords. Each part comes with the keyword before it, and the first with "".
+
+    Two words are no keywords here: the FROM of IS DISTINCT FROM, and a WINDOW that is not followed by `name AS`.
+    """
     parts: list[tuple[str, list[TreeNode]]] = [("", [])]
     for place, node in enumerate(nodes):
         is_comparison = node.word == "FROM" and word_at(nodes, place - 1) == "DISTINCT"

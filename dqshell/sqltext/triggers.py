@@ -35,9 +35,10 @@ class Trigger:
         self.event = keywords[event_at]
         listed = words[event_at + 2 : keywords.index("ON", event_at)] if keywords[event_at + 1] == "OF" else []
         self.columns = frozenset(folded_name(word) for word in listed if word != ",")
-        is_named_after = keywords[event_at - 2] in ("TRIGGER", "EXISTS", ".")  # the word is not reserved
+        # AFTER is no reserved word, so it may be the trigger's name, as in CREATE TRIGGER after INSERT ON t.
+        is_named_after = keywords[event_at - 2] in ("TRIGGER", "EXISTS", ".")
         self.is_after = keywords[event_at - 1] == "AFTER" and not is_named_after
-        # BEGIN is no reserved word, so a table or column may have that name.
+        # A table or column may be named BEGIN. So the body starts where BEGIN is followed by the first word of a step.
         body_at = event_at + 2
         while keywords[body_at - 1] != "BEGIN" or keywords[body_at] not in _FIRST_WORDS:
             body_at += 1

@@ -100,7 +100,10 @@ class Catalog:
 
 
 def _stored_table(schema: str, name: str, columns: Sequence[Sequence[Any]]) -> StoredTable:
-    """Each column has a name, a place in the primary key or 0, and for the `order` a collation and a direction."""
+    """Build a table from a row for each column: its name, its place in the primary key or 0, collation and direction.
+
+    The collation and the direction are None, except for the key columns of a table WITHOUT ROWID.
+    """
     names = tuple(fold(column) for column, *_ in columns)
     key = sorted((place, fold(column), collation, descends) for column, place, collation, descends in columns if place)
     order = tuple((column, collation, descends) for _, column, collation, descends in key if collation)

@@ -35,7 +35,7 @@ from .table_sizes import sizing
 
 _MAX_UNSAMPLED_ROWS = 500_000  # an upper bound below this is not worth the requests for samples
 _MAX_EXAMINED_COMBINATIONS = 20_000_000
-_MAX_KEPT_COMBINATIONS = 1_500_000  # those that are sorted, written or sent, which takes far longer
+_MAX_KEPT_COMBINATIONS = 1_500_000  # to sort, write or send a combination takes far longer than to examine it
 _ROUNDS_OF_SAMPLES = 2  # the first answers tell which index can count rows, and which other columns matter
 _MAX_VALUE_CHARACTERS = 1000
 
@@ -69,7 +69,9 @@ def may_be_huge(statement: Statement) -> bool:
 def huge_work(
     queries: Queries, statement: Statement, params: Sequence[Value] = (), schemas: Sequence[str] = ("main",)
 ) -> Estimate | None:
-    """The estimate for those parts of a statement that can be judged, if it is huge. Raises what `queries` raises.
+    """The estimate of a statement's work if that is huge; otherwise None. Raises what `queries` raises.
+
+    The estimate covers only those parts of the statement that can be judged.
 
     `queries` runs several SQL texts in one round trip, and returns the rows of each. The estimate takes at most four
     round trips: one for the tables, one for the plan and the sizes, and two for samples. Each level of views adds one.

@@ -32,7 +32,7 @@ class Loop(NamedTuple):
 
     visited: float  # rows that it looks at
     passed: float  # those that are left after the tests of its table
-    answered: int = 0  # how many conditions that involve other tables its index answers
+    answered: int = 0  # the number of join conditions, which involve other tables, that its index answers
 
 
 class LoopContext(NamedTuple):
@@ -64,7 +64,9 @@ def upper_bound(step: PlanStep, source: QuerySource, size: int, context: LoopCon
 def measured(
     step: PlanStep, source: QuerySource, size: int, samples: Samples, context: LoopContext, listed: float
 ) -> Loop:
-    """The likely rows, according to samples. `listed`: how many values an IN searches the index for.
+    """The rows that one run of the loop is likely to find, according to samples.
+
+    `size` is the number of rows in the table. If the index is searched for an IN, `listed` is the number of its values.
 
     `samples.found` and `samples.passing` both estimate how many rows of the table meet some tests. The estimate has
     three steps:
@@ -110,7 +112,11 @@ def _within_range(rows: float, bounds: int) -> float:
 
 
 def _answers(table: StoredTable, column: str, operator: str, condition: Condition) -> bool:
-    """Whether a term of the plan may stand for this condition."""
+    """Whether a term of the plan, given as its `column` and `operator`, may stand for this condition.
+
+    A plan writes each term with "=", "<" or ">", whichever operator the query has. It calls an INTEGER PRIMARY KEY
+    "rowid".
+    """
     names = (column, *table.key) if column == "rowid" else (column,)
     operators = {
         "=": ("=", "==", "IS", "IN"),
@@ -140,7 +146,7 @@ def rows_per_value(source: QuerySource, columns: list[str], size: int, samples: 
 
 
 def _partners(searched: QuerySource, columns: list[str], context: LoopContext) -> Iterator[tuple[StoredTable, str]]:
-    """The columns of the outer loops that these are compared with."""
+    """The columns of the outer loops, each with its table, that a join condition compares with one of `columns`."""
     pairs = [(each.column, each.other) for each in context.conditions if each.column and each.other]
     for one, other in [*pairs, *(pair[::-1] for pair in pairs)]:
         if searched.stored_column(one) in columns:

@@ -7,10 +7,11 @@ each, this plan examines 51,000 rows:
     SEARCH books USING INDEX by_author (author=?)     runs 1,000 times, and visits 50 rows each time
 
 loops.py estimates one run of a loop. A correlated subquery is multiplied by the rows that reach it, and any other
-counts once. A LIMIT cuts the work short only if nothing is sorted or grouped, and no condition of unknown effect can
-reject rows. The plan does not show limits and conditions, so they come from the outline of the query (outline.py). A
-label is the unique alias by which a step of the plan is matched with a table or subquery there. estimate.py judges the
-result, which is `CostModel.work`.
+counts once. A LIMIT cuts the work short, unless the rows are sorted or grouped, or must pass a condition whose effect
+is unknown. estimate.py judges the result, which is `CostModel.work`.
+
+The plan does not show limits and conditions, so they come from the outline of the query (outline.py). The outline calls
+each item of a FROM clause a source, and gives it a unique alias, its label. The steps of the plan name these labels.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ class QueryCost:
     sorted: float = 0
     result: float = 0  # the rows that it yields
     peak: float = -1  # the rows that its costliest loop examines
-    nest: list[PlanStep] = field(default_factory=list)  # that loop, after those around it
+    nest: list[PlanStep] = field(default_factory=list)  # the loops from the outermost one to the costliest one
 
     def add(self, part: QueryCost, times: float = 1, around: tuple[PlanStep, ...] = ()) -> None:
         """Add the cost of a `part` that runs so many `times`, inside the loops `around` it."""
@@ -174,6 +175,7 @@ class CostModel:
             for inner in branch.steps:
                 if inner.says("SUBQUERY"):
                     self._add_subquery(inner, nest, context)
+        # `source.query` is the label of the subquery that makes the rows of this source; "" for a stored table.
         label = source.query if source else step.label
         maker = self._makers.get(label)
         if maker is None:
@@ -210,9 +212,10 @@ class CostModel:
             size = self._sizes[source.table]
             loop = measured(step, source, size, self._samples, context, self._listed(following, size))
         if source and step.says("EXISTS"):  # from SQLite 3.51 on, a loop that ends at its first match
+            # An early match is assumed only with samples, and if the index answers all conditions that may reject rows.
             may_stop = self._samples and _filters(source.select.conditions) <= loop.answered
             return Loop(loop.visited / max(loop.passed, 1) if may_stop else loop.visited, 1)
-        if step.says("LEFT-JOIN"):
+        if step.says("LEFT-JOIN"):  # it yields a row even if nothing matches
             return loop._replace(passed=max(loop.passed, 1))
         return loop
 
@@ -226,7 +229,7 @@ class CostModel:
         return rows
 
     def _other_rows(self, step: PlanStep, source: QuerySource | None, context: LoopContext) -> float:
-        """The rows of a loop that reads no stored table."""
+        """The rows of a loop that reads no stored table, but constant rows, a subquery's result, or a virtual table."""
         if constant := _CONSTANT_ROWS.match(step.text):
             return int(constant[1] or 1)
         label = source.query if source else step.label
@@ -263,7 +266,10 @@ class CostModel:
         return rows
 
     def _selects(self, parent: PlanStep) -> list[Select]:
-        """The SELECTs that SQLite has merged into the loops below this step."""
+        """The SELECTs that SQLite has merged into the loops below this step.
+
+        A subquery in a FROM clause without a step of its own (`_makers`) was merged into the SELECT that reads it.
+        """
         selects = []
         for step in parent.steps:
             source = self._outline.sources.get(step.label)
@@ -285,7 +291,10 @@ class CostModel:
 
 
 def _sorted(rows: float, wanted: float, sorts: list[PlanStep]) -> float:
-    """The rows that are sorted. To keep only the first few takes about a tenth of the time."""
+    """The cost of sorting, in rows.
+
+    If only the first few rows are `wanted`, sorting takes about a tenth of the time. GROUP BY needs all rows sorted.
+    """
     if not sorts:
         return 0
     return rows if any(step.says("GROUP BY") for step in sorts) else max(min(wanted, rows), rows / 10)

@@ -5,7 +5,8 @@ A name alone does not tell. In this view, `name` has far more different values t
     SELECT copy.id, disk.name || '/' || copy.name AS name FROM disk JOIN copy ...
 
 So `id` has an origin, of which samples can be taken, and `name` has none. outline.py traces the columns, so that the
-estimate of a join with a view can tell how many rows share a value. A label is its unique alias for an item of FROM.
+estimate of a join with a view can tell how many rows share a value. A label is the unique alias that outline.py gives
+to an item of FROM.
 """
 
 from __future__ import annotations
@@ -29,9 +30,10 @@ def traced_result(clause: Sequence[TreeNode], sources: Mapping[str, Sequence[Tra
     columns: list[TracedColumn] = []
     for item in items(clause[1:] if word_at(clause, 0) in ("DISTINCT", "ALL") else clause):
         if item[-1].text == "*":
-            table = item[-3].name if len(item) > 2 else ""
+            table = item[-3].name if len(item) > 2 else ""  # the item is `table.*`, or a bare `*`
             columns += _columns_in(table, sources)
             continue
+        # Only a plain column has origins. It may be followed by an alias: `a`, `a AS b` or `a b`.
         alias_length = 2 if word_at(item, len(item) - 2) == "AS" else 1
         plain = column_name(item) or column_name(item[:-alias_length])
         found = [one.origins for one in _columns_in(plain.table, sources) if one.name == plain.name] if plain else []

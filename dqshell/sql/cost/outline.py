@@ -79,7 +79,7 @@ class QuerySource:
     query: str = ""  # the label of the query that makes its rows
     tests: list[Condition] = field(default_factory=list)  # the cheap conditions that need no other table
     columns: list[TracedColumn] = field(default_factory=list)
-    # The names under which subqueries and views pass on the columns of its stored table.
+    # Maps each name under which a subquery or view passes on a column of `table` to the name of that stored column.
     outer_names: dict[ColumnName, str] = field(default_factory=dict)
 
     def stored_column(self, column: ColumnName) -> str:
@@ -206,14 +206,14 @@ class QueryOutline:
         """Read `[schema.]name [(arguments)] [[AS] alias]`, or the same for a subquery, and put in the label."""
         if len(self.sources) > _MAX_SOURCES:
             raise TooComplex
-        end = 3 if word_at(nodes[:-1], 1) == "." else 1
+        end = 3 if word_at(nodes[:-1], 1) == "." else 1  # `schema.name` has three nodes, and anything else has one
         source = QuerySource(next(self._labels), select, nodes[end - 1].name)
         self.sources[source.label] = source
         select.sources.append(source)
         head = self._resolve(source, nodes[:end], outside)
         self._trace(source)
         rest = nodes[end:]
-        if word_at(rest, 0) == GROUP:
+        if word_at(rest, 0) == GROUP:  # the arguments of a table-valued function
             self._expressions(rest[0].inside, select, scope, is_result=False)
             head.append(rest.pop(0))
         if word_at(rest, 0) == "AS":
@@ -258,7 +258,7 @@ class QueryOutline:
         return head
 
     def _expressions(self, nodes: list[TreeNode], select: Select, scope: _Scope, is_result: bool) -> None:
-        """Note the aggregates and windows in these expressions, read their subqueries, and put labels for aliases.
+        """Note the aggregates and windows in these expressions, read their subqueries, and change aliases to labels.
 
         `is_result`: they are evaluated for each row of the result, after any grouping.
         """
@@ -270,6 +270,7 @@ class QueryOutline:
                 for inner in self._query(node, scope):
                     inner.is_in_result = is_result
             elif node.text == GROUP:
+                # A window function is followed by OVER, or by `FILTER (...) OVER`.
                 is_window = after == "OVER" or (after == "FILTER" and word_at(nodes, place + 3) == "OVER")
                 aggregates = _is_aggregate(before.lower(), node) and not is_window
                 if before == "COUNT" and word_at(node.inside, 0) in ("", "*"):
@@ -328,6 +329,7 @@ def _groups(clauses: dict[str, list[TreeNode]]) -> list[ColumnName | None]:
     """The columns of GROUP BY, or else those of SELECT DISTINCT. None stands for an expression."""
     result = clauses.get("SELECT", [])
     is_distinct = word_at(result, 0) == "DISTINCT"
+    # Each column of the result has its expression under the key "", and its alias, if any, under "AS".
     columns = [dict(split(item, ["AS"])) for item in items(result[1:] if is_distinct else result)]
     if "GROUP" not in clauses:
         return [column_name(column[""]) for column in columns if is_distinct]

@@ -28,8 +28,8 @@ _SAMPLED_BYTES = 500_000  # the most bytes of values that one sample reads
 _MAX_VALUE_BYTES = 20_000  # a sample ends before a longer value, on which LIKE or instr() may take quadratic time
 _USUAL_TEST_CHARACTERS = 200  # longer tests get a smaller sample
 _SEEKING = frozenset(("=", "==", "<", "<=", ">", ">=", "IS", "IN", "BETWEEN"))  # operators that can use an index
-# What is added up over the values of a sample. `head`, `tail` and `apart` count the first, the last and the scattered
-# rows with one value.
+# The totals that `spread` needs, each with the SQL that is added up over the different values in the samples. For each
+# value, `head` counts its rows among the first rows, `tail` among the last ones, and `apart` among the scattered ones.
 _FREQUENCIES = {
     "sampled": "sampled",  # also those with NULL
     "rows": "head + tail",
@@ -58,11 +58,16 @@ class Samples:
 
     def __init__(self, sizes: dict[StoredTable, int]) -> None:
         self._sizes = sizes
+        # The answer to each query, by its SQL. An empty answer marks a query that the next `fetch` must send.
         self._numbers: dict[str, list[float]] = {}
-        self._plans: dict[str, str] = {}
+        self._plans: dict[str, str] = {}  # for an EXPLAIN QUERY PLAN, the text of its first step
 
     def fetch(self, queries: Queries) -> None:
-        """Ask for all numbers in one query: a server holds its second answer back until the first is acknowledged."""
+        """Send the queries that have no answer yet.
+
+        Those for numbers are combined into one, because a server holds its second answer back until the first is
+        acknowledged. Each of them yields its numbers as one text, with blanks between them.
+        """
         counts = [sql for sql, numbers in self._numbers.items() if not numbers]
         explained = [sql for sql, plan in self._plans.items() if not plan]
         together = ["VALUES " + ", ".join(f"(({sql}))" for sql in counts)] if counts else []
@@ -102,16 +107,16 @@ class Samples:
     def passing(self, table: StoredTable, tests: Sequence[Condition]) -> float:
         """Estimate how many rows pass all these tests.
 
-        `share` shrinks the sample if the tests are long. `counts` has the rows that passed and the rows that were
-        tested, for each end. If long values have cut the sample short, each test is also tried alone, and the smallest
-        estimate wins. The `1 AND` turns the value of a single test into a truth value, so that its sum is a count.
+        If long values have cut the sample short, each test is also tried alone, and the smallest estimate wins.
         """
         size = self._sizes[table]
         if not tests:
             return size
         columns = sorted({column.name for test in tests for column in test.columns if column})
-        share = min(_USUAL_TEST_CHARACTERS / len(_all_of(tests)), 1)
+        share = min(_USUAL_TEST_CHARACTERS / len(_all_of(tests)), 1)  # long tests get a smaller sample
+        # `1 AND` turns the value of a single test into a truth value, so that its sum is a count.
         ends = [_sample(f"1 AND {_all_of(tests)}", columns, *end, share) for end in self._ends(table, _TESTED_ROWS)]
+        # For each end, the number of rows that have passed, and the number that were tested.
         counts = [totals for end in ends if (totals := self._totals(["x", "1"], end))]
         rows = _passing(counts, size)
         if counts and len(tests) > 1 and sum(tested for _, tested in counts) < min(size, _COMPARED_ROWS):
@@ -145,7 +150,9 @@ class Samples:
         return self._numbers.setdefault(f"SELECT {totals} FROM ({query})", [])
 
     def _ends(self, table: StoredTable, most: int) -> list[tuple[str, int]]:
-        """What follows FROM for the first and for the last rows, each with their number. They do not overlap.
+        """For the first and for the last rows of a table: the SQL after FROM that reads them, and how many to read.
+
+        Each end has at most half of the table's rows, so the two do not overlap.
 
         `table.order` is the key of a table WITHOUT ROWID. Other tables are ordered by their rowids. The first rows are
         read in the key's own direction, and the last rows in the opposite one.
@@ -161,10 +168,11 @@ class Samples:
 
 
 def _scattered(table: StoredTable, size: int) -> str:
-    """Common tables, of which `scattered` has rowids from all over a table.
+    """The SQL of three common tables. The last one, `scattered`, has rowids from all over a table.
 
-    Old rows may lie far apart, so the rowids are those that the table would have if all were as dense as the newest.
-    Steps by the golden ratio cover them evenly, and are in step with no pattern in the data.
+    The rowids of old rows may lie far apart. So the sample is taken from a `span` that ends at the last rowid, and is
+    as long as the table would need if all rowids were as dense as the newest. Steps by the golden ratio (0.618034)
+    cover that span evenly, and coincide with no pattern in the data.
     """
     rowid, ids = table.rowid, f"SELECT {table.rowid} FROM {table.sql}"
     first, last, late = (f"({ids} ORDER BY 1 {end})" for end in ("", "DESC", f"DESC LIMIT 1 OFFSET {_COMPARED_ROWS}"))
@@ -194,9 +202,11 @@ def _sample(expression: str, columns: Sequence[str], rows: str, most: int, share
 def _passing(counts: Sequence[Sequence[float]], size: int) -> float:
     """Extrapolate to a table of this size. `counts` has the rows that passed and that were tested, for each end.
 
-    The rows between the ends get the smaller of the two shares: if a tenth of the newest rows pass, and none of the
-    oldest, then few others do. That share is never zero, because a sample can miss rare rows. But if all rows pass at
-    one end, the matching rows may reach far into the table, so the average of the two shares is taken.
+    An end's share is the part of its tested rows that has passed. For the rows between the ends, the share is guessed:
+
+    - As a rule, it is the smaller of the two shares: if a tenth of the newest rows pass, and none of the oldest, then
+      few others do. But it is never zero, because a sample can miss rare rows.
+    - If all rows pass at one end, it is the average of the two, because the matching rows may reach far into the table.
     """
     shares = [passed / tested for passed, tested in counts if tested]
     if not shares:
@@ -216,7 +226,7 @@ def _spread(totals: dict[str, float], size: int) -> Spread:
     different, rows = totals["different"], totals["rows"]
     scale = max(size / totals["sampled"], 1)
     # If the two ends have the same values, the rows between them have no others. If they share none, the number of
-    # values grows with the table.
+    # values grows with the table. The exponent is 0 in the first case, and 1 in the second.
     values = different * scale ** log2(2 * different / totals["different at each end"])
     average = rows * scale / values
     # A value that is frequent at both ends is taken to be frequent in the whole table.

@@ -39,7 +39,11 @@ def counting(rows: str, most: int = MAX_COUNTED_ROWS) -> str:
 
 
 def _from_rowids(table: StoredTable) -> str:
-    """A query that estimates the size from the range of the rowids, if they are about as dense at both ends."""
+    """A query that estimates the size from the range of the rowids, if they are about as dense at both ends.
+
+    In the query, `span` is the whole range, and `head` and `tail` are the ranges of the first and the last 10,000 rows.
+    It yields no row if one of those two is twice the other or more, or if the estimate does not fit into the database.
+    """
     if not table.rowid:
         return "NULL"
     first, early, last, late = (

@@ -26,7 +26,7 @@ class ComputedValues:
 
     def __init__(self, needs: Needs) -> None:
         self.needs = needs
-        self._fresh: dict[str, str] = {}  # the description of each
+        self._fresh: dict[str, str] = {}  # the name of each fresh parameter, and its description for messages
         self._fresh_items: list[int] = []  # the numbers of the items that have set them
 
     @property
@@ -39,10 +39,13 @@ class ComputedValues:
         return [self.needs.states[_KIND, name] for name in self.names]
 
     def set(self, name: str, expression: str, state: ProcessState, is_constant: bool, uses_state: bool) -> bool:
-        """Note that an item sets a parameter. Returns whether a resumed run can repeat the item, for now.
+        """Note that an item sets a parameter. Returns whether a resumed run can repeat the item.
 
-        `state` stands for the value if it cannot be computed again. `uses_state`: the expression reads something that a
-        resumed run lacks, such as a temporary table.
+        - If the expression reads something that a resumed run lacks, the item cannot be repeated, and `state` is
+          recorded for its value. That may be a temporary table (`uses_state`), or a parameter that is no longer fresh.
+        - Otherwise, if the value depends on the data, the time or a fresh parameter, the parameter is fresh. The item
+          can be repeated until `end_freshness`.
+        - Any other value is constant, so the item can always be repeated.
         """
         keys = _keys(expression)
         for key in keys:

@@ -73,7 +73,8 @@ class Ledger:
 
     place       that of the current item
     repeats     what a resumed run must do again, by the number of the item; only for those before `first`
-    obstacle    why the script cannot be resumed anywhere behind the item `obstacle_at`; or ""
+    obstacle    why the script cannot be resumed anywhere after the item `obstacle_at`; or ""
+    output      the file or command that gets the results; None for stdout
     reports     the dot-commands that are switched on, and write something about each statement, such as "changes"
     needs       the ProcessStates so far, and which items use them (see needs.py)
 
@@ -107,7 +108,9 @@ class Ledger:
         # Few scripts need these, so they are made on first use.
         self._temporary: TemporaryTracker | None = None
         self._computed: ComputedValues | None = None
-        self._deferred_at = 0  # the item that has set defer_foreign_keys, until a transaction ends
+        # The item that has set PRAGMA defer_foreign_keys. That setting ends with the transaction, and the item is then
+        # removed from `repeats`.
+        self._deferred_at = 0
         self._scripts: dict[str, int] = {}  # the files whose items were counted, and the first item that read each
         self._written: dict[str, int] = {}  # files, and the last item that wrote each
 
@@ -157,7 +160,7 @@ class Ledger:
             self.repeats[self.number] = Replay(self.place, action)
 
     def obstruct(self, reason: str, since: int = 0) -> None:
-        """The script cannot be resumed behind the current item, or behind the item `since`."""
+        """The script cannot be resumed after the item `since`, by default the current one. The earliest item wins."""
         since = since or self.number
         if not self.obstacle or since < self.obstacle_at:
             self.obstacle, self.obstacle_at = reason, since
@@ -204,8 +207,8 @@ class Ledger:
     def changes(self, counters: Iterable[str] = ()) -> None:
         """The item may change a database, and set these counters, such as last_insert_rowid().
 
-        total_changes() adds up all changes, so its state stays that of the first item that has changed something. So
-        does the total that `.changes on` shows.
+        Each counter gets a new state, except total_changes(). That one adds up all changes, so it keeps the state from
+        the first item that has changed something. The same holds for the total that `.changes on` shows.
         """
         self.set_at, self.changed_at = 0, self.number
         self._end_freshness()
@@ -225,6 +228,7 @@ class Ledger:
         return self._temporary is not None and self._temporary.use(text, self.number, only_reads)
 
     def _note_uses(self, statement: Statement) -> None:
+        """Record which states the statement uses, such as computed parameters, counters and temporary objects."""
         sql, needs = statement.sql, self.needs
         if self._computed is not None and self._computed.use(sql, self.number):
             self._end_freshness()
@@ -237,6 +241,7 @@ class Ledger:
             needs.use(_TOTAL_SHOWN, self.number)
         if statement.verb == "VACUUM":
             needs.use(_PENDING_PRAGMA, self.number)
+        # Transaction control uses no tables, and a PRAGMA counts only if it reads, as table_info does.
         if not (statement.control or statement.pragma) or statement.reads:
             self.names(sql, only_reads=statement.reads)
 
@@ -342,8 +347,9 @@ class Ledger:
             self.writes(output.path)
 
     def shows(self) -> None:
-        """The item may write results. If the output cannot be appended to, it becomes a ProcessState.
+        """The item may write results.
 
+        If the output cannot be appended to, its first result makes it a ProcessState, which each later result uses.
         The item that has opened the output does not count as writing to it.
         """
         output = self.output

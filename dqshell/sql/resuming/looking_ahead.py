@@ -13,10 +13,10 @@ and about the scripts that they `.read`. None of them is run.
 
 A state is *lacking* if an item before `first` has made it. It is *missed* if `first` or a later item also uses it.
 
-If the rest cannot be read yet, it may need any lacking state. That is tolerated only for a *guarded* state, without
-which a statement fails instead of silently doing something else. The value of last_insert_rowid() is guarded, because a
-resumed session refuses to read it. A temporary table is not guarded, because its name could then mean an ordinary
-table.
+If the rest cannot be read yet, it may need any lacking state. The script can then be resumed only if all lacking states
+are *guarded*. A state is guarded if a statement that lacks it fails, instead of silently doing something else. The
+value of last_insert_rowid() is guarded, because a resumed session refuses to read it. A temporary table is not guarded,
+because its name could mean an ordinary table in the resumed run.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class LookAhead:
     def what_is_missing(
         self, pending: Item | None, sources: Sequence[ScriptPieces], later: Sequence[NestedInput]
     ) -> str:
-        """Say what that run would lack, and may need; "" if nothing.
+        """Say what a run that begins with the item `first` would lack, and may need; "" if nothing.
 
         `sources` are the open scripts, with the innermost last, and `later` the inputs after them. A run that has
         stopped passes None for `pending`. A resumed run that is about to begin passes its first item, which the ledger
@@ -141,9 +141,11 @@ class LookAhead:
     def _may_change(self, path: str) -> bool:
         """Whether an item may change the file before its turn comes, so that its present content proves nothing.
 
-        Any shell command from `first` on may do so; `ledger.shell_at` is the number of the last one. Few really do. So
-        that risk is accepted if the only unguarded states that are lacking are parameters (`ledger.computed.states`),
-        because a statement fails if its parameter has no value.
+        That is so if an item from `first` on is known to write the file. It is also assumed if one of these items runs
+        any shell command; `ledger.shell_at` is the number of the last one that does.
+
+        But few shell commands really change a script. So they are ignored if all that is at stake are parameters
+        (`ledger.computed.states`), because a statement fails if its parameter has no value.
         """
         ledger = self._ledger
         if ledger.has_written(path, self._first):

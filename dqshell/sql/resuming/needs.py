@@ -37,7 +37,7 @@ class Needs:
         return [name for known, name in self.states if known == kind]
 
     def use(self, key: Key, number: int) -> bool:
-        """The item `number` uses this state, if it exists. Returns whether it does."""
+        """Record that the item `number` uses this state, if the state exists. Returns whether it exists."""
         state = self.states.get(key)
         if state is not None:
             self._last_uses[state] = number

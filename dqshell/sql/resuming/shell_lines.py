@@ -54,8 +54,8 @@ def replaces_file(line: str) -> bool:
 def can_be_continued(line: str) -> bool:
     """Whether two runs, each with a part of the input, add to a file what one run would.
 
-    That is known of a plain `cat`, of `cat >> FILE`, and of a compression program that has only options as its
-    arguments, and appends to a file.
+    That is known of three commands: a plain `cat`, `cat >> FILE`, and a compression program that appends to a file and
+    has only options as its arguments, such as `gzip -9 >> FILE`.
     """
     words = _words(line)
     if words[-2:-1] == [">>"]:
@@ -68,7 +68,10 @@ def can_be_continued(line: str) -> bool:
 
 
 def files_changed(line: str) -> list[str]:
-    """The files that the command evidently writes or removes. It may change others, too."""
+    """The files that the command evidently writes or removes. It may change others, too.
+
+    These are the word after each `>` or `>>`, and the arguments of the programs in _CHANGE_FILES.
+    """
     words = _words(line)
     changed = []
     program = before = ""

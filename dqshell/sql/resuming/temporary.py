@@ -8,8 +8,8 @@ reports each item, which is a statement or a dot-command, to the tracker:
     3  DROP TABLE ids;                    uses and ends it, so the script can be resumed from 4 on
 
 A table, view or index counts as used if a statement has its name as a token. An attached database counts as used by any
-statement that works on tables, and a temporary trigger by any of those that may write. A ROLLBACK brings back the
-objects that existed when the transaction began.
+statement that works on tables. A temporary trigger counts as used by any statement that may write to a table. A
+ROLLBACK brings back the objects that existed when the transaction began.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ class TemporaryTracker:
         Returns whether it may use one of the objects.
         """
         used = [(_NAMED, name) for name in self.needs.names(_NAMED) if _has_name(text, name)]
-        idle = self._trigger_tables if only_reads else {}  # a query sets off no trigger
+        idle = self._trigger_tables if only_reads else {}  # the triggers to leave out, because a query fires none
         used += [(_UNNAMED, name) for name in self.needs.names(_UNNAMED) if name not in idle]
         for key in used:
             self.needs.use(key, number)

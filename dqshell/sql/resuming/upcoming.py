@@ -72,9 +72,10 @@ class ScriptPieces:
         return items
 
     def further(self, may_wait: bool) -> Iterator[Item]:
-        """The items after those `at_hand`.
+        """The items after those `at_hand`, which are read ahead if necessary.
 
-        Raises InputNotVisible if there are too many, or if a pipe is still being written and `may_wait` is false.
+        Raises InputNotVisible if there are too many, if reading fails, or if a pipe is still being written and
+        `may_wait` is false.
         """
         size = 0
         for text, items in list(self._ahead):
