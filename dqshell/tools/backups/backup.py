@@ -64,7 +64,7 @@ class Manifest:
 
     database: str  # its name
     node: str  # the address of the node that it came from
-    role: str  # the node's role: "leader", "voter", ...
+    role: str  # the node's role: "leader", "voter", ...; "running" or "stopped" for a backup from its directory
     time: str  # when it was requested (UTC, ISO 8601)
     size: int  # in bytes; of a compressed backup, as it is stored
     sha256: str  # in hex
@@ -115,9 +115,10 @@ def publish(
 def check_copy(
     main: AtomicFile, database: str, source: str, check: Callable[[], IntegrityResult], notice: Notice, advice: str
 ) -> None:
-    """Check a whole copy, which is kept whatever the result.
+    """Run `check` on a complete copy, and report the result. The copy is kept in every case.
 
-    If it is damaged, it gets its name but no manifest, and Error is raised with this advice.
+    A damaged copy gets its final name but no manifest, and Error is raised with `advice`. If this machine fails during
+    the check, the user only gets a notice. `source` says in messages where the copy came from.
     """
     try:
         integrity = check()
@@ -262,8 +263,9 @@ def extract(
     directory does not have the database. If the database is damaged, the readable part is written without a manifest,
     and Error is raised, too.
 
-    A `PackedFolder` is an archive. `why_running` is empty if the node is stopped. `directory.lost` has the entries that
-    damage makes unreadable.
+    `place` says where the data directory is. Its `files` are a `PackedFolder` if it is an archive. `why_running` is
+    empty if the node is stopped. `directory.has_all_pages` is False if the snapshot that is needed is damaged, and
+    `directory.lost` has the entries of the log that damage makes unreadable.
     """
     # These are imported here, because they are slow to import, and a backup from a node does not need them.
     from ...data_directory.directory import read_directory
@@ -281,7 +283,7 @@ def extract(
             with stable_files(place.files) as (files, why_running):
                 directory = read_directory(files, pages)
             if isinstance(place.files, PackedFolder) and not directory.has_all_pages:
-                # By default, an archive shows only its newest snapshot. An older one, or the log, may replace that.
+                # By default, an archive shows only its newest snapshot. An older one, or the log, may be intact.
                 directory = read_directory(place.files.during(0, END_INDEX), pages)
             directory.files = place.files  # those of `stable_files` are closed now
             if database in pages.bytes and not pages.bytes[database]:

@@ -64,8 +64,8 @@ class BatchedRestore:
         """Load the staged tables, and swap them. Raises Error, whose outcome is that of the swap.
 
         `old_size` is the size of the old content, and `made_tokens` says that the table of commit tokens was created
-        for this restore. Both are stored in the database, so that a later run can clean up if this one stops.
-        `commit` with `again` repeats a transaction once if it was certainly lost.
+        for this restore. Both are stored in the database, so that a later run can clean up if this one stops. With
+        `again=True`, `commit` repeats a transaction once if it was certainly lost.
         """
         try:
             self._session.commit(partial(self._begin, old_size, made_tokens), again=True)
@@ -85,6 +85,7 @@ class BatchedRestore:
             raise self._stopped_by(error) from None
 
     def _begin(self, old_size: int, made_tokens: bool) -> None:
+        """Do the work of the first transaction: create this restore's marker table, and the empty staged tables."""
         self._loading.check_unchanged(self._replaces)
         if self._empties:
             self._empty_the_database()
@@ -93,6 +94,7 @@ class BatchedRestore:
             self._loading.make(item.sql, self._staging.definition(item))
 
     def _empty_the_database(self) -> None:
+        """Drop the old content, and record that in the table UNFINISHED, with the paths of the file and of `saved`."""
         run = self._session.run
         self._session.drop(self._session.objects())
         run(f"CREATE TABLE {UNFINISHED} (file TEXT, saved TEXT)")
@@ -177,7 +179,8 @@ class BatchedRestore:
 def _outcome(error: Error | Cancelled) -> Outcome:
     """Whether the transaction that this error has stopped was applied.
 
-    An interrupt has a `doubt` if it came while an error of unknown outcome was being handled.
+    Cancelled means that the user has interrupted. That leaves the transaction not applied, unless the interrupt came
+    while an error of unknown outcome was being handled. Its attribute `doubt` is set in that case.
     """
     if isinstance(error, Cancelled):
         return Outcome.UNKNOWN if error.doubt else Outcome.NOT_APPLIED

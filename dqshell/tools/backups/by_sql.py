@@ -6,14 +6,14 @@ shrunk, so dump.py falls back on this module.
 Pages give the same file as DUMP, but only servers whose SQLite has the table sqlite_dbpage can send them. Rows give the
 same content in a new file, as VACUUM does. Each copy shows one moment. dump.py chooses among them.
 
-A node sends a result of less than 4 KB only after its query has ended. If it cannot deliver a larger one, because we
-were killed or cut off, that query never ends, and crashes the node later (releases.DIES_OF_READERS). So the pages of
-the database are read in pieces below that size.
+A node sends a result of less than 4 KB only after its query has ended. With a larger result, the query stays open while
+the node sends. If dqshell is killed or cut off meanwhile, that query never ends, and crashes the node later
+(releases.DIES_OF_READERS). So the pages of the database are read in pieces below that size.
 
 A long read transaction is dangerous, too. The argument `with_lock` avoids it: the server first copies everything into
-temporary tables while we hold the write lock (`store` in locked_copy.py), and we then read these tables. They have the
-"stored" pages or rows. `store` takes queries, each a `Subquery` with the columns c0, c1, ..., and returns one table's
-name for each.
+temporary tables while we hold the write lock (`store` in locked_copy.py), and we then read these tables. The pages or
+rows in these tables are called "stored". `store` takes queries, each a `Subquery` with the columns c0, c1, ..., and
+returns one table's name for each.
 """
 
 from __future__ import annotations
@@ -38,13 +38,16 @@ from .locked_copy import store
 
 _PIECE_BYTES = 4000  # bytes of the file in one result
 _PIECES_PER_ROUND_TRIP = 256
-# A piece may reach into the next page. Parameters: the page, the place in it, and the bytes from each of the two pages.
+# A piece may reach into the next page. ?1 is the number of the page, and ?2 the position at which the piece begins
+# there, counted from 1. ?3 and ?4 are the numbers of bytes to take from that page and from the next one.
 _READ_PIECE = """SELECT (SELECT substr(data, ?2, ?3) FROM sqlite_dbpage WHERE pgno = ?1) AS _,
     (SELECT substr(data, 1, ?4) FROM sqlite_dbpage WHERE pgno = ?1 + 1) AS _"""
 
 # Stored pages are sent many to a row, because a server sends each row by itself, which costs more than a page does.
 _PAGES_PER_ROW = 250
 _PAGES_PER_RESULT = 8 * _PAGES_PER_ROW  # stored pages in a result; an interrupt waits for its end
+# Each row of this query has {0} pages, beginning with page n. {1} has a _STORED_PAGE for each, and n runs from ?1 to
+# ?2.
 _PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
 _STORED_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
 _ALL_PAGES = Subquery("SELECT data FROM sqlite_dbpage", 1)
@@ -123,12 +126,14 @@ def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[lis
     def request_for(offset: int) -> QuerySql:
         page, place = divmod(offset, page_size)
         in_this_page = min(length, page_size - place)
+        # 0 is the id of the connection's database. SQLite counts pages and bytes from 1.
         return QuerySql(0, _READ_PIECE, (page + 1, place + 1, in_this_page, length - in_this_page))
 
     offsets = range(0, pages * page_size, length)
     for first in range(0, len(offsets), _PIECES_PER_ROUND_TRIP):
         requests = [request_for(offset) for offset in offsets[first : first + _PIECES_PER_ROUND_TRIP]]
-        leader.foresee(*[(request, 0) for request in requests])  # sends them all; the loop only reads the answers
+        # `foresee` sends all requests at once, so the loop only reads the answers. 0 is the version of their format.
+        leader.foresee(*[(request, 0) for request in requests])
         pieces: list[object] = []
         for request in requests:
             [row] = _query(leader, request.sql, request.params).fetchall()
@@ -204,7 +209,10 @@ class _RowCopy:
         self._build(objects, columns, stored)
 
     def _plan(self) -> tuple[list[SchemaObject], dict[str, list[str]], list[Subquery]]:
-        """The rows of the schema, the columns of each table, and the queries: for the settings, and for each table."""
+        """Return the objects of the schema, the columns to copy by table, and the queries that read the data.
+
+        The first query reads the settings. One query for each table follows, in the order of the dictionary of columns.
+        """
         schema = SchemaReader(lambda sql, params: _fetch_all(self._leader, sql, *params))
         objects = schema.objects()
         # sqlite_sequence comes last, because other INSERTs change it.

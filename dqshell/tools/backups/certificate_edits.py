@@ -50,8 +50,9 @@ class CertificateEdits:
     def replace(self, live: Roster, pairs: Sequence[Pair]) -> Iterator[Edit]:
         """Add the certificates that the backup lacks, in place of the former ones of the same members.
 
-        The fingerprint of each added certificate is first deleted from the table, too. The backup may have it without
-        its certificate, or as that of a client which has become a member since.
+        Any entry with the fingerprint of an added certificate is deleted first. The backup may have such an entry
+        without the certificate's text, or for a client that has become a member since. Entries that both sides have get
+        their present names.
         """
         trust, saved = self._trust, self._saved
         added = missing_certificates(saved, live)
@@ -73,8 +74,9 @@ class CertificateEdits:
         """The fingerprints of the backup's entries that the `added` certificates replace.
 
         The candidates are the `former` entries, which the backup has and the cluster lacks. The cluster may have lost
-        one by accident, so a candidate is deleted only if its name shows that it is replaced. That name is either the
-        name of an added entry, or the name that the member of such an entry had in the backup.
+        one by accident, so a candidate is deleted only if its name shows that it is replaced. For example, an added
+        entry named web replaces a candidate named web. If the member web is called node2 in the backup, the entry
+        replaces a candidate named node2, too.
 
         But an entry keeps the name with which its member joined, so it may match neither name of a renamed member.
         Therefore, if there are enough added entries for all members in `pairs`, every candidate is deleted, except
@@ -101,7 +103,11 @@ class CertificateEdits:
             yield sql, [fingerprint]
 
     def _cascade(self, table: str, condition: str, followed: Sequence[ForeignKey] = ()) -> Iterator[str]:
-        """The statements that delete some rows, after those that depend on them in the tables that we know."""
+        """Yield the statements that delete the rows of `table` that meet `condition`.
+
+        The rows that refer to them are deleted first, but only in the tables that we know (`_dependents`). `followed`
+        has the foreign keys that have led to this table.
+        """
         for key in self._source.schema.foreign_keys_to(table):
             if key.table in self._dependents and key not in followed:  # a table may refer to itself
                 parents = f"SELECT {quoted(key.parent_columns[0])} FROM {table} WHERE {condition}"

@@ -18,6 +18,7 @@ LOGS = ("-wal", "-journal")
 
 
 def beside(path: str, suffix: str) -> str:
+    """The path of the file's companion with this suffix. If `path` is a link, the companion is beside its target."""
     return (os.path.realpath(path) if os.path.islink(path) else path) + suffix
 
 
@@ -27,7 +28,11 @@ def logs_of(path: str) -> list[str]:
 
 
 def manifest_of(path: str) -> str:
-    """The path of the manifest. Stores such as git-annex make each file a link, and so have it beside the link."""
+    """The path of the manifest, which normally lies beside the real file.
+
+    Stores such as git-annex make each file a link, and so have the manifest beside the link. That path is returned if a
+    manifest exists only there.
+    """
     real = beside(path, ".json")
     if not os.path.lexists(real) and os.path.lexists(path + ".json"):
         return path + ".json"
@@ -40,7 +45,7 @@ def reading_options(path: str) -> str:
 
 
 def check_logs_are_readable(path: str) -> None:
-    """Raise Error with the cause. SQLite would only say that it is unable to open the database."""
+    """Raise Error with the cause if a log cannot be read. SQLite would only say that it cannot open the database."""
     for log in filter(os.path.isfile, logs_of(path)):
         with explained("read", log, sudo=True):
             os.close(os.open(log, os.O_RDONLY))

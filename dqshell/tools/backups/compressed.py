@@ -73,7 +73,7 @@ def why_not_sqlite_file(path: str) -> str:
 
 
 def check_head(path: str, name: str) -> bytes:
-    """Return the first bytes of what a file contains. `name`: what messages call it. Raises Error.
+    """Return the first bytes of a file's content, unpacked if necessary. `name`: what messages call it. Raises Error.
 
     A backup whose first bytes are damaged would be mistaken for another kind of file. So this also raises Error if they
     are zeros, or differ from a known signature in a single bit.

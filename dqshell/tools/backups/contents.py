@@ -114,7 +114,7 @@ class FileValues:
         return f"CASE {column} {' '.join(cases)} ELSE {column} END" if cases else ""
 
     def insert(self, table: str, columns: Sequence[str], encoding: str, prefix: str) -> tuple[str, str]:
-        """The SQL before and after the `rows` of a table.
+        """Return the parts of a table's INSERT that come before and after the rows of parameters.
 
         `encoding` is that of the database that is restored into. `prefix` is put before the table's name there.
         """
@@ -156,12 +156,13 @@ class FileValues:
                 yield f"{table}.{unquoted(column)}"
 
     def _packed(self, table: str, columns: Sequence[str], encoding: str) -> Sequence[int]:
-        """The positions of the columns whose texts travel as blobs."""
+        """The positions of the packed columns: those with a NUL if file and database are UTF-8, and otherwise all."""
         if self.encoding == encoding == UTF8:
             return [place for place, column in enumerate(columns) if column in self._with_nul.get(table, ())]
         return range(len(columns))
 
     def _pack(self, row: Sequence[Value], places: Sequence[int], encoding: str) -> list[Value]:
+        """Pack the values at these positions of a row. `rows` has selected their texts as hex digits."""
         values = list(row)
         for place in places:
             value = values[place]

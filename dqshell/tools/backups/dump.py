@@ -2,8 +2,9 @@
 
 `dump`, `backup` and `compare` get their copies here. The simple way is DUMP, the protocol's request for both files. But
 dqlite 1.18.3 and later crash on it if the database has shrunk, as by VACUUM, since their last checkpoint (see
-driver/quirks/shrinking.py). This is the only place that asks such a server for a user's database. It reads the size and
-history of the database, its Shape, from the leader, and then chooses:
+driver/quirks/shrinking.py). This module is the only one that asks such a server for a user's database. It first asks
+the leader for the database's `Shape`: its size, whether it has auto_vacuum, and whether it may have been vacuumed. Then
+it chooses:
 
     node      database                            how
     leader    below 4 MB                          its pages by SQL, in a short read transaction
@@ -15,7 +16,7 @@ history of the database, its Shape, from the leader, and then chooses:
     follower  not known to be safe                refused
 
 A checkpoint moves the changes from the write-ahead log (WAL) into the main file. Some leaders cannot send pages by SQL.
-Such a leader gets DUMP where that is known to be safe. Where it is not, a backup copies the rows of each table instead.
+Such a leader gets DUMP if that is known to be safe. Otherwise, a backup copies the rows of each table instead.
 """
 
 from __future__ import annotations
@@ -85,7 +86,7 @@ class CopyOptions:
     readonly   the write lock must not be taken
     databases  the databases that are known to exist. To check any other name, some nodes must make a second copy
     preparing  the seconds that a node may take to send its first byte; None for the default
-    may_lock   False if a copy of only the leader is of no use, and so is not worth the write lock
+    may_lock   False if the command needs copies of the followers too, so that the leader's alone is not worth the lock
     """
 
     listener: Listener = field(default_factory=Listener)
@@ -151,7 +152,7 @@ def fetch(
         begun      is called as soon as the content of the copy is fixed, which may be before it has arrived. The
                    default, `bool`, does nothing
         unsafe     send DUMP even if that may crash the node
-        rows_to    the path of `main`, if a new file with the same rows will do where nothing else is safe
+        rows_to    the path of `main`, to allow a copy row by row if no other way is safe; "" forbids such a copy
         has_it     the node has sent this database before, so the name need not be checked again
     """
     check_database(database)
@@ -253,14 +254,16 @@ class _Copy:
         self._options = options
         self._throttle = Throttle()
         self._preparing = options.preparing or max(connection.timeout, FIRST_BYTE_WAIT_SECONDS)
-        self._silence = 3 * connection.timeout + 10  # seconds during a copy; enough to tell whether it is the network
+        # The seconds that the node may stay silent once the copy has begun: enough to tell whether the network is at
+        # fault.
+        self._silence = 3 * connection.timeout + 10
 
     def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
         """Make the copy, and return the sizes of both files.
 
-        With `must_lead`, a node that runs no query is refused. Only a query shows that a leader has applied its whole
-        log, which `apply_log` makes it do. `unsafe` skips the choice of a safe way, `rows_to` allows a copy of the rows
-        to that path, and `has_it` skips the check that the node does not confuse the name with another.
+        With `must_lead`, the node is refused unless it answers a query, which only a leader does. A leader answers DUMP
+        before it has applied its whole log, but a query only afterwards, so `apply_log` first sends it a query. `fetch`
+        explains `unsafe`, `rows_to` and `has_it`.
         """
         connection = self._connection
         database = self._database
@@ -282,7 +285,11 @@ class _Copy:
             connection.timeout = self._network.timeout
 
     def _attempt(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
-        """Copy the database in the way that is safe now. Raises Busy."""
+        """Copy the database in the way that is safe now. Raises Busy.
+
+        `releases.may(FLAW)` says that the node's release of dqlite may have that flaw. If DUMP may crash the node, a
+        follower is checked first, and a leader is copied with queries where necessary. All other copies use DUMP.
+        """
         connection = self._connection
         releases = identify(connection)
         refusal = self._refusal_of_sql()
@@ -294,6 +301,7 @@ class _Copy:
                 self._check_follower()
             elif sizes := self._copy_by_sql(rows_to):
                 return sizes
+        # Old releases compare only the beginnings of names, so a follower could send `library` in place of `lib`.
         if not (leads or has_it) and releases.may(COMPARES_BEGINNINGS) and self._is_confused():
             raise no_database(connection, self._database)
         _log.debug("copying %s from %s with a DUMP request", self._database, connection.address)
@@ -307,7 +315,7 @@ class _Copy:
         return found_by(*question, preparing=self._preparing) != self._database
 
     def _refusal_of_sql(self) -> Failure | None:
-        """Why the node runs no query; None if it does, and so leads. Raises Busy."""
+        """Send a trivial query. Returns None if the node answers, and so leads, or else its refusal. Raises Busy."""
         with _before_the_copy():
             answer = self._connection.ask(QuerySql(0, "SELECT 1"))
         if not isinstance(answer, Failure):
@@ -326,7 +334,7 @@ class _Copy:
                     "Use the command `backup` instead, and let it choose the node. It can copy from the leader in a "
                     f"safe way.\nIf you need a copy from this very node, prevent the crash first:\n{cure}"
                 )
-            else:  # as for `compare`, to which a copy of only the leader is of no use
+            else:  # as for `compare`, which needs copies of the followers, too
                 advice = (
                     f"If you only want to know whether a voter lags behind, run:\n  {prove}\n"
                     f"To compare the data, prevent the crash first:\n{cure}"
@@ -348,7 +356,8 @@ class _Copy:
     def _check_follower(self) -> None:
         """Refuse a DUMP from a follower, unless its leader shows that it is safe.
 
-        Only a leader runs SQL. Its answer holds for the nodes that follow it, and have caught up.
+        Only a leader runs the query for the Shape. Its answer also holds for its followers that have caught up. A
+        node's weight carries its restart marker, if it has one.
         """
         follower = self._connection
         _, mark = split_weight(follower.describe().weight)
@@ -393,15 +402,20 @@ class _Copy:
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
     def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:
-        """Copy the leader's database with queries. Returns None if DUMP is to be used instead.
+        """Copy the leader's database with queries, and return the sizes. Returns None if DUMP is to be used instead.
 
-        `shape.is_large` means at least CHECKPOINT_PAGES (4 MB), and also no auto_vacuum. `may_await_checkpoint`: the
-        database was perhaps vacuumed, and is so small that a reader may have kept that VACUUM in the WAL.
-        `shape.danger` says why DUMP may crash the node, or is "".
+        The `shape` of the database decides:
+
+            is_large              it has at least CHECKPOINT_PAGES (4 MB), and no auto_vacuum
+            may_await_checkpoint  it was perhaps vacuumed, and is so small that a reader may have kept that VACUUM in
+                                  the WAL
+            danger                why DUMP may crash the node, or ""
 
         `copy_pages_if_idle` takes no lock, and gives up as soon as somebody commits. That commit has run the
-        checkpoint, so DUMP is used if the database still `is_large`. A leader that cannot send pages gets DUMP, too,
-        unless there is a `danger`. In that case, its rows are copied if `rows_to` allows it, or the copy is refused.
+        checkpoint, so DUMP is used if the database still `is_large`.
+
+        A leader that cannot send pages (`has_pages` is False) gets DUMP, too, unless there is a `danger`. With a
+        danger, its rows are copied if `rows_to` allows that, and otherwise the copy is refused.
         """
         leader = self._connection
         main = self._files[0]

@@ -86,7 +86,7 @@ class TableFiller:
         first, size = [], _PAGE_BYTES
         for row in rows:
             first.append(row)
-            size += max(size_of(row), MAX_BATCH_BYTES // MAX_BATCH_ROWS)  # which also limits the number of rows
+            size += max(size_of(row), MAX_BATCH_BYTES // MAX_BATCH_ROWS)  # the minimum limits the number of rows
             if size >= MAX_BATCH_BYTES:
                 insert(chain(first, rows))
                 return MAX_BATCH_BYTES
@@ -97,8 +97,8 @@ class TableFiller:
     def _insert(self, table: str, columns: Sequence[str], prefix: str, rows: Iterable[Row]) -> None:
         """Insert rows into the table whose name is `prefix` and `table`.
 
-        `around` is the SQL before and after the rows. With `careless`, Bulk sets no savepoints. It needs them only to
-        leave out a bad row, and here a bad row ends the whole transaction.
+        `around` is the SQL before and after the rows. Bulk sends many rows in one INSERT. With `careless`, it sets no
+        savepoints. It needs them only to leave out a bad row, and here a bad row ends the whole transaction.
         """
         around = self._contents.insert(table, columns, self._encoding, prefix)
         if len(columns) > MAX_PARAMS:

@@ -4,13 +4,13 @@ DUMP is the protocol's request for a copy of a database. Some releases crash on 
 checkpoint, which they make after 1,000 written pages (see driver/quirks/shrinking.py). The leader's answers show when
 that is over, but a follower runs no SQL, and may lag behind.
 
-The follower is in danger only if it lacks everything by which the database has grown beyond 1,000 pages. That is likely
-only if the database is not much larger, as after shrinking.GROW. So dump.py copies a database of 3,000 pages at once,
-but for one of 1,200 pages, it first waits here for one election timeout.
+The follower is in danger only while its own copy of the database is still below 1,000 pages. That is likely only if the
+leader's copy is not much larger, as after the SQL that dqshell advises to make DUMP safe (shrinking.GROW). So dump.py
+copies a database of 3,000 pages at once, but for one of 1,200 pages, it first waits here for one election timeout.
 
 A voter that gets no whole message from its leader stops naming that leader after the election timeout. So a voter that
-still names it after the wait has received what was on its way. This is no proof: it may be working through a long
-backlog. A stand-by gives no such sign, and is only given the time.
+still names it after the wait has received what was on its way. This is no proof: the voter may be working through a
+long backlog. A stand-by never names a leader, so dqshell can only wait for the same time.
 """
 
 from __future__ import annotations
@@ -60,7 +60,11 @@ class Followers:
         self._deadlines: dict[tuple[str, int], Deadline] = {}  # by database and schema version, which a VACUUM raises
 
     def keeps_up(self, follower: Connection, database: str, shape: Shape) -> bool:
-        """False if the follower loses its leader while we wait. `shape` is the leader's. Raises DatabaseError."""
+        """Give the follower time to catch up. Returns False if it loses its leader meanwhile. Raises DatabaseError.
+
+        `shape` has the size and the schema version of the database on the leader. All followers share one deadline, so
+        a command that copies several of them waits only once.
+        """
         if not self._deadlines:  # warn only once for each command
             self._listener.danger(
                 f"after a VACUUM of {database!r}, a copy could crash a follower that still lags. dqshell asks no "

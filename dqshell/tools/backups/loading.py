@@ -82,7 +82,7 @@ class BackupLoader:
             self.make(sql)
 
     def make(self, sql: str, staged: str = "") -> None:
-        """Run a CREATE statement of the file, or else `staged`, which is that statement with temporary names."""
+        """Run the CREATE statement `sql` of the file. If given, `staged` runs instead: it has the temporary names."""
         self.session.progress(f"creating {' '.join(sql.split())[:60]}")
         try:
             self.session.run(staged or sql)

@@ -23,7 +23,10 @@ _FILE_ERROR_CODES = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
 
 
 def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
-    """Returns a table for each result, with the columns c0, c1, ..., and rowids from 1 on. Raises Error."""
+    """Store the result of each query in a temporary table, and return the names of these tables. Raises Error.
+
+    Each table has the columns c0, c1, ..., and rowids from 1 on.
+    """
     tables = [f"temp.dqshell_stored_{number}" for number in range(len(queries))]
     # Never in memory, because a node's allocator keeps what is freed.
     leader.exec("PRAGMA temp_store=FILE")
@@ -36,6 +39,7 @@ def store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
         )
         raise error.amended(advice=advice, statement=None) from None
     except DatabaseError as error:
+        # The lowest byte of an extended result code is SQLite's primary code.
         if (error.code or 0) & 0xFF not in _FILE_ERROR_CODES:
             raise
         raise Error(

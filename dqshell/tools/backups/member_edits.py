@@ -32,7 +32,10 @@ def set_column(table: str, column: str, pairs: Sequence[Pair]) -> Iterator[Edit]
 
 
 def lower_versions(table: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
-    """Lower each listed version to the present one. A member does not start while another is listed as newer."""
+    """Lower each member's version in the backup to its present one, if the backup's is higher.
+
+    A member does not start while another is listed as newer.
+    """
     for old, new in pairs:
         for column, number in new.version.items():
             if old.version.get(column, 0) > number:
@@ -40,7 +43,10 @@ def lower_versions(table: str, pairs: Sequence[Pair]) -> Iterator[Edit]:
 
 
 def renumber(identities: IdentityColumns, saved: Roster, pairs: Sequence[Pair], schema: SchemaReader) -> Iterator[Edit]:
-    """Change the ids, also in all rows that refer to them. Edits that go by the old ids must come first."""
+    """Give the members their present ids, also in all rows that refer to them.
+
+    Edits that go by the old ids must come first. `member.row` is a member's id in the application's table of members.
+    """
     ids = {old.row: new.row for old, new in pairs if old.row != new.row}
     if not ids:
         return
@@ -49,10 +55,11 @@ def renumber(identities: IdentityColumns, saved: Roster, pairs: Sequence[Pair], 
         if member.row not in ids and member.row in ids.values():  # it has left, and another one has its id
             highest += 1
             ids[member.row] = highest
+    # Each item is a table, its column with a member's id, and an SQL condition for the rows in which that applies.
     places = [(identities.table, "id", "true")]
     places += [(key.table, key.columns[0], "true") for key in schema.foreign_keys_to(identities.table)]
     places += [place for place in identities.references if place[0] in saved.tables]
-    # By way of negative numbers, so that no two rows have the same id in between.
+    # An id moves in two steps, such as 2 to -6 and then -6 to 5, so that no two rows have the same id in between.
     moves = [(old, -1 - new) for old, new in ids.items()] + [(-1 - new, new) for new in ids.values()]
     for table, column, condition in dict.fromkeys(places):
         update = f"UPDATE {quoted(table)} SET {quoted(column)} = ? WHERE {quoted(column)} = ? AND {condition}"

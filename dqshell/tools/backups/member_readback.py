@@ -38,7 +38,7 @@ def edit_and_check(
         return fault
     if not edits:
         return _lacking_identity(restored=saved, saved=saved, live=live)  # the backup is restored as it is
-    dangled = {}
+    dangled = {}  # by table, the foreign keys that are broken even before the edits
     for table in source.stored_tables:
         with suppress(Error):  # SQLite cannot check a key whose parent has no unique index; such a key never worked
             dangled[table.name] = _dangling_rows(source, table.name)
@@ -63,15 +63,17 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
     """Say which of the members' certificates the backup lacks, and dqshell cannot copy into it; or return "".
 
     `roster.certificates` has the entries by which the application trusts its members, by fingerprint. `entry.pem` is
-    the text of an entry's certificate, and `roster.pem(fingerprint)` looks that text up. Both are "" if none was found.
-    There are two obstacles:
+    the text of an entry's certificate, and `roster.pem(fingerprint)` looks that text up. Both are "" if no text was
+    found. There are two obstacles:
 
     1. The backup lacks an entry, and we have no text to copy. That is harmless if each member has its certificate in
        its own row (`member.certificate`), because no member depends on these entries then.
     2. `live.strays` are rows that seem to hold a member's certificate, in a table that dqshell does not know. Such a
        row is harmless if the backup has the same row, or if one of its values is a fingerprint whose certificate the
-       backup has. All are harmless if certificates were found in the known place, too, and the backup has them all,
-       because it was then made with the present members' certificates.
+       backup has.
+
+    The second check is skipped if the cluster has certificates in the known table, and the backup has all of those.
+    Such a backup was made with the present members' certificates.
     """
     missing = missing_certificates(saved, live)
     without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]

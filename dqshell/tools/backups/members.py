@@ -20,7 +20,8 @@ it would have no settings for the file's storage pools and networks.
 
 Both lists are `Roster`s. Their `trust` describes the table in which that release keeps the members' certificates, and
 is None if dqshell knows no such table there. A pair is one member as (`old`, `new`): in the file, and in the cluster.
-`known` is the application that the user's settings name, if any. A member `is_pending` if it has not finished joining.
+`known` is the application that the user's settings name, as with `-C lxd`, or None. A member `is_pending` if it has not
+finished joining.
 
 LXD 5.0, LXD 5.21 to 6.7, and LXD 6.8 and later each store the certificates in their own way, so they cannot be carried
 from one of these ranges to another. The members are compared only in the application's own database, and not in a
@@ -60,10 +61,10 @@ class MemberCheck:
         self._session = session
         self._source = source
         self._warn = warn
-        self._application = applications.PLAIN
-        self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id
-        self._compared: list[ListedMember] = []
-        self._reloading: Reloading | None = None
+        self._application = applications.PLAIN  # stands for an unknown application, until `reconcile` finds one
+        self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id; set by `_read_live`
+        self._compared: list[ListedMember] = []  # the cluster's members as `reconcile` has found them
+        self._reloading: Reloading | None = None  # set by `_compare`
 
     def reconcile(self) -> None:
         """Edit a temporary copy of `source` so that it has the present members, or raise Refused.
@@ -117,7 +118,9 @@ class MemberCheck:
             )
 
     def _read_live(self) -> Roster | None:
-        """The database's list, with only the members that run nodes of this cluster; None for a copy in a sandbox.
+        """Read the application's list of members, and keep only those that run nodes of this cluster.
+
+        Returns None if there is no list, or if it describes another cluster, as it does for a copy in a sandbox.
 
         A restore that has dropped the old content leaves the table UNFINISHED, with the path of a backup of that
         content in its second column, `saved`. The list is then read from this backup.
@@ -136,7 +139,8 @@ class MemberCheck:
         with session.network.connect(session.node or session.addresses[0]) as leader:
             self._nodes = {node.id: node.address for node in leader.cluster()}
         members = list(filter(self._has_node, live.members))
-        # The first node of most clusters has the same id, so that alone does not tell the cluster from a sandbox.
+        # The first node of most clusters has the same id. So members that match only by this id, and have no address,
+        # may be a copy in a sandbox. They count only if the user has named the application.
         if session.network.application is None and all(one.id in FIRST_IDS and not one.address for one in members):
             return None
         return replace(live, members=members) if members else None
@@ -144,7 +148,8 @@ class MemberCheck:
     def _has_node(self, member: ListedMember) -> bool:
         """Whether a member runs a node of this cluster.
 
-        The first node of most clusters has one of FIRST_IDS, so for such an id, the host must match, too.
+        `member.id` is its id in dqlite, or None if the application's list goes by addresses. The first node of most
+        clusters has one of FIRST_IDS, so for such an id, the host must match, too.
         """
         if member.id is None:
             return member.address in self._nodes.values()
@@ -154,6 +159,10 @@ class MemberCheck:
         return member.id not in FIRST_IDS or member.address in ("", host)  # Juju keeps no port, or no address
 
     def _compare(self, live: Roster) -> None:
+        """Apply the table at the top of this module to the file's members and the `live` ones. Raises Refused.
+
+        The `unpaired` members are only in the file, and the `joined` ones are only in the cluster.
+        """
         application, file = self._application, self._source.name
         saved = read_roster(self._source.query, application)
         if saved is None or not saved.members:
@@ -199,11 +208,13 @@ class MemberCheck:
     def _refuse_newer(self, saved: Roster, live: Roster) -> None:
         """Refuse a file from a newer release of the application than the members run.
 
-        A `release` is that of the newest member, as a tuple: the version of the schema comes first, and that of the API
-        last. `saved.schema` is the version of the file's own schema, or 0 if that is unknown.
+        `ours` is the release in the cluster, and `theirs` the one that the file needs. A `release` is that of the
+        newest member, as a tuple: the version of the schema comes first, and that of the API last. `saved.schema` is
+        the version of the file's own schema, or 0 if that is unknown.
 
         The application upgrades its data only when all members are upgraded. So if `saved.schema` is known, the file's
-        newest member does not count. The file then needs that version, or that of its oldest member if this is higher.
+        newest member does not count. The file then needs the higher of two schema versions: `saved.schema`, and that of
+        its oldest member.
         """
         ours, theirs = live.release, saved.release
         if self._application.identities:  # a newer API is no obstacle, because `_keep_identities` lowers that version
@@ -329,6 +340,7 @@ class MemberCheck:
         )
 
     def _without_identities(self) -> str:
+        """The advice for an application whose members dqshell cannot edit in a backup, such as Juju."""
         return (
             "Use a backup that was made with the present members, or recover the old cluster from an archive. "
             "A restore into a cluster with other members was not tested with "

@@ -27,13 +27,15 @@ class Reloading:
     application: Application
     is_older: bool = False  # the file is from before the end of an upgrade
     patches: Sequence[Patch] = ()  # those that the members have applied, and that the file lacks
-    is_half_upgraded: bool = False  # the cluster, not the file
+    is_half_upgraded: bool = False  # only some members of the running cluster have the new release
 
     @classmethod
     def after_comparing(cls, application: Application, source: SqliteFile, saved: Roster, live: Roster) -> Reloading:
         """`saved` was read from the file `source`, and `live` from the cluster. Raises Error."""
         is_older = saved.oldest_release < live.oldest_release or saved.schema < live.schema
-        noted = application.patches_here()  # after an earlier restore, the tables no longer tell
+        # The schema version tells which patches the members have applied, but an earlier restore may have lowered that
+        # version. So the record in this machine's files counts, too.
+        noted = application.patches_here()
         applied = [patch for patch in application.patches if live.schema >= patch.since_schema or patch.name in noted]
         lacking = [patch for patch in applied if _lacks(source, patch)]
         return cls(application, is_older, lacking, is_half_upgraded=bool(not_upgraded(live.members)))
@@ -71,4 +73,5 @@ class Reloading:
 
 
 def _lacks(source: SqliteFile, patch: Patch) -> bool:
+    """Whether the file has the tables that the patch changes, and the patch's own query finds the change missing."""
     return set(patch.tables).issubset(source.content) and bool(source.query(patch.is_missing_sql, [])[0][0])

@@ -130,8 +130,8 @@ class Restore:
     replaces    the tables and views that are dropped
     unfinished  the marker tables of other restores (see unfinished.py), whose tables are dropped, too
     no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
-    must_save   the caller must back up the old content first. It need not if `replaces` has UNFINISHED, the table
-                that shows that the content is only what an unfinished restore has left
+    must_save   the caller must back up the old content first. False if `replaces` has the table UNFINISHED, because
+                the old content is then only what an unfinished restore has left
 
     `_plain` is the user's session, and `_session` is the RestoringSession around it. `_makes_tokens` says that the
     table of commit tokens does not exist yet, and is created for the batches.
@@ -154,6 +154,7 @@ class Restore:
         self._encoding, self._auto_vacuum = contents.encoding, 0  # of the database
         self._size = self._old_size = 0  # in bytes: of the database, and of its content
         self._makes_tokens = False
+        # A database `is_new` if nothing was ever written to it, so there is nothing to measure.
         if not session.is_missing() and not session.is_new():
             try:
                 self._measure()
@@ -164,6 +165,7 @@ class Restore:
         self.loading = BackupLoader(self._session, source, contents, self._encoding)
 
     def _measure(self) -> None:
+        """Read the database's `_encoding`, `_auto_vacuum` and `_size`, and the `_old_size` of its content."""
         [(encoding, *numbers)] = ask(
             self._plain,
             """SELECT encoding, auto_vacuum, page_count * page_size, (page_count - freelist_count) * page_size
@@ -179,9 +181,11 @@ class Restore:
         return self._old_size
 
     def _why_no_swap(self) -> str:
-        """Why the old content must be dropped first, or "". If it is small, one transaction can always replace it.
+        """Say why the old content must be dropped before the new one is loaded; "" if it can stay until the swap.
 
-        With auto_vacuum=FULL, the commit that drops the old tables would also move the new pages into the freed space.
+        Old content that fits into one transaction can always stay. Larger content cannot in two cases. With
+        auto_vacuum=FULL, the commit that drops the old tables would also move the new pages into the freed space. And
+        the old and the new content together must not make the database grow beyond MAX_OLD_AND_NEW_BYTES.
         """
         if not self.in_batches or not self.replaces or self._replaced_size() <= MAX_ONE_TRANSACTION_BYTES:
             return ""
@@ -209,7 +213,7 @@ class Restore:
         if not self.in_batches or not self.replaces or self._auto_vacuum == _AUTO_VACUUM_FULL:
             return
         # Free pages are used first. The file's rows may need fewer pages than they have there.
-        least = max(self._size, self.source.size)
+        least = max(self._size, self.source.size)  # the size afterwards if the old content is dropped first
         after = least if self.no_swap else max(self._size, self._old_size + self.source.size)
         now, where = readable_size(self._size), "in the memory of every node and in later backups"
         if readable_size(after) == now:
@@ -302,7 +306,9 @@ class Restore:
     def try_out(self) -> str:
         """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
 
-        If the database is missing and must not be created yet, the trial uses another database that is known to exist.
+        Opening a missing database creates it. That must be avoided in a read-only session, and on releases that a
+        second database may harm. The trial then uses another database that is known to exist, if there is one.
+
         Returns what was not checked, and why; or "".
         """
         plain = self._plain

@@ -32,7 +32,7 @@ from .unfinished import staged_among
 
 _log = Logger(__name__)
 
-# The order matters: `atomic` checks only the first. If a connection has that one, it has got the second, too.
+# The order matters: `atomic` checks only foreign_keys. A connection with that setting has got the later one, too.
 _SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")
 # Some builds of SQLite overwrite each freed page, which would make a commit as large as the old data.
 _KEEP_FREED_PAGES = "PRAGMA secure_delete=FAST"
@@ -69,7 +69,7 @@ class RestoringSession:
         return self._session.run(sql, params, **options)
 
     def set(self, pragma: str) -> None:
-        """Run a PRAGMA that only one transaction needs. The session does not report its loss after a reconnect."""
+        """Run a PRAGMA that only one transaction needs. A reconnect neither repeats it nor reports its loss."""
         setting = Statement(pragma)
         setting.is_local = False  # otherwise, the session would keep it, and set it again on later connections
         self._session.run(setting)
@@ -97,8 +97,9 @@ class RestoringSession:
     def commit(self, work: Callable[[], None], again: bool) -> None:
         """Do the work in a transaction. If that is certainly lost, repeat it once if `again` allows it.
 
-        `attempts.failed` raises the error if no attempt is left. `keeping_copies_safe` keeps changes of the schema from
-        making the database look vacuumed, because some releases may crash on a copy of a vacuumed one.
+        `attempts.failed` raises the error if no attempt is left. Changes of the schema can make a database look
+        vacuumed, and some releases may crash when they copy a vacuumed database. `keeping_copies_safe` prevents that
+        false sign.
         """
         # A restore runs no query of the user's and no trigger, and sizes its own statements so that none takes long.
         attempts = Attempts(self.retry_rule, most=2 if again else 1, is_short=True)
@@ -116,7 +117,7 @@ class RestoringSession:
                 return
 
     def query(self, sql: str, params: Sequence[str]) -> Sequence[Sequence[Any]]:
-        """All rows of a query of our own, none of whose columns has a declared type that servers convert."""
+        """Return all rows of one of dqshell's own queries. No column may have a declared type that servers convert."""
         return ask(self._session, SchemaQuery(sql), params)
 
     def value(self, sql: str) -> Value:

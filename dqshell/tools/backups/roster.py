@@ -67,6 +67,7 @@ class Roster:
     def release(self) -> tuple[int, ...]:
         """The version of the newest member, as numbers that grow with each release: of the schema, then of the API."""
         newest = max(tuple(member.version.values()) for member in self.members)
+        # `newest[0]` is that member's version of the schema. `newest` is empty if the list has no versions.
         return (max(self.schema, newest[0]), *newest[1:]) if newest else ()
 
     @property
@@ -75,7 +76,7 @@ class Roster:
         return min((tuple(one.version.values()) for one in self.members if not one.is_pending), default=())
 
     def pem(self, fingerprint: Value) -> str:
-        """The certificate with which a member of this fingerprint is let in; "" if it is not."""
+        """The text of the certificate that the application accepts for this fingerprint; "" if there is none."""
         return self.certificates[fingerprint].pem if fingerprint in self.certificates else ""
 
 

@@ -81,13 +81,14 @@ def scratch_copy(
 
 
 def _merge(wal: ByteSource, main: PageFile) -> None:
+    """Write the pages of the WAL into the main file. Raises Error."""
     try:
         for number, page in read_wal(wal.pieces(0, wal.size), wal.size):
             main.write(number, page)
     except Damaged as error:
         raise Error(f"the copy of the database cannot be read: {error.what}") from None
     main.flush()
-    main.put(b"\1\1", JOURNAL_MODE_OFFSET)  # there is no WAL any more
+    main.put(b"\1\1", JOURNAL_MODE_OFFSET)  # sets the header to rollback mode, because the WAL is merged
 
 
 def _as_a_server_sends_it(text: bytes) -> str:
@@ -131,7 +132,11 @@ class _CompiledResult(Result):
         self.pages = map(self._decode, iter(self._next_body, None))
 
     def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
-        """Yield the first page as rows. Each later one is finished text if `form` returns a format that fits it."""
+        """Yield the result in parts: the first as rows, and each later one as finished text if possible.
+
+        `form` returns the output format for the compiled module, or None if the module cannot write that format. A part
+        that the module does not write is yielded as rows, too.
+        """
         yield from islice(self.pages, 1)  # the first row of an output file has rules of its own
         while body := self._next_body():
             shape = form()

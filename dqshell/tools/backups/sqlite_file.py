@@ -68,10 +68,10 @@ class SqliteFile:
         settings   PRAGMAs that belong to the database, with their values
         unchecked  notices about what this machine's SQLite could not check
 
-    `piped_from`: the name of a pipe or a compressed file, if `path` is only a copy of what came out of it. In both
-    cases, the file `is_piped`.
+    If the data came from a pipe or a compressed file, `path` is a temporary copy, and `piped_from` names that pipe or
+    file. `is_piped` is true in both cases.
 
-    It is read as of one moment, and never written. Use it as a context manager. Raises Error.
+    The file is read as of one moment, and never written. Use it as a context manager. Raises Error.
     """
 
     def __init__(self, path: str, progress: ReportProgress, piped_from: str = "", origin: str = "-") -> None:
@@ -81,7 +81,7 @@ class SqliteFile:
         self.origin = origin if piped_from else os.path.realpath(path)
         self._connection = _open(path, name)
         self.size = 0
-        # Its WAL may lie where we cannot look: beside the file that was piped to us, or beside another hard link.
+        # The file's WAL may lie where we cannot look: beside the original of a piped file, or beside another hard link.
         self.may_miss_its_wal = _lacks_wal(path) and (self.is_piped or os.stat(path).st_nlink > 1)
         try:
             self._read("BEGIN")
@@ -229,7 +229,8 @@ def _open(path: str, name: str) -> sqlite3.Connection:
         raise Error(f"{name} is not an SQLite database")
     check_logs_are_found(path)
     check_logs_are_readable(path)
-    # SQLite fills the rest of a last page with zeros, and its check cannot tell those from a value.
+    # Detect a file that ends in the middle of a page. SQLite would fill the rest of that page with zeros, and its check
+    # cannot tell those from a value.
     expected = page_count(header) * page_size(header)
     if size < expected and size % page_size(header) and not logs_of(path):
         raise Error(f"{name} is damaged: it ends after {size} of {expected} bytes", advice=how_to_save_rows(name))

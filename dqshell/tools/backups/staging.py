@@ -30,7 +30,7 @@ from ...sqltext.tokens import read_tokens
 from .restoring_session import RestoringSession
 from .unfinished import is_marker, new_marker, staged_among
 
-_AUTOMATIC = "sqlite_autoindex_"  # the index of a constraint is named so, then its table and a number
+_AUTOMATIC = "sqlite_autoindex_"  # begins the name of a constraint's index, as in sqlite_autoindex_books_1
 
 
 class Staging:
@@ -45,11 +45,11 @@ class Staging:
         return name == self.marker or name.startswith(self.prefix)
 
     def mark(self, file: str, old_size: int, made_tokens: bool) -> None:
-        """Create the marker. It tells a later run what this one would have cleaned up.
+        """Create the marker table. If this restore stops, the marker tells a later one what to clean up.
 
         `file` is the backup, and `old_size` the bytes of the database's content before the restore. TABLE has the
-        commit tokens of --exactly-once, one row for each session. `made_tokens` means that it was created for this
-        restore. If it then has only one row, that row is ours, and the marker notes its id for `drop_leftovers`.
+        commit tokens of --exactly-once, one row for each session. `made_tokens` means that TABLE was created for this
+        restore. If TABLE then has only one row, that row is ours, and the marker records its id for `drop_leftovers`.
         """
         session = f"(SELECT CASE count(*) WHEN 1 THEN id END FROM {TABLE})" if made_tokens else "NULL"
         self._session.run(f"CREATE TABLE {self.marker} (file TEXT, old_size INTEGER, session TEXT)")
@@ -64,8 +64,9 @@ class Staging:
         sql = item.sql
         target = target_of(sql, "CREATE")
         tokens = read_tokens(sql)
-        words = [token.upper() for token in tokens] + ["", "", ""]
+        words = [token.upper() for token in tokens] + ["", "", ""]  # the padding lets the loop look beyond both ends
         before_a_table = "ON" if item.kind == "index" else "REFERENCES"
+        # The last token comes first, so that a replacement does not move the tokens that are still to be examined.
         for place, token in reversed(list(enumerate(tokens))):
             is_own_name = target is not None and token.end == target.end
             # The token is the table's name before a column, like the t in CHECK (t.a > 0) and in WHERE main.t.a > 0.

@@ -42,7 +42,11 @@ class StrayCertificates(NamedTuple):
 def find_strays(
     query: Query, members_table: str, members: Sequence[ListedMember], fingerprints: Iterable[Value]
 ) -> list[StrayCertificates]:
-    """A row belongs to a member if it is the member's own, refers to that, or has its name or its fingerprint."""
+    """Find the texts that look like certificates in the rows that belong to members.
+
+    A row belongs to a member if it is the member's own row in `members_table`, has a foreign key to that row, or has
+    the member's name or fingerprint in any column.
+    """
     schema = SchemaReader(query)
     ids = ", ".join(str(member.row) for member in members)
     names = ", ".join(text_literal(str(name)) for name in [*(member.name for member in members), *fingerprints])

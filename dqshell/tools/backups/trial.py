@@ -6,7 +6,7 @@ name.
 
 A server lets nobody else write while it creates even a temporary object. So as little as possible is really created:
 
-    CREATE TABLE, CREATE VIEW               only compiled, unless one of the last two kinds names it
+    CREATE TABLE, CREATE VIEW               only compiled, unless an object that is really created names it
     CREATE INDEX i ON books(title)          not tried, because an index of plain columns needs nothing special
     CREATE INDEX i ON books(lower(title))   created
     CREATE VIRTUAL TABLE ... USING fts5     created
@@ -64,10 +64,14 @@ def _is_index(sql: str) -> bool:
 
 
 def _must_be_made(sql: str) -> bool:
-    """Whether compiling is not enough: it is a virtual table, or an index with more than plain columns."""
+    """Whether a statement must be run, because compiling it is not enough.
+
+    That holds for a virtual table, a partial index, and an index with an expression or a collation.
+    """
     definition = Definition(sql)
     if not _is_index(sql):
         return definition.is_virtual
+    # Each part is one term of the index, as tokens. A plain column is one token, followed at most by ASC or DESC.
     after_columns = {token.upper() for _, *rest in definition.parts for token in rest}
     return definition.is_partial or not after_columns <= {"ASC", "DESC"}
 
@@ -82,7 +86,7 @@ def as_temporary(sql: str) -> str:
 
 
 def not_made(error: Error, sql: str, path: str, database: str) -> Error:
-    """The error, with the object of the file `path` that the statement makes, and what to do."""
+    """Add to the error which object of the file `path` the statement `sql` failed to create, and what to do."""
     target = target_of(sql, "CREATE")
     if target is None:
         return error

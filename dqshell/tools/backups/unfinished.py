@@ -32,7 +32,7 @@ def is_marker(name: str) -> bool:
 
 
 def staged_among(tables: Collection[str]) -> list[str]:
-    """The markers and their staged tables. A table that merely has such a name belongs to the user."""
+    """The markers and their staged tables. A table with such a name belongs to the user if its marker is absent."""
     markers = [name for name in tables if is_marker(name)]
     prefixes = tuple(f"{marker}_" for marker in markers)
     return [name for name in tables if name.startswith(prefixes)] + markers
@@ -58,7 +58,8 @@ def is_incomplete(tables: Collection[str]) -> bool:
 def describe(query: Query, tables: Collection[str], database: str) -> str:
     """What an operator must know about an unfinished restore; "" if there is none. Raises what `query` raises.
 
-    The row of UNFINISHED has the file that is restored, and the one in which the old content was saved.
+    The first column of a marker and of UNFINISHED has the path of the file that is being restored. The second column of
+    UNFINISHED has the path of the backup of the old content.
     """
     notes = sorted(name for name in tables if is_marker(name) or name == UNFINISHED)
     if not notes:

@@ -70,8 +70,10 @@ def read_consistently(
 ) -> None:
     """Choose between the session and a copy, and let `work` read from it and write to `write`. Raises Error.
 
-    `plan` may be called several times, and its last call gets the same reader as `work`. If the leader is lost before
-    there is any output, the reading begins again, unless one of its queries may have crashed that node.
+    `plan` may be called several times, and its last call gets the same reader as `work`.
+
+    If the leader is lost before there is any output, the reading begins again. The exception is a leader that one of
+    the queries may have crashed.
     """
     user_has_transaction = session.transaction.in_progress
     try:
@@ -86,6 +88,11 @@ def read_consistently(
 def _read_until_done(
     session: Session, console: Console, plan: Plan, work: Callable[[Queryable, Write], object], write: Write
 ) -> None:
+    """Call `_read` until it succeeds, or until it must not be repeated.
+
+    It is repeated only if nothing has been written, the user has no transaction, --statement-timeout has not passed,
+    and the queries for the user's rows cannot have crashed the node.
+    """
     may_begin_again = not session.transaction.in_progress
 
     def pass_on(text: str) -> None:
@@ -96,7 +103,7 @@ def _read_until_done(
     attempts = Attempts(session.retry_rule)
     while True:
         session.connect()
-        hard_limit = Deadline(session.limits.statement or inf)  # --statement-timeout is no reason to begin again
+        hard_limit = Deadline(session.limits.statement or inf)  # once this has passed, a failure is final
         try:
             return _read(session, console, plan, work, pass_on)
         except (NotApplied, NodeUnreachable) as error:
@@ -106,7 +113,7 @@ def _read_until_done(
             attempts.failed(error)
             node = error.node or "the leader"
             what = f"{node}: {error.reason}"
-            if error.reason == LeadershipLost.meaning:  # its words are meant for a write
+            if error.reason == LeadershipLost.meaning:  # that standard text speaks of a write, so it does not fit here
                 what = f"{node} lost the leadership"
             console.notice(f"{what}. dqshell reads the data again from the beginning")
 
@@ -115,6 +122,7 @@ def _read(
     session: Session, console: Console, plan: Plan, work: Callable[[Queryable, Write], object], write: Write
 ) -> None:
     """Read once, in the first way of the table at the top that fits."""
+    # `session.kind` is the range of releases that the leader may run.
     if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
         with closing(_HeldOutput()) as held:
             with session.atomic(write=False):
@@ -151,6 +159,7 @@ def _routine() -> Iterator[None]:
 
 
 def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
+    """Whether the results of these queries are small enough to be read in a transaction (see the limits above)."""
     with _routine():
         [(size,)] = _numbers(session, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
     if size <= ALWAYS_SMALL_BYTES:
@@ -223,8 +232,8 @@ class _HeldOutput:
     """Output that waits, so that a pager or a slow pipe does not keep our transaction open. Raises MachineError."""
 
     def __init__(self) -> None:
-        self._first: list[str] = []
-        self._size = 0
+        self._first: list[str] = []  # the first pieces, which stay in memory
+        self._size = 0  # characters in all pieces
         self._file: BinaryIO | None = None  # for the rest
         self._pieces = 0  # in that file
 

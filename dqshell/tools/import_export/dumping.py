@@ -10,9 +10,10 @@ The output has this form, with indexes, triggers and views after the tables:
     INSERT INTO books VALUES(1,'Emma');
     COMMIT;
 
-dqshell's own tables are included only if they are named, because their rows have no meaning in another database, or
-later. These are the table of commit tokens, by which a session finds out whether a COMMIT was applied, and the tables
-that an unfinished restore has staged: filled under temporary names, which begin with the name of a marker table.
+dqshell's own tables are included only if a pattern names them, because their rows have no meaning in another database,
+or later. One is the table of commit tokens, by which a session finds out whether a COMMIT was applied. The others are
+left by an unfinished restore: a marker table, and the staged tables, which the restore fills under temporary names that
+begin with the marker's name.
 
 A server cuts a text off at a NUL character. So the rows are read through WholeTexts (nul_texts.py), which gets such
 texts whole.
@@ -68,9 +69,11 @@ _RESTORED_INTERNALS = {
 class SqlDump:
     """One run of `.dump`.
 
-    After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by mistake. A damaged
-    table is such a failure, but its readable rows and all other tables are written first. `may_be_damaged`: the
-    database is from files, so each table is also searched for damage that causes no error.
+    After a failure, the output ends with a ROLLBACK, so that nobody restores half of it by mistake. A damaged table is
+    such a failure, but its readable rows and all other tables are written first.
+
+    `may_be_damaged` says that the database is read from files. Each table is then also searched for damage that causes
+    no error.
     """
 
     def __init__(
@@ -89,7 +92,7 @@ class SqlDump:
         self._patterns = patterns
         self._options = options
         self._data_only = "data_only" in options
-        self._writable_schema = False
+        self._writable_schema = False  # the planned output has turned this PRAGMA on, and must turn it off
         self._indexed_by_rowid: set[str] = set()  # the folded names of tables that must keep their rowids
         self._planned: list[_Part] = []
         self._markers: list[str] = []  # the marker tables of the unfinished restores that are left out
@@ -140,7 +143,7 @@ class SqlDump:
             return [WholeTexts(reader, rows.sql, names)]
         try:
             if not has_zeroed_rows(reader, table):
-                return [WholeTexts(reader, rows.sql, names)]  # this reads all values
+                return [WholeTexts(reader, rows.sql, names)]  # its search reads all values, and so meets any damage
             self._damage = self._damage or f"the table {rows.table!r} is damaged: it has zeros in place of rows"
         except Error as error:
             if not is_damage(error):
@@ -167,7 +170,7 @@ class SqlDump:
     def _check(self) -> None:
         """Refuse a mistyped database name, because its empty dump would look like a backup. Raises InterfaceError.
 
-        Patterns without a match are not an error in sqlite3, so they are none here.
+        A pattern without a match gets only a message, because it is no error in sqlite3 either.
         """
         if self._session.is_new():
             database = self._session.database
@@ -179,8 +182,8 @@ class SqlDump:
     def _parts(self) -> Iterator[_Part]:
         """Yield the statements that follow from the schema, with a placeholder for the rows of each table.
 
-        With `data_only`, a table does not keep its rowids for the sake of a virtual table, because its rows may be
-        loaded into a table that already uses those rowids.
+        A table keeps its rowids if a virtual table refers to them. With `data_only` it does not, because its rows may
+        be loaded into a table that already uses those rowids.
         """
         self._writable_schema = False
         if not self._data_only:

@@ -7,9 +7,9 @@ it is complete.
 Not every format can hold every value. So an export tells the user what could not be read back, such as a text that is
 not UTF-8, or one that contains a NUL character (see nul_texts.py and lossy_values.py).
 
-Servers cut a text off at its first NUL. So each query goes through a `WholeTexts`, which first searches the columns
-that it is given by name, lists those with a NUL in `cut`, and then fetches their texts as hex digits. Without names, or
-once `cut` is emptied, it runs the query as it is.
+Servers cut a text off at its first NUL. So each query goes through a `WholeTexts`. That class first searches the
+columns whose names it is given, lists the positions of those with a NUL in `cut`, and then fetches their texts as hex
+digits. If it is given no names, or if `cut` is emptied, it runs the query as it is.
 """
 
 from __future__ import annotations
@@ -231,7 +231,8 @@ def _fill(console: Console, target: IO[bytes], export: Callable[[Write], object]
     """Export into an open file, packed as its name says. Raises Error, OSError."""
     packed = packer(path, target)
     file = TextIOWrapper(packed, "utf-8", "surrogateescape", newline="")
-    ignored: tuple[type[Exception], ...] = (OSError, ValueError)  # after a failure, nothing that is written matters
+    # If the export fails, errors from closing must not hide that failure.
+    ignored: tuple[type[Exception], ...] = (OSError, ValueError)
     try:
         with with_progress(file.write, FileProgress.of(console, target, path)) as write:
             export(write)

@@ -28,7 +28,7 @@ _WITHOUT_TYPES = ("csv", "tsv", "list")
 _JSON = ("json", "jsonl")
 _IMPORTED_MODES = (*_WITHOUT_TYPES, *_JSON, "xlsx")
 
-_ALL, _NONE = "1", "0"
+_ALL, _NONE = "1", "0"  # SQL conditions that hold for every value, and for none
 _IS_REAL = "typeof({0}) = 'real'"
 _IS_EMPTY = "{0} = '' COLLATE BINARY"
 _IS_LIKE_A_BLOB = r"{0} GLOB '\x*' AND length({0}) % 2 = 0 AND substr({0}, 3) NOT GLOB '*[^0-9a-fA-F]*'"
@@ -40,11 +40,14 @@ _CHANGES_IN_A_SHEET = f"""CASE typeof({{0}}) WHEN 'integer' THEN abs({{0}} * 1.0
 
 
 def lossy_values(kind: str, is_required: bool, settings: Settings) -> Conditions:
-    """The conditions for such values in a column of the declared type `kind`. `is_required`: it is NOT NULL."""
+    """The conditions for the values that would not come back, in a column of the declared type `kind`.
+
+    `is_required` says that the column is NOT NULL.
+    """
     mode = settings.mode
     if mode not in _IMPORTED_MODES:
         return Conditions()
-    # Whoever has chosen another form for blobs has another reader in mind.
+    # A user who has chosen another form for blobs means the file for another program, and needs no warning.
     blobs = _NONE if settings.blobs or takes_blobs(kind, mode in _JSON) else _ALL
     return Conditions(_numbers(kind, mode), " OR ".join(_texts(kind, is_required, mode)) or _NONE, blobs)
 

@@ -70,7 +70,7 @@ class WholeTexts:
         self._places = self._query.columns  # the names by which an outer query refers to these columns
         self._encoding = "utf-8"  # of the database, and so of a text that arrives as hex digits
         self._conditions = conditions or [Conditions()] * len(names)
-        self.found = self._find()  # for each column
+        self.found = self._find()  # the set of ColumnFindings of each column
         # The positions of the columns in which servers would cut a text off.
         self.cut = [place for place, found in enumerate(self.found) if ColumnFindings.NUL in found]
         if self.cut:
@@ -88,10 +88,11 @@ class WholeTexts:
         return [{found for found in ColumnFindings if found in flags} for flags in seen]
 
     def _search(self) -> str:
-        """A query with the same columns, whose rows have each of a column's ColumnFindings at least once.
+        """Return the query that searches all rows. For each value, it gives one of the ColumnFindings, or 0 or NULL.
 
-        Older servers (RUNS_ALONE) answer nobody else while they run a statement. A server `needs_cleanup` if each query
-        on it must be read to its end, so its result is kept short with DISTINCT.
+        Each finding of a column is in the result at least once. Usually, DISTINCT keeps the result short. That matters
+        most on a server that `needs_cleanup`, where each query must be read to its end. The exception is for older
+        servers (RUNS_ALONE), which answer nobody else while they run a statement.
         """
         tests = list(map(Conditions.test, self._conditions, self._places))
         flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names

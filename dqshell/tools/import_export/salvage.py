@@ -26,6 +26,7 @@ from .consistent_read import Queryable
 
 def is_damage(error: Error) -> bool:
     """Whether a query has met damage, and other queries may still succeed."""
+    # history/opened.py, which serves databases in files, reports damage with this code, which keeps the connection.
     return error.code == CORRUPT_VTAB
 
 
@@ -34,6 +35,7 @@ def has_zeroed_rows(reader: Queryable, table: Table) -> bool:
     if not _key(table):
         return False
     count = f"SELECT count(*) FROM main.{quoted(table.name)}"
+    # A table may have a real row with the rowid 0. A search by the key finds only that one, and no zeroed rows.
     real_ones = f"({count} WHERE {_key(table)[0]} = 0)" if table.rowid_names else "0"
     [(has_any,)] = reader.run(f"SELECT ({count} NOT INDEXED WHERE {_is_zeroed(table)}) > {real_ones}").fetchall()
     return bool(has_any)
@@ -79,9 +81,10 @@ def _is_zeroed(table: Table) -> str:
 
 
 def _has_values(table: Table) -> str:
-    """The condition that a row is not empty: each NOT NULL column has a value, or any column if there is no such one.
+    """The SQL condition that a row is not empty.
 
-    A column that is the rowid does not count, because even an empty row has a rowid.
+    All NOT NULL columns must have a value. In a table without NOT NULL columns, a value in any column is enough. A
+    column that is the rowid does not count, because even an empty row has a rowid.
     """
     columns = [one for one in table.writable_columns if not (one.key_position and table.is_keyed_by_rowid)]
     is_given = {column: f"typeof({quoted(column.name)}) <> 'null'" for column in columns}
@@ -95,7 +98,7 @@ def _count_readable(reader: Queryable, sql: str, width: int) -> tuple[int, bool]
 
     The LIMIT is doubled until the query fails, and then found by bisection.
     """
-    readable, unreadable = 0, 0  # limits that were tried; no limit is known to fail while the latter is 0
+    readable, unreadable = 0, 0  # the highest limit that worked, and the lowest that failed (0 while none has)
     while unreadable != readable + 1:
         limit = (readable + unreadable) // 2 if unreadable else 2 * readable + 1
         first = Subquery(f"{sql} LIMIT {limit}", width)

@@ -140,7 +140,7 @@ class ObjectCatalog:
             yield self._stored(head, value)
 
     def object(self, key: str) -> StoredObject | None:
-        """The object with this key; None if there is none, or if it is deleted."""
+        """The object with this key. None if the key is missing or deleted, or is not that of an object."""
         row = self.kine.living(key)
         if row is None or split(key) is None:
             return None
@@ -186,7 +186,10 @@ def _resource_defined_by(definition: Object) -> Resource:
 
 
 def _preference(version: str) -> tuple[int, int, int, str]:
-    """Sorts versions as the API does, the preferred one first: v2, v1, v2beta1, v1alpha1, others."""
+    """Return a sort key that orders versions as the API does, the preferred one first.
+
+    An example of that order is v2, v1, v2beta1, v1alpha1. Names of any other form come last.
+    """
     match = _VERSION.fullmatch(version)
     if not match:
         return 3, 0, 0, version
@@ -250,7 +253,7 @@ def is_secret(obj: Object) -> bool:
 
 
 def is_sensitive(path: Sequence[str | int]) -> bool:
-    """Whether this place in a Secret has its data. `kubectl apply` repeats them in an annotation."""
+    """Whether this field of a Secret holds its data. `kubectl apply` repeats the data in an annotation."""
     return path[0] in ("data", "stringData") or tuple(path[:3]) == ("metadata", "annotations", LAST_APPLIED)
 
 

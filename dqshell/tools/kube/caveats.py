@@ -27,7 +27,7 @@ MAX_NAMED_OBJECTS = 10
 _IPV4 = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![./]?\d)")  # but no range, as 10.0.0.0/8
 _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
 
-# Each is followed by the objects that it concerns.
+# The caveats. In a message, each is followed by the objects that it concerns.
 _KEPT_ADDRESS = "these Services keep their addresses"
 _NEW_ADDRESS = "these Services get new cluster addresses"
 _BALANCED = "the addresses that a load balancer gave to these Services are not kept"
@@ -40,7 +40,7 @@ _RETAINED = "to keep the new cluster from erasing data, the export sets the recl
 _NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
 _UNFINISHED = "these objects had not finished, and will run again from the beginning"
 _FINISHED = "these objects had finished, but their status is not exported, so their operators may run them again"
-_WARNINGS = (_BALANCED, _HAS_OLD_ADDRESS, _NO_VOLUME, _UNFINISHED, _FINISHED)
+_WARNINGS = (_BALANCED, _HAS_OLD_ADDRESS, _NO_VOLUME, _UNFINISHED, _FINISHED)  # these caveats are reported as warnings
 
 
 def keeps_address(service: Object) -> bool:
@@ -75,16 +75,18 @@ class Caveats:
     """Collects the caveats of the objects that are exported. `services` are all those of the old cluster."""
 
     def __init__(self, services: Iterable[StoredObject]) -> None:
+        # The addresses of the Services that will get new ones.
         self._changing = {address_of(one.object) for one in services if not keeps_address(one.object)}
         self._concerned: dict[str, list[str]] = defaultdict(list)  # the names of objects, by caveat
-        self._volumes: set[str] = set()
-        self._claims: dict[ObjectKey, str] = {}  # the volume of each
+        self._volumes: set[str] = set()  # the names of the exported PersistentVolumes
+        self._claims: dict[ObjectKey, str] = {}  # each exported PersistentVolumeClaim, with the name of its volume
 
     def note(self, stored: StoredObject) -> None:
-        """Look at an object as it is stored.
+        """Record the caveats of an object, before it is made into a manifest.
 
-        A Job or pod that has started counts as unfinished, because manifests.py leaves the finished ones out. A pod
-        with the restartPolicy Always is not meant to finish. A Job has no such field in its own spec.
+        A Job or pod that has started counts as unfinished, because manifests.py leaves the finished ones out. The
+        exception is a pod with the restartPolicy Always, which is not meant to finish. A Job has no restartPolicy in
+        its own spec, so the exception never applies to it.
         """
         key, obj = stored.key, stored.object
         spec = dig(obj, "spec", of=dict)
@@ -117,7 +119,7 @@ class Caveats:
                 self._concerned[_BALANCED].append(f"{name} ({outside})")
 
     def note_manifest(self, key: ObjectKey, text: str) -> None:
-        """Look at an object as it is written."""
+        """Record a caveat if the text of a manifest contains the old address of a Service that gets a new one."""
         if old := self._changing.intersection(_IPV4.findall(text)):
             self._concerned[_HAS_OLD_ADDRESS].append(f"{key} ({', '.join(sorted(old))})")
 

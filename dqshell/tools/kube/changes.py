@@ -33,7 +33,7 @@ Path = tuple[str, ...]  # names of fields; an item of a list is "[name]" or "[3]
 
 _BOOKKEEPING = ("metadata", "managedFields")
 _MAX_CLOCK_SKEW_SECONDS = 60  # seconds by which the clocks of nodes may differ
-_PLAIN = re.compile(r"[\w-]+|\[.*\]")
+_PLAIN = re.compile(r"[\w-]+|\[.*\]")  # a part of a path that is shown without quotes
 
 
 @dataclass(frozen=True)
@@ -72,16 +72,21 @@ class ObjectChange:
 
 
 def differences(old: Any, new: Any, path: Path = ()) -> Iterator[FieldDifference]:
-    """Yield the innermost fields that differ, except metadata.managedFields (_BOOKKEEPING)."""
+    """Yield the innermost fields that differ, except metadata.managedFields (_BOOKKEEPING).
+
+    Maps are compared field by field, and a missing map counts as an empty one. Lists are compared item by item if their
+    items can be paired. Anything else is one difference as a whole.
+    """
     if path == _BOOKKEEPING or old is new:
         return
-    if old == new and _json_text(old) == _json_text(new):  # for Python alone, True equals 1
+    if old == new and _json_text(old) == _json_text(new):  # in Python, True equals 1, but not in JSON
         return
     are_maps = isinstance(old, (dict, type(None))) and isinstance(new, (dict, type(None)))
     if are_maps and (old or new):
         old, new = old or {}, new or {}
         for name in sorted(old.keys() | new.keys()):
-            if old.get(name) is new.get(name) is None and (name in old) != (name in new):  # a null came or went
+            # The field is null on one side and missing on the other. Both read as None, so the call below misses that.
+            if old.get(name) is new.get(name) is None and (name in old) != (name in new):
                 yield FieldDifference((*path, name), None, None)
             yield from differences(old.get(name), new.get(name), (*path, name))
     elif isinstance(old, list) and isinstance(new, list) and (paired := _pair_items(old, new)):
@@ -102,6 +107,7 @@ def _pair_items(old: list[Any], new: list[Any]) -> dict[str, tuple[Any, Any]]:
     """Pair the items of two lists by their name, type or position. The result is empty if they do not correspond."""
     for field in ("name", "type"):
         before, after = ({dig(item, field, of=str): item for item in items} for items in (old, new))
+        # The field can serve as a name only if each item has it, and no two items of a list share it.
         are_names = len(before) == len(old) and len(after) == len(new) and "" not in before | after
         # If the items have another order now, pairing them by name would hide that.
         if are_names and [name for name in before if name in after] == [name for name in after if name in before]:
@@ -114,8 +120,8 @@ def _pair_items(old: list[Any], new: list[Any]) -> dict[str, tuple[Any, Any]]:
 def writer(old: Object, new: Object) -> str:
     """The program that has turned one object into the other; "" if that does not show.
 
-    The API server notes for each program which fields it has set, and in which second. It notes no user, and nothing of
-    a deletion.
+    In metadata.managedFields, the API server keeps an entry for each program, with the fields that it has set, and the
+    second in which it did. The server records neither users nor deletions.
 
     So the writer is the program with the newest entry that the old object lacked. A Lease names its writer itself.
     """
@@ -125,7 +131,7 @@ def writer(old: Object, new: Object) -> str:
     entries = records(new, *_BOOKKEEPING)
     if fresh := [_identity(entry) for entry in entries if _identity(entry) not in earlier]:
         time, manager, *_ = max(fresh)
-        if time and earlier and time < max(earlier)[0]:
+        if time and earlier and time < max(earlier)[0]:  # the new entry is older than the newest one of the old object
             return ""  # an earlier state was restored, with the entries that it had then
         return manager
     # A second write within the same second leaves the entries as they are. Then ask who owns the changed fields.
@@ -166,6 +172,11 @@ class ObjectFilter:
     everything: bool = False  # without `resources`: also leases, events and the API server's own keys
 
     def has(self, text: str) -> bool:
+        """Whether the key `text` is that of a wanted object.
+
+        If resources are named, their cluster-wide objects match whatever `namespace` is. If no resources are named, a
+        `namespace` selects only that Namespace and the objects in it.
+        """
         key = split(text)
         if key is None or self.name not in (None, key.name):
             return False
@@ -248,7 +259,7 @@ def _without_secret_data(difference: FieldDifference) -> FieldDifference:
 
 
 def _claimed_time(old: Object, new: Object) -> float | None:
-    """Return the latest time that the server has put into the object with this write."""
+    """Return the latest time that the server has put into the object with this write; None if it has put none."""
 
     def stamps(obj: Object) -> set[str]:
         created = dig(obj, "metadata", "creationTimestamp", of=str)

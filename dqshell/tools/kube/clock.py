@@ -20,7 +20,7 @@ from .resources import LEASES
 from .values import dig, peek, seconds
 
 LEASE_SEARCH_REVISIONS = 10_000
-MAX_TRIED_LEASE_ROWS = 5  # rows of leases, of which some may be no renewals
+MAX_TRIED_LEASE_ROWS = 5  # a row of a lease need not renew it, so a search tries several
 # A longer gap between two renewals means that Kubernetes did not run, or that compaction has removed rows.
 MAX_RENEWAL_GAP_SECONDS = 120.0
 
@@ -58,7 +58,7 @@ class RevisionClock:
 
     def __init__(self, kine: Kine) -> None:
         self._kine = kine
-        self._known = range(0)  # the revisions between `_before` and `_after`
+        self._known = range(0)  # the revisions for which the following two are the nearest renewals
         self._before: RevisionTime | None = None
         self._after: RevisionTime | None = None
 

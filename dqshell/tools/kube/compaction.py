@@ -22,14 +22,15 @@ from .kine import MARK_KEY, Query
 from .resources import LEASES
 
 _KEPT_REVISIONS = 100
-_OVERDUE_SECONDS = 15 * 60  # three runs
+_OVERDUE_SECONDS = 15 * 60  # the time for three compactions
 _HARMLESS_LAG_REVISIONS = 1_000
 _HIGH_LAG_REVISIONS = 10_000  # five minutes at 33 writes a second
 _MAX_LAG_REVISIONS = 30_000  # even for a cluster that is known to be that busy
 
 _LEASES = f"""SELECT id, NULL, name, CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine
     WHERE +name GLOB '{LEASES.prefix}*' AND id > (SELECT {{}} FROM ends) AND id <= (SELECT {{}} FROM ends)"""
-# The revision and the mark; then the first and the last rows of leases that the next run would compact.
+# One row has the revision and the mark. The other rows are writes to leases: the first few and the last few among the
+# revisions that the next compaction would cover.
 _SQL = f"""WITH ends(revision, mark) AS (SELECT
     (SELECT ifnull(max(id), 0) FROM kine), (SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = '{MARK_KEY}'))
 SELECT revision, mark, NULL, NULL, NULL FROM ends
@@ -47,7 +48,7 @@ class Compaction:
 
     revision: int  # the highest id
     mark: int  # the revision up to which rows are compacted
-    waiting: float | None  # the seconds of writes that the next run would compact, if leases tell
+    waiting: float | None  # the seconds of writes that the next compaction would cover; None if unknown
 
     @property
     def lag(self) -> int:

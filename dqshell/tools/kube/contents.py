@@ -30,13 +30,14 @@ _EVENTS_PER_SAMPLE = 100  # one in so many events is decoded, to count its field
 
 _PODS, _EVENTS = BUILT_IN["pods"].prefix, BUILT_IN["events"].prefix
 _POD_STATUS_TAG = 3 << 3 | SIZED  # the protobuf tag of a pod's field 3, which is its status
-_ENDS = ("Succeeded", "Failed")
-_STORED_ENDS = tuple(encode_field(1, phase.encode()) for phase in _ENDS)
+_ENDS = ("Succeeded", "Failed")  # the phases of a pod that has finished
+_STORED_ENDS = tuple(encode_field(1, phase.encode()) for phase in _ENDS)  # the same as protobuf bytes
 _STORED_PHASES = (encode_field(1, b"Running"), encode_field(1, b"Pending"), *_STORED_ENDS)
 
 # A node sends rows in many small messages, which is slow. The values arrive four times as fast if joined into one blob.
 _JOINED = """SELECT group_concat(id), group_concat(ifnull(length(value), 0)), CAST(group_concat(value, '') AS BLOB)
     FROM kine WHERE id IN ({})"""
+# Whether a column has clear text: it is not empty, and does not begin with ?4, which is ENCRYPTED.
 _CLEAR = f"ifnull(length({{0}}) > 0 AND CAST(substr({{0}}, 1, {len(ENCRYPTED)}) AS BLOB) != ?4, 0)"
 _CLEAR_ROWS = f"""SELECT name, id, deleted, {_CLEAR.format("value")}, {_CLEAR.format("old_value")} FROM kine
     WHERE name >= ?1 AND name < ?2 AND (name > ?1 OR +id > ?3) ORDER BY name, id LIMIT ?5"""
@@ -139,7 +140,7 @@ def _numbers(joined: str | None) -> list[int]:
 
 
 class _Reader:
-    """Checks one value after the other. Most are neither decoded nor is their key split, which would take too long.
+    """Checks one value after the other. To save time, it decodes a value or splits its key only if it must.
 
     `is_sound` is a quick test without decoding. A value that fails it is decoded, and may still turn out to be
     undamaged. `decoded.lacks` is set if it has parts that we cannot decode.
@@ -147,9 +148,9 @@ class _Reader:
 
     def __init__(self) -> None:
         self.contents = ValueFindings()
-        self.encrypted: dict[Resource, None] = {}
+        self.encrypted: dict[Resource, None] = {}  # an ordered set of the resources that have encrypted values
         self._soundness = Soundness()
-        self._events = 0
+        self._events = 0  # the number of events so far
         self._phase_offsets: dict[int, int] = {}  # where the last pod of each length had its phase
 
     def check(self, name: str, value: bytes) -> None:
@@ -175,7 +176,8 @@ class _Reader:
     def _has_ended(self, pod: bytes) -> bool:
         """Whether the undamaged protobuf value of a pod has the phase Succeeded or Failed.
 
-        The phase is looked for where the last pod of the same length had it, and only then by reading the fields.
+        Pods of the same length mostly have their phase at the same offset. So the offset of the last such pod is tried
+        first. The fields are read only if no phase is there.
         """
         offset = self._phase_offsets.get(len(pod), 0)
         if not pod.startswith(_STORED_PHASES, offset):
@@ -189,6 +191,7 @@ class _Reader:
         self._events += 1
 
     def note(self, name: str, error: Undecodable) -> None:
+        """Record a value that cannot be decoded, either as encrypted or as undecodable."""
         key = _key(name)
         if isinstance(error, Encrypted):
             self.contents.encrypted[key.resource.name] += 1
@@ -222,7 +225,7 @@ def _clear_text(kine: Kine, resource: Resource) -> ClearText:
     Each query reads the next rows after the key `name` and the row `id`. For each row, it tells whether `value` and
     `old_value` are clear text: not empty, and without the prefix ENCRYPTED.
     """
-    places: dict[str, str] = {}  # for each key with clear text, the field of ClearText
+    places: dict[str, str] = {}  # for each key with clear text, the field of ClearText in which it is counted
     name, id = resource.prefix, 0
     while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY):
         for name, _, deleted, in_value, in_old_value in page:  # the newest row of a key comes last

@@ -26,7 +26,10 @@ _DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError)
 
 
 def is_dbctl_backup(path: str) -> bool:
-    """Whether it is such a file, or its unpacked folder. A file with nothing but a folder is a backup that failed."""
+    """Whether the path is such a tar.gz, or its unpacked folder.
+
+    An archive without any files counts, too, because that is what a failed backup looks like.
+    """
     if os.path.isdir(path):
         return os.path.exists(os.path.join(path, "0.key"))
     with suppress(OSError, *_DAMAGE), tarfile.open(path) as tar:
@@ -63,6 +66,7 @@ def load(path: str, connection: sqlite3.Connection) -> None:
     except _DAMAGE as error:
         raise Error(f"cannot unpack {path}: {error}") from None
     connection.execute("COMMIT")
+    # The ids count from 1, so the highest id is the number of keys that the backup should have.
     [(complete, last)] = connection.execute("SELECT sum(name != '' AND value NOTNULL), max(id) FROM kine")
     if last is None:
         raise Error(

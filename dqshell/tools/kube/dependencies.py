@@ -51,16 +51,19 @@ class NamespaceExport:
         self._catalog = catalog
         self._namespace = namespace
         self._name = namespace.key.name
-        # By kind and name. An object moves from here to `_needed` when a reference to it is found.
+        # All other cluster-wide objects, by kind and name. An object moves from here to `_needed` when a reference to
+        # it is found.
         self._others = {
             (catalog.at(stored.key.path).kind, stored.key.name): stored
             for stored in catalog.objects(None, "")
             if stored.key != namespace.key
         }
         self._needed: list[StoredObject] = []
-        self.elsewhere: dict[str, ObjectKey] = {}  # "namespace/name" of what is referred to, and one object that does
+        # For each "namespace/name" in another namespace that is referred to, the first object that refers to it.
+        self.elsewhere: dict[str, ObjectKey] = {}
 
     def objects(self) -> Iterator[StoredObject]:
+        """Yield the Namespace, the objects in it, and then the cluster-wide objects that they need."""
         yield self._namespace
         for stored in self._catalog.objects(None, self._name):
             if stored.key.path not in SHORT_LIVED_RESOURCES:
@@ -81,6 +84,7 @@ class NamespaceExport:
                 yield stored
 
     def _follow(self, stored: StoredObject) -> None:
+        """Mark the cluster-wide objects that this object names as needed, and record references to other namespaces."""
         self._need(DEFINITIONS.kind, stored.key.resource.full_name)
         for part in _parts(stored.object):
             for field in _NAMING_FIELDS.keys() & part.keys():

@@ -54,8 +54,8 @@ class EndingClaims:
 class Rescue(NamedTuple):
     """What will happen to some claims, and the one command that prevents it."""
 
-    what: str
-    cure: str
+    what: str  # what will happen
+    cure: str  # the words that introduce the command, such as "To keep the claim:"
     command: str
     loses_data: bool
 
@@ -112,10 +112,11 @@ def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Obje
 
 
 def rescues(claims: Iterable[EndingClaim]) -> list[Rescue]:
-    """Return the rescues for these claims, with those first that prevent a loss of data.
+    """Return the rescues for these claims. Those that prevent a loss of data come first.
 
-    The claims in a namespace that is being deleted share one rescue, which names only those that would lose data. If
-    none would, that namespace gets no rescue. Any other claim gets its own, even if its data is safe.
+    The claims in a namespace that is being deleted share one rescue, which names only the claims that would lose data.
+    If all their data are safe, the namespace gets no rescue. A claim in any other namespace gets a rescue of its own,
+    even if its data are safe.
     """
     found = []
     by_namespace: dict[str, list[EndingClaim]] = {}

@@ -41,7 +41,7 @@ from ...wording import counted, listed, readable_size
 from .kine import Kine, NewestRow
 from .values import MAX_VALUE_BYTES, dig, too_large
 
-# In one transaction; by default, etcd takes 128 operations and 1.5 MiB.
+# The limits for one transaction. By default, etcd takes 128 operations and 1.5 MiB.
 _MAX_BATCH_KEYS, _MAX_BATCH_BYTES = 100, 700_000
 _TIMEOUT_SECONDS = 30.0
 _HEALTH = "/registry/health"  # a key that k8s-dqlite writes for itself, and that is not copied
@@ -80,7 +80,7 @@ def _base64(data: bytes) -> str:
 
 @contextmanager
 def _loading(*files: str | None) -> Iterator[None]:
-    """Name the file in an error of OpenSSL, which does not. Raises ConfigurationError."""
+    """Turn a failure to load certificates into a ConfigurationError that names the files, which OpenSSL does not."""
     try:
         yield
     except OSError as error:
@@ -95,7 +95,7 @@ def _loading(*files: str | None) -> Iterator[None]:
 
 
 class Etcd:
-    """A connection to one member. Raises ConfigurationError."""
+    """A connection to one member of an etcd cluster. The constructor raises ConfigurationError."""
 
     def __init__(self, url: str, ca: str | None, cert: str | None, key: str | None) -> None:
         if "://" not in url:
@@ -199,7 +199,8 @@ class Etcd:
             )
         if refused := list(takewhile(self._is_too_large, large)):
             names = listed([f"{head.name} ({readable_size(head.size)})" for head in refused], 10)
-            limit = ceil((_request_size(refused[0]) + _OVERHEAD_BYTES) / 2**20) * 2**20  # with room for the probe
+            # Round up to whole MiB. The extra overhead lets the probe of `_is_too_large` pass in the next export.
+            limit = ceil((_request_size(refused[0]) + _OVERHEAD_BYTES) / 2**20) * 2**20
             raise Error(
                 f"nothing was copied, because etcd at {self.url} takes no value as large as that of {names}",
                 advice=f"Start each member of etcd with --max-request-bytes={limit}, and run this again.",

@@ -84,7 +84,7 @@ def unnoticed(statement: Statement) -> Danger | None:
         return DELETES
     if statement.verb in ("UPDATE", "ALTER") or target.on_conflict == "REPLACE":
         return REWRITES
-    if statement.verb == "INSERT" and "UPDATE" in tokens(statement.sql):  # an upsert: the word is reserved
+    if statement.verb == "INSERT" and "UPDATE" in tokens(statement.sql):  # only an upsert has this reserved word
         return REWRITES
     return None
 

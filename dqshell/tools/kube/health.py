@@ -34,10 +34,10 @@ def health_findings(query: Query, view: View) -> HealthFindings:
         unreadable = counted(claims.unreadable, "claim")
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
     leases = lease_activity(query)
-    if leases.time is not None:
+    if leases.time is not None:  # the time of the last renewal; without one, a stall cannot be judged
         if stall := stall_of(query, view.application):
             advice = stall.advice
-            if stall.restarts_nodes:  # the table does not tell on which of them the watch has stalled
+            if stall.restarts_nodes:  # the table does not tell on which node the watch has stalled, hence None
                 advice = advise_restart(view, None, advice, is_fault_seen=False)
             found.problems.append(Finding(stall.what, advice))
         # Only a warning: dqlite is well, and the API servers may have been stopped on purpose.

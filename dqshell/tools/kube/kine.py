@@ -28,10 +28,10 @@ from .values import MAX_VALUE_BYTES
 COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")
 MARK_KEY = "compact_rev_key"
 
-_ROWS_PER_QUERY = 10_000  # that one query reads without their values
+_ROWS_PER_QUERY = 10_000  # the rows that one query reads if it leaves their values out
 _FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; old servers take 255 parameters
 _HIGHEST_ID = 2**63 - 1
-END = "\U0010ffff"  # after the last key with any prefix
+END = "\U0010ffff"  # sorts last, so prefix + END is above all keys with that prefix
 
 Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, as `Kine.query` does
 _Item = TypeVar("_Item")
@@ -139,8 +139,8 @@ class Kine:
         """Yield the newest row of each key with this prefix, in the order of the keys, also for deleted ones.
 
         Each round finds `edge`, the key of the row that is _ROWS_PER_QUERY rows further on, and sums up the keys before
-        it. That key is read by itself, and the next round begins after it. Only the first round includes `after`
-        itself.
+        it. `edge` is then read by itself, and the next round begins after it. The first round compares with >=, so that
+        it includes a key that equals the prefix.
         """
         after, comparison = prefix, ">="
         end = prefix + END
@@ -252,7 +252,8 @@ class Kine:
     def nearest(self, prefix: str, start: int, stop: int) -> Row | None:
         """The first row with this prefix, going up or down from one id to another."""
         order = _sql_order(backwards=start > stop)
-        where = f"id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"  # + rules the index out
+        # The + keeps SQLite from using the index on `name`, so that it searches by id.
+        where = f"id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"
         return self._first_row(where, *sorted((start, stop)), prefix, prefix + END)
 
 

@@ -18,8 +18,8 @@ from ...shell_command import shell_command, tool_command, writer
 def kubectl(*words: str) -> str:
     """The command line for kubectl with these words.
 
-    It uses an application's own kubectl only if the servers come from its profile, which is the set of settings that
-    dqshell has found on this machine, and `.connect` has not gone to other servers since.
+    An application's own kubectl is used if the servers come from that application's profile, as with `-C microk8s`. A
+    plain kubectl is used otherwise, and also after `.connect` has gone to other servers (`choices.connected`).
     """
     choices = writer().choices
     chosen = choices.settings

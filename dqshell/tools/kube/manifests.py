@@ -32,8 +32,9 @@ DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
 
 _MAX_MANIFEST_CHARACTERS = 200_000  # `kubectl apply` repeats a manifest in an annotation of at most 256 KiB
 
-# kubectl applies files in the order of their names. Stage 4 has the rest. Quotas and admission come last, because they
-# refuse objects until their controllers and servers run.
+# The number with which the file of a resource begins, because kubectl applies files in the order of their names.
+# Resources that are not listed get 4. Quotas and admission come last, because they refuse objects until their
+# controllers and servers run.
 _STAGES = {
     1: "customresourcedefinitions",
     2: "namespaces priorityclasses runtimeclasses storageclasses ingressclasses csidrivers servicecidrs",
@@ -123,7 +124,7 @@ def make_portable(obj: Object) -> None:
         case "v1", "PersistentVolume":
             # With the old uid, the claim would count as deleted. Without it, the volume waits for a claim of that name.
             _remove(dig(spec, "claimRef", of=dict), "uid", "resourceVersion")
-            # The old cluster may still use the same storage, while a trial of the new one is deleted.
+            # The new cluster may be only a trial. Deleting it must not erase storage that the old one still uses.
             spec["persistentVolumeReclaimPolicy"] = "Retain"
         case "snapshot.storage.k8s.io/v1", "VolumeSnapshotContent":  # for the same reasons as a PersistentVolume
             _remove(dig(spec, "volumeSnapshotRef", of=dict), "uid", "resourceVersion")

@@ -23,8 +23,8 @@ _AMBIGUOUS = re.compile(
     r"|[-+]?(\.[\d_]+|\d[\d_]*(:[0-5]?\d)*(\.[\d_]*)?)(e[-+]?[\d_]+)?|\d{4}-\d\d?-\d\d?([t ]\s*\d.*)?",
     re.IGNORECASE | re.ASCII,
 )
-# Unlike kubectl, we escape what a reader cannot see. That is so in files, too, because they end up on terminals.
-# An escape changes no value, so even the soft hyphen and the joiners get one.
+# Unlike kubectl, we escape invisible characters. We do so in files, too, because files end up on terminals. An escape
+# changes no value, so even the soft hyphen and the joiners get one.
 _HIDDEN = f"{INVISIBLE}\xad\u200c\u200d"
 _NEEDS_ESCAPES = re.compile(f"[{_HIDDEN}]")
 _ESCAPED_IN_JSON = re.compile(f"[<>&{_HIDDEN}]")  # the first three as Go does
@@ -50,7 +50,8 @@ _Dumper.add_representer(str, _Dumper.text)
 
 def as_yaml(value: object) -> str:
     text: str = yaml.dump(value, Dumper=_Dumper, allow_unicode=True, default_flow_style=False)
-    if not text.isascii():  # the dumper leaves some of them as they are, but it has put them all in double quotes
+    # The dumper leaves some invisible characters unescaped, but always inside double quotes, where an escape is valid.
+    if not text.isascii():
         text = _NEEDS_ESCAPES.sub(lambda match: unicode_escape(match[0]), text)
     if text.endswith("\n...\n"):  # YAML's end of a document, which would also end the list that this is a part of
         return text.removesuffix("...\n")
@@ -79,7 +80,7 @@ def list_as_json(objects: Iterable[Object]) -> Iterator[str]:
     """Yield a Kubernetes List in pieces, so that the objects need not all be in memory."""
     empty = as_json({"apiVersion": "v1", "items": [], "kind": "List", "metadata": {"resourceVersion": ""}})
     head, tail = empty.split("[]")
-    before, end = f"{head}[\n", empty  # as long as there is no item
+    before, end = f"{head}[\n", empty  # what precedes the next item, and what follows the last one
     for obj in objects:
         yield before + indent(as_json(obj).rstrip(), " " * 8)
         before, end = ",\n", f"\n    ]{tail}"

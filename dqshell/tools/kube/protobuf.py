@@ -32,7 +32,7 @@ Object = dict[str, Any]
 MAX_NESTING_DEPTH = 150
 METADATA = "meta.v1.ObjectMeta"
 VARINT, SIZED = 0, 2  # wire types
-_FIXED = {1: 8, 5: 4}  # the other wire types, and their sizes
+_FIXED = {1: 8, 5: 4}  # the other wire types, each with its size in bytes
 _MAX_MESSAGES = 200_000  # in one value; an empty one takes two bytes, but hundreds when decoded
 _SURROGATE = re.compile("[\ud800-\udfff]")
 _EPOCH = datetime(1970, 1, 1)
@@ -265,7 +265,7 @@ class Decoder:
     def __init__(self, seen: dict[tuple[str, bytes], Any] | None = None) -> None:
         self.unknown: dict[str, None] = {}
         self._seen = seen
-        self._left = _MAX_MESSAGES
+        self._left = _MAX_MESSAGES  # how many more messages may be decoded
 
     def message(self, type: str, data: bytes) -> Any:
         """Decode a message. No type contains itself, so the table limits the depth. Raises Undecodable."""
@@ -294,7 +294,7 @@ class Decoder:
                 key, content = parts(content, 1, 2)
                 value = field.convert(content) if field.convert else self.message(field.type, content)
                 decoded.setdefault(field.name, {})[_text(key)] = value
-            elif content or not field.drops_zero:
+            elif content or not field.drops_zero:  # a zero or an empty text is left out if JSON omits it
                 value = field.convert(content) if field.convert else self.message(field.type, content)
                 if field.shape == "[]":
                     decoded.setdefault(field.name, []).append(value)

@@ -30,7 +30,7 @@ class Resource:
     is_namespaced: bool | None = None  # None if only the keys tell
     aliases: tuple[str, ...] = ()  # short names, and a singular that is not the kind
     categories: tuple[str, ...] = ()  # names for several resources, such as "all"
-    version: str = ""  # the API version that is served, if only its name differs from the stored version
+    version: str = ""  # the API version that is served, if converting to it changes only apiVersion; else ""
 
     @property
     def prefix(self) -> str:

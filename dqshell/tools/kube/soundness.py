@@ -6,9 +6,11 @@ After a no, the value may still be sound, and the caller must decode it to find 
 A value is an envelope with the kind and the message of a Kubernetes object. The check walks over the fields of that
 message, and tests only that each tag is known and each length fits. Two caches save most of the walk:
 
-    parts     a nested message that has passed before, such as the same container in 1,000 pods, is not walked again
-    shapes    the pods web-1 and web-2 may differ only inside their texts and numbers. A shape is a bit mask that hides
-              those. A value that equals a sound one under the mask is sound, too, once its embedded JSON has passed
+    parts     A part is a nested message. One that has passed before, such as the same container in 1,000 pods, is not
+              walked again.
+    shapes    The pods web-1 and web-2 may differ only inside their texts and numbers. A shape is a bit mask that hides
+              texts and numbers. A value that equals a sound one under the mask is sound, too, if the JSON that is
+              embedded in it also passes.
 
 On the tables of `./dev bench kube`, decoding every value makes `kube top` take 3.5 times the CPU time with 10,000 small
 Pods, and 8.5 times with 20,000 large ones. With 200,000 Pods, leaving out only the shapes makes it take 1.9 times the
@@ -69,15 +71,16 @@ class Soundness:
     """Checks values, and remembers their sound parts and their shapes, because objects have many in common."""
 
     def __init__(self) -> None:
-        self._types: dict[str, _Message] = {}
-        self._kinds: dict[bytes, _Message] = {}  # by the header of their values
+        self._types: dict[str, _Message] = {}  # by the name of the type, such as "core.v1.Container"
+        self._kinds: dict[bytes, _Message] = {}  # the types of whole objects, by the header of their values
         self._shapes: dict[int, list[_Shape]] = {}  # by the length of their values, the newest first
         self._misfits: Counter[int] = Counter()  # the number of values of each length that have fitted no shape
-        self._size = 0
+        self._size = 0  # roughly the bytes in both caches
         self._metadata = self._type(METADATA)
         self._json = self._type(_EMBEDDED_JSON[0])
 
     def is_sound(self, value: bytes) -> bool:
+        """True if the value is certainly sound. False if it is not, or if this quick check cannot tell."""
         if not value.startswith(PROTOBUF) or len(value) > _SMALL_VALUE_BYTES:
             return False
         if self._size > _MAX_CACHED_BYTES:
@@ -96,7 +99,7 @@ class Soundness:
         for shape in self._shapes.get(len(value), ()):
             pieces = shape.layout.unpack(value)
             if _as_number(pieces) & shape.mask == shape.fixed:
-                for part in pieces[1::2]:
+                for part in pieces[1::2]:  # every second piece is embedded JSON
                     if part not in self._json.sound:
                         self._check(self._json, part)
                 return True
@@ -104,10 +107,12 @@ class Soundness:
 
     def _is_sound_throughout(self, value: bytes) -> bool:
         """Walk over the whole value, and at times remember its shape. Raises ValueError or LookupError."""
-        # After the magic bytes come a tag, a length of one byte, and that many bytes.
-        header = value[: len(PROTOBUF) + 2 + value[len(PROTOBUF) + 1]]  # with apiVersion and kind
+        # The header is the magic bytes and the envelope's field 1, which has apiVersion and kind. The 2 stands for that
+        # field's tag and its length, which take one byte each.
+        header = value[: len(PROTOBUF) + 2 + value[len(PROTOBUF) + 1]]
         if header not in self._kinds:
             self._kinds[header] = self._kind(header)
+        # The object must follow directly, must be neither empty nor cut off, and must have one of the _ENDINGS.
         size, start = varint(value, len(header) + 1)
         end = start + size
         if value[len(header)] != _OBJECT_TAG or not start < end <= len(value) or value[end:] not in _ENDINGS:
@@ -123,19 +128,22 @@ class Soundness:
         return True
 
     def _kind(self, header: bytes) -> _Message:
-        """The type that a header names. Raises ValueError, or LookupError if it is not a known kind.
+        """Return the type of the whole object, such as a Pod, that a value with this header holds.
 
-        The header's field 1 has the apiVersion and the kind. A type counts as a kind only if its own field 1 is the
-        metadata. `fields_of(name)[0]` has the fields of a type by number.
+        Raises ValueError if the header is damaged. Raises LookupError if the type is unknown, or is not that of a whole
+        object. A whole object has its metadata in field 1.
         """
+        # The function `parts` of protobuf.py returns fields by number, and has nothing to do with the cache of parts.
+        # Field 1 of the header is a message with the apiVersion in its field 1, and the kind in its field 2.
         [names] = parts(header[len(PROTOBUF) :], 1)
         name = type_name(*(part.decode() for part in parts(names, 1, 2)))
+        # `fields_of(name)[0]` maps numbers to fields, so `[0][1].type` is the type of field 1.
         if not is_known(name) or fields_of(name)[0][1].type != METADATA:
             raise LookupError(name)
         return self._type(name)
 
     def _type(self, name: str) -> _Message:
-        """The type with this name, prepared on first use, together with the types of all its fields."""
+        """Return a type of message by its name. On first use, it is prepared together with the types of its fields."""
         if name in self._types:
             return self._types[name]
         self._types[name] = message = _Message(name)
@@ -145,7 +153,9 @@ class Soundness:
             if field.type == "[]string":  # rare and encoded specially, so an object with it gets a no
                 continue
             inner = None if field.convert else self._type(field.type)  # only a scalar has `convert`
-            if field.shape == "{}":  # protobuf writes each entry of a map as a message with a key and a value
+            # `field.shape` is unrelated to _Shape: "{}" means that the field is a map. Protobuf writes each entry of a
+            # map as a message with the key in field 1 and the value in field 2.
+            if field.shape == "{}":
                 entry = self._types.setdefault(f"{{}}{field.type}", _Message())
                 entry.tags = {1 << 3 | SIZED: None, 2 << 3 | SIZED: inner}
                 inner = entry
@@ -161,12 +171,13 @@ class Soundness:
             tag = data[offset]
             if tag > 127:  # a varint of two bytes
                 offset += 1
-                tag += data[offset] - 1 << 7  # the 1 takes away the highest bit of the first byte
+                # This adds (second byte - 1) * 128. The - 1 cancels the first byte's highest bit, which is worth 128.
+                tag += data[offset] - 1 << 7
             inner, size = tags[tag], data[offset + 1]
             offset += 2
             if size > 127:
                 size, offset = varint(data, offset - 1)
-            if tag & 7 == VARINT:
+            if tag & 7 == VARINT:  # then `size` was the number itself, and no bytes follow
                 continue
             offset += size
             if inner is self._metadata:  # not cached, because each object has other metadata
@@ -187,10 +198,13 @@ class Soundness:
 
 
 def _shape_of(kind: _Message, value: bytes, start: int, end: int) -> _Shape:
-    """The shape of a sound value, whose object lies between two offsets."""
+    """Return the shape of a sound value, whose object has the type `kind` and lies between two offsets.
+
+    At first, the mask fixes every bit. The walk then clears the bits that may differ in another sound value.
+    """
     mask = bytearray(b"\xff" * len(value))
-    cuts = [0, len(value)]
-    messages = [(kind, start, end)]
+    cuts = [0, len(value)]  # the offsets at which the value is cut into pieces
+    messages = [(kind, start, end)]  # those that are still to be walked
     while messages:
         message, offset, end = messages.pop()
         while offset < end:
@@ -203,11 +217,11 @@ def _shape_of(kind: _Message, value: bytes, start: int, end: int) -> _Shape:
                     mask[after_tag:offset] = b"\x80" * (offset - after_tag)  # the bits that tell its length
                 continue
             place, inner = slice(offset, offset + size), message.tags.get(tag)
-            if inner is None:
+            if inner is None:  # a text or bytes, which may have any content
                 mask[place] = bytes(size)
             elif inner.name in _EMBEDDED_JSON:
                 cuts += [place.start, place.stop]
-            elif inner.read is None or inner.name in _TIMES:
+            elif inner.read is None or inner.name in _TIMES:  # the other special types stay fixed as a whole
                 messages.append((inner, place.start, place.stop))
             offset += size
     layout = Struct("".join(f"{last - first}s" for first, last in pairwise(sorted(cuts))))

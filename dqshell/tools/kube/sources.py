@@ -52,7 +52,8 @@ class Removal(NamedTuple):
     """How a row has left the table.
 
     The oldest part of a node's log has only some pages. So it may show a row, but not the tombstone that followed it.
-    If compaction has removed the row, a later row must have replaced it. A DELETE by hand proves no such thing.
+    If compaction has removed the row, a later row must have replaced it. If somebody has removed the row with an SQL
+    DELETE, there may never have been a later row.
     """
 
     entry: int  # the last entry of the raft log that shows the row
@@ -70,10 +71,10 @@ class KineSource:
     is_damaged: bool = False  # the newest entries are lost
     has_earlier: bool = False  # an archive reaches further back than it was read
     notices: list[str] = field(default_factory=list)  # what the user should know of it
-    caveats: list[str] = field(default_factory=list)  # messages that it may lack transactions
-    warning: str = ""  # a message that it may be later than the time that was asked for
+    caveats: list[str] = field(default_factory=list)  # messages that the table may lack transactions
+    warning: str = ""  # a message that the data may be newer than the time that was asked for
     entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
-    removals: dict[int, Removal] = field(default_factory=dict)  # of the revisions that only the log has
+    removals: dict[int, Removal] = field(default_factory=dict)  # by revision, for the rows put back from the log
 
     def complete_after(self) -> int:
         """The revision after which no row is missing. Raises Error.
@@ -112,7 +113,8 @@ def open_source(path: str, database: str, at: str | None, limits: HistoryLimits 
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
-    if any(item.name == "kine" for item in node.unknown):  # any SQLite can read the real definition
+    # `node.unknown` has the definitions that SQLite cannot read. Any SQLite can read that of an undamaged kine.
+    if any(item.name == "kine" for item in node.unknown):
         raise Error(f"{node.name} is damaged: SQLite cannot read the definition of the table kine")
     return Kine(stack.enter_context(session_on(node, database, Listener())), path)
 
@@ -139,7 +141,9 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
     node = stack.enter_context(open_moment(log, database, index, "file"))
     caveats = log.left_out() + node.damage_caveats()
     source = KineSource(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
-    # A time that comes out as the last readable entry may mean one of the lost entries after it.
+    # `log.loss` is set if damage has made the newest entries unreadable. That matters if the newest state is wanted. It
+    # also matters if `at` is a time that leads to the last readable entry, because the time may really mean one of the
+    # lost entries.
     if log.loss and (at is None or (index == log.last and not at.isdecimal())):
         source.is_damaged = True
         source.notices.append(
@@ -158,12 +162,13 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
 
 
 def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryLimits | None) -> Sequence[DataPlace]:
-    """Return the same places, with each archive narrowed to the part that must be read.
+    """Return the same data directories and archives, with each archive narrowed to the part that must be read.
 
-    `during` takes the ends of that part as texts: an entry, or "@" and the seconds since 1970.
+    `during` takes the ends of that part as texts: the number of an entry, or "@" and the seconds since 1970. A time is
+    widened by _TIME_MARGIN_SECONDS.
 
-    `limits.entries` are counted back from `last`. If `at` is a time, `last` is a margin later, so these entries might
-    all come after `at`. That limit is then ignored.
+    `limits.entries` are counted back from `last`. If `at` is a time, `last` is that margin after it, so all these
+    entries might come after `at`. `limits.entries` is then ignored.
     """
     first = last = at
     if at is not None and not at.isdecimal():
@@ -189,8 +194,8 @@ class _Renewal(NamedTuple):
 def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
     """The entry that `at` means, a remark on its time for the notice, and a warning if it may be later than `at`.
 
-    A time is looked up between two renewals of leases, which tell it better than the times of files do. Those are used
-    only if the log has no renewal at all.
+    A time is looked up between two renewals of leases, which are more exact than the times of the log's files. The
+    times of the files are used only if the log has no renewal at all.
     """
     if at.isdecimal():
         return log.check(int(at)), "", ""
@@ -210,7 +215,7 @@ def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
                 f", which was written {span}, judging by Kubernetes' leases",
                 warning_if_later(log, database, index, wanted, before.entry),
             )
-    if before is not None:
+    if before is not None:  # all renewals are at or before the wanted time
         index = log.last if wanted > before.time else before.entry
         warning = warning_if_later(log, database, index, wanted, before.entry)
         return index, f"; the last lease is from {shown_time(before.time)}", warning
@@ -242,10 +247,10 @@ def _blob(value: object) -> bytes:
 
 
 def _add_compacted(source: KineSource, connection: sqlite3.Connection, log: Log, database: str, last: int) -> None:
-    """Put each row that the log has written or removed back into a copy of the table, and note it in `source`.
+    """Put each row that the log has written or removed back into a copy of the table, and record it in `source`.
 
-    If the INSERT adds a row, only the log had it, so it gets a Removal. Each later entry that shows the row replaces
-    that Removal.
+    If our INSERT OR IGNORE adds a row, the table had lost that row, so it gets a Removal. Each later entry that shows
+    the same row replaces the Removal, so that the last one counts.
     """
     revision = 2**63  # the last revision given out; rows with higher ids are from before a restore of the table
     if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():

@@ -34,9 +34,9 @@ NO_MANAGER = (
     "and there is none, which is normal if its leader election is off"
 )
 
-_MAX_RENEWAL_AGE_SECONDS = 300.0  # seconds without any renewal; by our clock, which may differ from those of the nodes
+_MAX_RENEWAL_AGE_SECONDS = 300.0  # without any renewal; measured by our clock, which may differ from the nodes'
 _MAX_REACTION_SECONDS = 90.0  # a controller manager that has just taken over needs up to 30 to fill its caches
-_ROWS_PER_ATTEMPT = (1, 20, 200)  # rows of workloads to read; in a healthy cluster, the newest one is an answer
+_ROWS_PER_ATTEMPT = (1, 20, 200)  # rows of workloads in each query; in a healthy cluster, the first row is enough
 
 _MANAGER = LEASES.key("kube-system", "kube-controller-manager")
 _SCHEDULER = LEASES.key("kube-system", "kube-scheduler")
@@ -52,16 +52,19 @@ _ROWS = """SELECT id, name, created, deleted, prev_revision, lease,
 
 # The following queries select ids for _ROWS. A + before a column keeps SQLite from searching by that column.
 _LATEST = "SELECT max(id) FROM kine WHERE name = ?"
+# The rows of a key just before and just after an id.
 _NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
     UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
+# The newest row of the controller manager's lease, and the newest row of any lease.
 _NEWEST_LEASES = f"""SELECT max(id) FROM kine WHERE name = '{_MANAGER}' UNION ALL SELECT * FROM (
     SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {LEASE_SEARCH_REVISIONS}
     AND +name GLOB '{LEASES.prefix}*' ORDER BY id DESC LIMIT 1)"""
-# Only these have a controller that is sure to exist. The operator of a custom resource may be absent.
+# The rows of workloads before an id. Only these resources have a controller that is sure to exist, whereas the operator
+# of a custom resource may be absent.
 _WORKLOADS = " UNION ALL ".join(
     f"SELECT +id {_keys_of(path)} AND +id < ?1" for path in ("deployments", "replicasets", "statefulsets", "daemonsets")
 )
-# Among the last rows of pods, those that may be of a pending pod as it is now.
+# Among the last 200 rows of pods, up to 10 that are the newest of their pod and contain the word Pending.
 _PENDING_PODS = f"""SELECT id FROM kine AS pod WHERE id IN (
         SELECT id FROM kine WHERE id > (SELECT max(id) FROM kine) - {LEASE_SEARCH_REVISIONS}
         AND +name GLOB '{BUILT_IN["pods"].prefix}*' ORDER BY id DESC LIMIT 200)
@@ -114,7 +117,11 @@ def stalled_watch(kine: Kine) -> Cause | None:
 
 
 def stall_of(query: Query, application: Application | None) -> Cause | None:
-    """Do what `stalled_watch` does, for a caller that has no session."""
+    """Do what `stalled_watch` does, for a caller that has no session.
+
+    The first of three signs is reported: the controller manager does not answer a change, its lease is no longer
+    renewed, or the scheduler or a kubelet ignores a new pod.
+    """
     leases = _rows(query, _NEWEST_LEASES)
     if not leases:
         return None
@@ -169,7 +176,7 @@ def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
     """
     decoder = ValueDecoder()
     waiting: list[Row] = []
-    settled = set()  # keys with a newer row that does not wait
+    settled = set()  # workloads for which a newer row has shown that nothing waits any more
     for row in _workload_rows(query):
         old = decoder.peek(row.old_value)
         new = {} if row.deleted else decoder.peek(row.value)
@@ -208,7 +215,10 @@ def _lags(workload: Object) -> bool:
 
 
 def _ignored_pods(query: Query, application: Application | None) -> Cause | None:
-    """The stall, if the scheduler or a kubelet has not even looked at a new pod. They may use another API server."""
+    """Report a stall if the scheduler or a kubelet has not even looked at a new pod.
+
+    These programs may use another API server than the controller manager, so their watch can stall by itself.
+    """
     decoder = ValueDecoder()
     by_node: dict[str, list[Row]] = {}  # under "" are those that have no node yet
     for row in _rows(query, _PENDING_PODS):
@@ -231,7 +241,11 @@ def _ignored_pods(query: Query, application: Application | None) -> Cause | None
 
 
 def _is_untouched(pod: Object) -> bool:
-    """Whether a pod waits for its kubelet or for the usual scheduler, and that has not said why."""
+    """Whether a pod is pending, and the program that must act next has left no trace in its status.
+
+    That program is the kubelet if the pod has a node, and otherwise the scheduler. A pod without a node does not count
+    if it names another scheduler, or if something holds it back, such as a scheduling gate.
+    """
     spec, status = dig(pod, "spec", of=dict), dig(pod, "status", of=dict)
     if status.get("phase") != "Pending" or is_being_deleted(pod):
         return False
@@ -251,7 +265,10 @@ def _ready_for(query: Query, node: str, lease: Row) -> float:
 
 
 def _waited(query: Query, change: Row, lease: Row) -> float:
-    """For how many seconds after a change, at least, the present holder of a lease has renewed it.
+    """Return for how many seconds, at least, a program has been alive without answering a change.
+
+    The span begins with the change, or when the program acquired its lease if that was later. It ends with the last
+    renewal of the lease. The result is 0 if the time of the change or of the renewal is unknown.
 
     `own` is the newest time that the changed object records. It `is_fresh` if this very change has set it.
     """
@@ -266,7 +283,9 @@ def _waited(query: Query, change: Row, lease: Row) -> float:
 
 
 def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
-    """The latest time at which a row can have been written: that of the lease's next renewal; None if there is no time.
+    """Return the latest time at which a row can have been written; None if nothing tells it.
+
+    That is the time of the first renewal of the lease after the row.
 
     `own` is the time that the object itself records, which is far too early if the object was restored. So it is used
     only if compaction has removed all renewals of the lease before the row. In that case, the earlier of the two times

@@ -30,7 +30,7 @@ class StuckNamespaces:
     """The namespaces that stay Terminating, by their cause."""
 
     undiscovered: list[str] = field(default_factory=list)  # those that wait for an API that does not answer
-    others: dict[str, str] = field(default_factory=dict)  # with what their conditions say, or ""
+    others: dict[str, str] = field(default_factory=dict)  # the rest, each with what its conditions say, or ""
     apis: list[str] = field(default_factory=list)  # the names of the APIServices that do not answer
 
 

@@ -101,7 +101,7 @@ def measure_usage(kine: Kine, is_running: bool, progress: Callable[[str], None],
 
     `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.
     """
-    watched = Deadline(_WATCH_SECONDS)
+    watched = Deadline(_WATCH_SECONDS)  # for counting the writes ourselves, see below
     compaction = Compaction(revision=0, mark=0, waiting=None)
     if has_revisions:
         compaction = compaction_of(kine.query)
@@ -122,7 +122,7 @@ def measure_usage(kine: Kine, is_running: bool, progress: Callable[[str], None],
 
 def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
     """Add keys to the usage."""
-    ranked = []
+    ranked = []  # the keys of objects, which compete for `busiest` and `largest`
     for _, neighbours in groupby(heads, _folder):  # splitting each key would be slow
         group = list(neighbours)
         space = SpaceUsed(rows=sum(head.rows for head in group), bytes=sum(head.bytes for head in group))
@@ -165,9 +165,11 @@ def _rate_by_leases(kine: Kine, revision: int, is_running: bool) -> float | None
     """The writes per second before this revision; None if the leases do not tell.
 
     A renewal is a write to a Lease, which records its time. Revisions are numbered without gaps, so two renewals tell
-    the rate between them, even after a compaction. They are up to _RATE_SPAN_REVISIONS apart. Compaction has removed
-    most rows up to `kine.mark()`, so the search for the first one begins there. But right after a compaction, that
-    would leave no span to measure, so the search begins at least 100 revisions before the last renewal.
+    the rate between them, even after a compaction. In a running cluster, the last renewal must be recent.
+
+    The search for the first renewal begins at `kine.mark()`, because compaction has removed most rows before that. But
+    it begins at most _RATE_SPAN_REVISIONS before the last renewal. It also begins at least 100 revisions before the
+    last renewal, or there would be no span to measure right after a compaction.
     """
     last = nearest_renewal(kine, revision, step=-1)
     if last is None or (is_running and abs(time() - last.time) > _MAX_RENEWAL_AGE_SECONDS):

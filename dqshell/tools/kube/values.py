@@ -139,9 +139,10 @@ def stand_in(key: ObjectKey, damaged: bytes) -> bytes | None:
 
     The row that deletes or replaces an object repeats the old value in its column `old_value`. If an API server cannot
     decode that column, its cache stops following the table. So the stand-in is written there instead of the damaged
-    value. Our `decode` still rejects the stand-in, so that it is never undeleted. In the envelope, field 1 has the
-    type, and field 2 the object. The object's field 1 is its metadata, with the name in field 1 and the namespace in
-    field 3.
+    value. Our `decode` still rejects the stand-in, so that it is never undeleted.
+
+    In the envelope, field 1 has the type, and field 2 the object. The object's field 1 is its metadata, with the name
+    in field 1 and the namespace in field 3.
     """
     if not damaged.startswith(PROTOBUF):
         return None

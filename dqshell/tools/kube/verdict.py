@@ -58,13 +58,15 @@ class KubeVerdict:
 
 
 def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -> KubeVerdict:
-    """Run the remaining checks, and list the causes. `is_running`: it is a cluster, not a file. Raises Error.
+    """Run the remaining checks, and list the causes. Raises Error.
+
+    `is_running` says that the table is that of a cluster, not of a file.
 
     A "claim" is a PersistentVolumeClaim. If one is being deleted, its volume may be erased when its last pod ends, and
     `rescues` says how to prevent that. Kubernetes renews its leases all the time, so their last renewal (`leases.time`)
     shows whether it still runs, and serves as the present time of the data.
     """
-    has_revisions = bool(usage.compaction.revision)
+    has_revisions = bool(usage.compaction.revision)  # a backup of `microk8s dbctl` has none
     leases = lease_activity(kine.query)
     stalls = [leases.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
     claims = ending_claims(kine.query).found.values()
@@ -208,7 +210,7 @@ def _too_many_objects(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
             kubectl("delete", "events", "--all", *words, "--wait=false"),
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES:
-        return  # `_size` names the resource
+        return  # in a large database, `_size` names the largest resource instead
     for name, space in usage.resources.items():
         is_explained = name == "events" or (name == "pods" and finished.total() >= _NOTABLE_FINISHED_PODS)
         if space.objects >= _NOTABLE_OBJECTS_PER_RESOURCE and not is_explained:
@@ -216,7 +218,10 @@ def _too_many_objects(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
 
 
 def _where(by_namespace: Counter[str]) -> tuple[list[str], str]:
-    """kubectl's options for the namespace that has most of some objects, or for all; and the same in words."""
+    """Return kubectl's options that select some objects, and a phrase that says where the objects are.
+
+    The options name one namespace if it has more than half of the objects, and otherwise all namespaces.
+    """
     [(namespace, count)] = by_namespace.most_common(1)
     if count == by_namespace.total():
         return ["-n", namespace], f"in the namespace {namespace}"
@@ -254,7 +259,7 @@ def _load(usage: Usage) -> Iterator[Cause]:
     if usage.rate is not None and usage.rate >= _BUSY_WRITES_PER_SECOND:
         finding = f"Kubernetes is busy, with {usage.rate:,.0f} writes a second."
         named = [(name, count) for name, count in writers.most_common() if name not in (UNNAMED, DELETIONS)]
-        if named and named[0][1] * 3 >= writers.total():  # it makes a third of all writes, or more
+        if named and named[0][1] * 3 >= writers.total():  # the busiest program makes a third of all writes, or more
             name, count = named[0]
             yield Cause(
                 f"{finding} {name} makes {count / writers.total():.0%} of them.", "Slow that program down, or stop it."
@@ -284,6 +289,10 @@ def _how_to_shrink(kind: Releases | None) -> str:
 
 
 def _size(usage: Usage, kind: Releases | None) -> Iterator[Cause]:
+    """The causes for many free pages and for a large table. `kind` is as for `_how_to_shrink`.
+
+    If the current values are less than a quarter of the table, the cure is compaction, not deleting objects.
+    """
     if usage.free * 2 >= usage.size and usage.free >= _LARGE_DATABASE_BYTES:
         yield Cause(
             f"{short_size(usage.free)} of {short_size(usage.size)} are free pages. New rows use them, but until then "

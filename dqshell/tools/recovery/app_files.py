@@ -66,19 +66,19 @@ def unknown_files(directory: DataDirectory) -> list[FileFinding]:
 def belongs_to_app(directory: DataDirectory, owner: Owner) -> bool:
     """Whether the program is made with go-dqlite's app, also if info.yaml and cluster.yaml are gone.
 
-    `owner` is what the directory's files say about its node. Its kind is APP if app's files are there, and its id is 0
-    if no file tells it. In that case, the signs of app are a cluster.crt, or a member with BOOTSTRAP_ID, the id that
-    go-dqlite gives the first node of a cluster.
+    `owner` is what the directory's files say about its node. Its kind is APP if info.yaml or cluster.yaml is there. Its
+    id is 0 if no file names the node, and two other signs then count: a cluster.crt, or a member with BOOTSTRAP_ID, the
+    id that go-dqlite gives the first node of a cluster.
     """
     has_traces = "cluster.crt" in directory.foreign or any(member.id == BOOTSTRAP_ID for member in directory.members)
     return owner.kind == APP or (not owner.id and has_traces)
 
 
 def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMember | None) -> Iterator[Diagnosis]:
-    """Yield a note if info.yaml and cluster.yaml are both missing. That may be no damage: a copy need not have them.
+    """Yield a note if info.yaml and cluster.yaml are both missing. It is no damage, because a copy may lack them.
 
-    `member` is the node that the directory belongs to, if known. The first node gets no note, because go-dqlite
-    gives it the same id again.
+    `member` is the node that the directory belongs to, if known. The first node gets no note, because go-dqlite gives
+    it the same id again.
     """
     is_first_node = member is not None and member.id == BOOTSTRAP_ID
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
@@ -134,7 +134,11 @@ def _lists_a_member(nodes: Sequence[_Node], members: Sequence[StoredMember]) -> 
 def _check_info(
     node: _Node, directory: DataDirectory, member: StoredMember | None, shown: str, application: Application
 ) -> Iterator[Diagnosis]:
-    """Compare `node`, which is the content of info.yaml, and the file join with the members in the log."""
+    """Compare `node`, which is the content of info.yaml, and the file join with the members in the log.
+
+    Three contradictions are found: a member still has the file join, a node without that file is no member, or the log
+    has another address for the node. `directory.lost` has the entries that damage makes unreadable.
+    """
     listed = next((stored for stored in directory.members if stored.id == node.id), None)
     if listed and JOIN in directory.foreign:
         finding = FileFinding(
@@ -171,7 +175,7 @@ def _check_info(
 
 
 def how_to_move(members: Sequence[StoredMember], application: Application) -> str:
-    """The advice for several members, of which any may have a new address, without a capital and a full stop."""
+    """Say how a recovery gives these members new addresses. The text continues a sentence, and has no full stop."""
     addresses = sorted(member.address for member in members)
     spares = [member.address for member in members if member.role == SPARE]
     moves = [word for number, old in enumerate(addresses, 1) for word in ("--move", f"{old}=NEW_ADDRESS{number}")]

@@ -88,7 +88,8 @@ def causes(
         *_address_faults(inspection, application, view, address),
         *_file_faults(inspection, application, view, address),
     ]
-    # The findings about the process explain why the node does not answer, so that must be known.
+    # A finding about the process explains why the node does not answer. So it is added only if the nodes were asked,
+    # and this node is certainly not among those that have answered.
     if asked and not faults and not _may_answer(inspection, view, address):
         faults.append(_about_the_process(inspection, application, view, address))
     yield from (replace(fault, text=f"{subject} {fault.text}", node=node) for fault in faults)
@@ -99,7 +100,10 @@ def _answering(view: View) -> set[str]:
 
 
 def _may_answer(inspection: Inspection, view: View, address: str) -> bool:
-    """Whether the node may be among those that answer: it runs, and its files do not tell its address."""
+    """Whether the node may be one of those that answer.
+
+    That cannot be ruled out if it runs, its files do not tell its address, and some node answers.
+    """
     return bool(inspection.running and not address and _answering(view))
 
 
@@ -107,7 +111,11 @@ def _may_answer(inspection: Inspection, view: View, address: str) -> bool:
 
 
 def _file_faults(inspection: Inspection, application: Application, view: View, address: str) -> Iterator[Finding]:
-    """Yield what is wrong with the node's disk and files."""
+    """Yield what is wrong with the node's disk and files.
+
+    The `notes` of an inspection are findings that are no damage. A diagnosis `is_loss` if the node cannot continue with
+    all of its data, and its `fact` ranks it, the most urgent first. `to_type` has the lines that the user must type.
+    """
     directory = inspection.place.shown
     inspect = shell_command("dqshell", "inspect", directory)
     for note in inspection.notes:
@@ -145,7 +153,7 @@ def _refill_advice(inspection: Inspection, application: Application, view: View,
         return ""
     if not (view.leader_is_confirmed and member):  # nobody would send it the data
         return ""
-    if not (metadata and metadata.term):  # the metadata must stay, as the docstring explains
+    if not (metadata and metadata.term):  # without a stored term, there is no metadata that could stay
         return ""
     directory = os.path.realpath(inspection.place.path)
     service = application.service(inspection.place.path)
@@ -225,6 +233,7 @@ def _move_advice(inspection: Inspection, application: Application, view: View, a
 
 
 def _step_for_silent_node(how_to_restart: str, view: View, address: str) -> str:
+    """The next step for a node that runs but does not answer. No restart is advised if voters name it as leader."""
     if address and any(node.named_leader == address for node in view.voters):
         return (
             "Keep the node running, because other voters name it as their leader. Read the messages that its "
@@ -275,6 +284,7 @@ def _about_the_process(inspection: Inspection, application: Application, view: V
             cause = f"{os.path.join(inspection.place.shown, note.finding.file)}: {note.finding.what}"
             return Finding(f"is stopped, and may not start because of {cause}. {note.means}", note.advice)
     metadata = inspection.directory.metadata
+    # The log has no entry, but the metadata has a term, so the node has run before, and has lost its log.
     is_emptied = inspection.directory.last == NOTHING and metadata and metadata.term
     if is_emptied and not view.leader_is_confirmed and len(view.voters) > 1:  # a leader would send it the data
         text = "is stopped, and its log is empty, so its vote could elect a node that lacks committed writes"

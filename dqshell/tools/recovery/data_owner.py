@@ -47,13 +47,16 @@ class Owner:
     kind: str  # APP if there is an info.yaml or cluster.yaml of go-dqlite's package `app`; otherwise BARE
     id: int = 0  # 0 if unknown
     address: str = ""  # "" if unknown
-    family: Application = PLAIN  # the application whose files are beside the directory, or one like it
+    family: Application = PLAIN  # by the files beside the directory; LXD may stand for Incus; PLAIN if unknown
     names: Mapping[str, str] = field(default_factory=dict)  # the application's names for the members, by address
     roles: Mapping[int, int] = field(default_factory=dict)  # the roles in the application's own list of members, by id
 
 
 def owner_of(files: Folder) -> Owner:
-    """Find the owner of a data directory, as far as possible. Changes nothing."""
+    """Find the owner of a data directory, as far as possible. Changes nothing.
+
+    go-dqlite's files are tried first, then the application's own, and then server-info and sandbox.json.
+    """
     family = applications.by_files(files)
     try:
         members = family.local_members(files)
@@ -72,8 +75,9 @@ def owner_of(files: Folder) -> Owner:
 def application_of(owner: Owner, directory: DataDirectory, shown: str, named: str | None) -> Application:
     """The application that a directory belongs to, or PLAIN.
 
-    `named` is the user's choice with -C. It wins, because the directory may be a copy whose path tells nothing. Without
-    it, the path decides among the applications of `owner.family`. Inside a tar file, `shown` serves as the path.
+    PLAIN stands for a program that dqshell does not know. `named` is the user's choice with -C, which wins, because the
+    directory may be a copy whose path tells nothing. Without -C, the path decides among the applications that are built
+    like `owner.family`, such as LXD and Incus. Inside a tar file, `shown` serves as the path.
     """
     if application := applications.by_name(named):
         return application
@@ -120,7 +124,10 @@ def _read_info(files: Folder) -> tuple[int, str]:
 
 
 def _listed_roles(files: Folder) -> dict[int, int]:
-    """The roles in cluster.yaml, by id; none if it is unusable, or has only the addresses that a new node was given."""
+    """The roles in cluster.yaml, by id.
+
+    Returns none if the file is unusable, or has the id 0. A new node's file has only addresses, each with that id.
+    """
     import yaml
 
     try:
@@ -186,8 +193,10 @@ def _is_locked(path: str) -> bool:
 
 
 def _writer_of(directory: str) -> int | None:
-    """The pid of another process that has one of the directory's open segments open. Only root can see other users'
-    processes."""
+    """The pid of another process that has a file open-* of this directory open.
+
+    Only root can see the processes of other users.
+    """
     for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with suppress(OSError):
             for descriptor in os.listdir(f"/proc/{pid}/fd"):

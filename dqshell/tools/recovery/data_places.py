@@ -81,8 +81,10 @@ def find_data(paths: Sequence[str]) -> Iterator[list[DataPlace]]:
 
 
 def _places_below(top: str) -> list[DataPlace]:
-    """The directory itself if it contains data, otherwise all below it that do, except copies kept by recoveries.
-    Raises Error."""
+    """Find the data directories at or below `top`. Raises Error if there is none.
+
+    The search does not go on inside a data directory, and skips the copies that recoveries have kept.
+    """
     places: list[DataPlace] = []
     denied: Error | None = None
     waiting = [(top, 0)]
@@ -120,7 +122,8 @@ def _places_inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace
     matching = [path for path in paths if f"{path}/".startswith(f"{wanted.rstrip('/')}/")]
     if not matching:
         raise _no_data(wanted)
-    # A subfolder without metadata files is no data directory: its files were moved there from the one around it.
+    # Leave out a folder that has no metadata files, if it lies inside one that has them. It is no data directory: its
+    # files were moved there from the outer folder.
     whole = {folder for folder, name in map(split, archive.parts) if name in METADATA}
     around = tuple(f"{path}/" for path in matching if paths[path] in whole)
     matching = [path for path in matching if paths[path] in whole or not path.startswith(around)]

@@ -28,6 +28,9 @@ class DatabaseCopies(SizeCollector):
 
     It uses at most half of the free disk space. If it cannot copy them all, it goes on with the sizes alone, and
     `failure` says why.
+
+    `read_directory` calls `take` with each page that this object `wants`, and `restart` if it begins again with another
+    snapshot. The base class reads each database's size from page 1.
     """
 
     def __init__(self) -> None:

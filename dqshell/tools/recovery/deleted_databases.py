@@ -26,8 +26,12 @@ from .diagnosis import Diagnosis
 def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Iterator[tuple[Diagnosis, bool]]:
     """Yield what deleted databases do to some releases, and whether the node is known not to start here.
 
-    `library` returns the version of libdqlite on this machine, or "". An old one proves nothing, because an application
-    that deletes databases may have brought its own.
+    `library` returns the version of libdqlite on this machine, or "". An old version proves nothing, because an
+    application that deletes databases may have brought its own library. `is_new` means 1.18.3 or later.
+
+    `directory.deleted` names the databases that are deleted at the end of the log, and `snapshot.deleted` those that
+    are deleted in the snapshot. `half_deleted` are those of the latter that still have pages. The three findings are
+    for the third, the second and the first row of the table above.
     """
     snapshot = directory.snapshot
     in_snapshot = snapshot.deleted if snapshot else []

@@ -69,6 +69,7 @@ class Diagnosis:
 
     @property
     def fact(self) -> Fact:
+        """The rank of this finding among the causes that `health` reports; the lowest decides the next step."""
         if self.is_reversible:
             return Fact.FILE_HIDDEN
         return Fact.DATA_LOST if self.is_loss else Fact.FAULT
@@ -100,10 +101,10 @@ class Diagnostician:
         self._shown = shown  # the directory as the user wrote it
         self._application = application
         self._id = member.id if member else 0
-        self._in_log = {segment.file for segment in directory.segments}
+        self._in_log = {segment.file for segment in directory.segments}  # the segments from which the log was read
         self._dropped = {dropped.file: dropped for dropped in directory.dropped}
         self._closed = closed_segments(directory.files.names())
-        # The last entry in a sound snapshot.
+        # The index of the last entry that a sound snapshot includes; 0 if there is no such snapshot.
         self._covered = directory.snapshot.index if directory.snapshot and directory.snapshot.sound else 0
         self._is_needed = _is_needed_for_majority(member, directory.members)
 
@@ -139,8 +140,11 @@ class Diagnostician:
     def _give_up(self, finding: FileFinding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory. `means` replaces the predicted start.
 
-        The last resort is `dqshell recover`. That would refuse a directory that lacks pages or members, and that of an
-        application that has its own command for a recovery. Then only a backup of the readable data is advised.
+        The advice depends on whether the other voters need this node for a majority: certainly, perhaps, or not at all.
+
+        Its last resort is `dqshell recover`. That command would refuse a directory whose snapshot is damaged, whose
+        members are unknown, or whose application has its own command for a recovery. In those cases, only a backup of
+        the readable data is advised.
         """
         condition = ""
         has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
@@ -191,7 +195,11 @@ class Diagnostician:
 
     @cached_property
     def _prediction(self) -> str:
-        """One sentence on what happens if the node is started as it is."""
+        """One sentence on what happens if the node is started as it is.
+
+        `start.fails_at` is the file that prevents the start, `start.wrong` the first entry that the node would load
+        with wrong content, and `start.last` the last entry that it would load.
+        """
         start = self.start
         if snapshot_in(start.fails_at):
             return "The node does not start, or hangs."
@@ -208,7 +216,8 @@ class Diagnostician:
 
         An "unfit" entry has correct checksums, but no node could have written it. A "misnumbered" segment has the wrong
         indexes in its name. An "overlap" or "misplaced" segment does not fit among the others. DELETED is a snapshot
-        that contains a deleted database.
+        that contains a deleted database. A "gap" means that entries before a segment are missing, and a file is
+        "behind" if it is older than the file that it belongs to.
         """
         if finding.proper_name:  # the name under which a node would read the file
             return self._diagnose_renamed(finding)
@@ -251,6 +260,7 @@ class Diagnostician:
         return Diagnosis(finding, self._prediction, advice, [command])
 
     def _diagnose_stray(self, finding: FileFinding) -> Diagnosis:
+        """Explain a segment that does not fit among the other segments."""
         advice = "Move the file away before the node starts."
         if dropped := self._dropped.get(finding.file):
             advice += f" Keep the file, because it has {dropped.described()} that the log lacks."
@@ -307,6 +317,11 @@ class Diagnostician:
         return Diagnosis(finding, f"{means} The other files have the same data.", remedy, moves=as_damaged.moves)
 
     def _diagnose_closed_segment(self, finding: FileFinding) -> Diagnosis:
+        """Explain damage to a closed segment.
+
+        The node can do without the file if a snapshot has its entries, or if it is the last segment and is empty. Any
+        other damage has no remedy.
+        """
         [segment] = closed_segments([finding.file])
         if finding.file not in self._in_log and not self.start.fails_at:
             return _harmless(finding, "a snapshot has its entries")
@@ -359,12 +374,16 @@ class Diagnostician:
             f"If this directory is a copy, make a new copy while the node is stopped. {condition} run this command in "
             "the data directory, and then start the node, which will lack the missing entries:"
         )
+        # `truncate` gets the size in whole MiB: the missing bytes, plus the size of a new open segment.
         zeros = f"+{(finding.missing_bytes + OPEN_SEGMENT_BYTES) >> 20}M"
         return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)
 
 
 def _is_needed_for_majority(member: StoredMember | None, members: Sequence[StoredMember]) -> bool:
-    """Whether the other voters are too few to elect a leader. What is unknown counts as the worse case."""
+    """Whether the other voters are too few to elect a leader without this `member`.
+
+    Without a list of voters, the answer is True. If the member is unknown, it is assumed to be a voter.
+    """
     voters = [voter for voter in members if voter.role == VOTER]
     if not voters:
         return True

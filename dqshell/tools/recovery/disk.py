@@ -30,7 +30,7 @@ def space_needed(snapshot_sizes: Iterable[int]) -> int:
 
 
 def disk_faults(directory: str, with_space: bool) -> Iterator[tuple[str, str]]:
-    """Yield what keeps the node from storing changes, with its cure. The first continues a sentence about the node."""
+    """Yield what keeps the node from storing changes, with its cure. Free bytes are checked only `with_space`."""
     disk, mount = os.statvfs(directory), mount_of(directory)
     free = disk.f_bavail * disk.f_frsize
     snapshots = [_size(directory, snapshot.file) or 0 for snapshot in snapshot_names(os.listdir(directory))]

@@ -64,7 +64,7 @@ class Inspection:
     newest: bool = False  # no other directory has a newer log, apart from those that it has parted from
     alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
     strange: bool = False  # it has no member in common with the newest directory
-    parting: Parting | None = None  # where its log leaves that of another side, to which `alone` then refers
+    parting: Parting | None = None  # where it has parted from another side; `alone` then has its entries from there
     own_part: str = ""  # what its log has after the parting, in words
 
     @property
@@ -136,7 +136,7 @@ def inspect(
 
 
 def _fitted_to_archive(inspection: Inspection) -> Inspection:
-    """For a damaged archive, replace all advice, which is meant for a node."""
+    """If the directory is a damaged archive, replace the advice, which is meant for a node, by `archive --verify`."""
     place, findings = inspection.place, inspection.directory.damage
     if not (isinstance(place.files, PackedFolder) and findings):
         return inspection
@@ -165,9 +165,10 @@ def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]
 
 
 def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:
-    """Yield what keeps some releases from loading a sound snapshot, and whether this machine has one of them.
+    """Yield what keeps some releases from loading a sound snapshot, each with whether this machine has such a release.
 
-    `version`: that of libdqlite here, or "". `compresses`: the node's program leaves compression on.
+    `version` is that of libdqlite on this machine, or "". `compresses` says that the node's program leaves compression
+    on.
     """
     release = Releases(version, version)
     if snapshot.wal and version and release.may(ABORTS_ON_WAL):
@@ -192,11 +193,13 @@ def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator
 def read_and_check(
     files: Folder, copies: DatabaseCopies, progress: ReportProgress, *, to_start: bool = False
 ) -> DataDirectory:
-    """Read a directory, and let SQLite check `copies` of its databases. Adds a finding for each damaged one, and
-    a note for what was not checked. With `to_start`, a snapshot that no release loads counts as damaged.
+    """Read a directory, and let SQLite check `copies` of its databases. Raises OSError.
+
+    Adds a finding to `damage` for each damaged database, and one to `notes` for what was not checked. With `to_start`,
+    a snapshot that no release loads counts as damaged.
 
     Checksums do not show if a node wrote wrong data. libdqlite 1.17.0 to 1.18.1 does that if there are several
-    databases: pages of one end up in the snapshot of another. Raises OSError.
+    databases: pages of one end up in the snapshot of another.
     """
     directory = read_directory(files, copies, to_start=to_start)
     if _has_only_open_segments(directory) and not directory.damage:
@@ -227,7 +230,7 @@ def _has_only_open_segments(directory: DataDirectory) -> bool:
 
 
 def own_member(directory: DataDirectory, owner: Owner) -> StoredMember | None:
-    """The node that a directory belongs to, if known."""
+    """The node that a directory belongs to: the only member, or else the one with the owner's id or address."""
     if len(directory.members) == 1:
         return directory.members[0]
     by_address = (member for member in directory.members if member.address == owner.address)
@@ -299,13 +302,17 @@ def newest_of(inspections: Sequence[Inspection]) -> Inspection:
 def election_rank(directory: DataDirectory) -> LogPosition:
     """The position that nodes compare in an election. The greater one is the newer log: by term, then by index.
 
-    dqlite's own recovery (raft_recover) ends the log with an entry of term 1. Then the terms before it count.
+    dqlite's own recovery (raft_recover) ends the log with an entry of term 1. So the highest term in the log is used,
+    which need not be that of the last entry.
     """
     return LogPosition(max([directory.last.term, *(start.term for start in directory.terms)]), directory.last.index)
 
 
 def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None:
-    """The entries that only the first directory has. Two logs are equal up to any entry with the same term in both."""
+    """The first and the last entry that `directory` has and `newest` lacks; None if there is no such entry.
+
+    The search goes backwards, because two logs are equal up to any entry that has the same term in both.
+    """
     index = directory.last.index
     while index > 0:
         own, other = directory.term_at(index), newest.term_at(index)
@@ -322,9 +329,9 @@ def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] 
 def find_odd_entries(directories: Sequence[DataDirectory]) -> list[FileFinding | None]:
     """Find the first entry that has the same index and term in several directories, but different contents.
 
-    Returns an item for each directory: a finding if its content of that entry is not that of a majority, and otherwise
-    None. So if there are only two directories, both get a finding. `directory.entries` has the term and a checksum of
-    each entry.
+    Returns a finding or None for each directory. Of the directories that have the entry, those get a finding whose
+    content is not shared by a majority. So if there are only two directories, both get a finding. `directory.entries`
+    has the term and a checksum of each entry.
 
     Raft rules such entries out, and no node notices them. But if the disk of a leader with libdqlite 1.11.1 is full, it
     sends an entry to the others, fails to write it itself, and uses its index again. Then one log lacks a transaction.

@@ -62,12 +62,13 @@ def _locked_directories() -> Iterator[str]:
     """Yield the directories that nodes have locked, from dqlite 1.16.5 on. Only root sees other users' processes."""
     try:
         with open("/proc/locks", encoding="ascii") as lines:
+            # A line reads "1: FLOCK ADVISORY WRITE PID ...".
             pids = {fields[4] for fields in map(str.split, lines) if fields[1] == "FLOCK"}
     except OSError:
         return
     for pid in sorted(pids):
         with suppress(OSError):
-            # In another network, the same address is another node.
+            # Skip processes in another network namespace, where the same address is another node.
             if os.path.samefile(f"/proc/{pid}/ns/net", "/proc/thread-self/ns/net"):
                 yield from _locked_by(pid)
 

@@ -49,6 +49,9 @@ def describe_losses(
     `directories` maps the name of each directory, as the user sees it, to its node's id and its content. `source` is
     the name of the directory that the recovery uses. `left_behind` says why the source's node had stopped getting
     changes, as a spare does; it is "" if nothing shows that.
+
+    A log is whole if it can be read to its end. `whole` has the ids of the voters whose logs are whole, and
+    `is_complete` says that they are a majority.
     """
     used = directories[source][1]
     voters = _voters(used)
@@ -101,7 +104,10 @@ def describe_losses(
 
 
 def _odd_entry(source: str, used: DataDirectory, directories: Sequence[DataDirectory]) -> list[str]:
-    """The line for an entry that differs between the directories, unless `_lost_side` counts that entry."""
+    """The line for an entry that has the same index and term in several directories, but different contents.
+
+    There is no such line for two logs that have parted at a recovery, because `_lost_side` reports their entries.
+    """
     if not any(finding.kind == ODD_ENTRY for finding in used.damage):
         return []
     if len(directories) == 2 and find_parting(*directories):
@@ -197,6 +203,7 @@ def _uncounted(directory: DataDirectory, kind: str) -> list[FileFinding]:
 
 
 def _notes(directory: DataDirectory, kind: str) -> list[str]:
+    """A text for each of the notes that `_uncounted` returns."""
     return [f"{note.file}: {note.what}" for note in _uncounted(directory, kind)]
 
 

@@ -89,7 +89,7 @@ def _content_of(database: sqlite3.Connection) -> bytes:
 
 @contextmanager
 def _opened(content: bytes) -> Iterator[sqlite3.Connection]:
-    if content[18:20] == _WITH_WAL:  # SQLite would create the WAL, which would have a name
+    if content[18:20] == _WITH_WAL:  # in WAL mode, SQLite would create a WAL file that is not unlinked
         content = content[:18] + _WITHOUT_WAL + content[20:]
     file, database = scratch_database()
     with file, closing(database):

@@ -76,14 +76,17 @@ def has_known_form(path: str) -> bool:
 def is_cut_from(path: str, content: bytes, earlier: bytes) -> bool:
     """Whether a file seems to be its `earlier` version with the end cut off.
 
-    The `content` must be the beginning of `earlier`. Since a program may also shorten a file on purpose, there must be
-    a second sign: the file ends within a line, or has lost its private key, or is a member's record in YAML that has
-    lost a block of PEM.
+    The `content` must be the beginning of `earlier`. Since a program may also shorten a file on purpose, one of three
+    further signs is needed:
+
+    - The file ends within a line.
+    - It has lost its private key.
+    - It is the YAML file of a member or of Juju's agent, and has lost a block of PEM.
     """
     if not earlier.startswith(content) or not earlier[len(content) :].strip():
         return False
     ends_within_line = earlier.endswith(b"\n") and b"\n" not in earlier[len(content) - 1 : len(content) + 1]
-    # A bundle may be meant to lose its last certificate. The record of a member or of Juju's agent never is.
+    # Somebody may remove the last certificate of a bundle on purpose, but never one from these YAML files.
     has_lost_pem = _check_for(path) in (_check_member, _check_agent) and _BEGIN in earlier[len(content) :]
     return ends_within_line or has_lost_pem or (_KEY_LABEL in earlier and _KEY_LABEL not in content)
 
@@ -161,7 +164,7 @@ def _check_blocks(content: bytes) -> Flaw | None:
 
 
 def _is_opaque(label: bytes, body: bytes) -> bool:
-    """Whether a block of PEM is something else than one value in DER, such as an encrypted key of the old kind."""
+    """Whether a block of PEM holds something other than one value in DER, such as an encrypted key of the old kind."""
     return label.startswith((b"OPENSSH", b"PGP", b"TRUSTED", b"EC PARAMETERS")) or b"Proc-Type:" in body
 
 
@@ -169,7 +172,7 @@ def _is_whole_der(data: bytes) -> bool:
     """Whether the data begin like a SEQUENCE in DER (0x30), and have the length that their header states."""
     if len(data) < 2 or data[0] != 0x30:
         return False
-    if data[1] < 0x80:
+    if data[1] < 0x80:  # the short form: this byte is the length, and follows a tag of one byte
         return len(data) == 2 + data[1]
     start = 2 + data[1] - 0x80  # the long form says how many bytes the length has
     return len(data) == start + int.from_bytes(data[2:start], "big")
@@ -213,6 +216,7 @@ def _loads(key: bytes, certificate: bytes) -> bool:
 
 
 def _as_pem(label: bytes, der: bytes) -> bytes:
+    """Encode a value as a block of PEM. 48 bytes make one line of 64 characters."""
     lines = b"".join(binascii.b2a_base64(der[start : start + 48]) for start in range(0, len(der), 48))
     return b"-----BEGIN %b-----\n%b-----END %b-----\n" % (label, lines, label)
 

@@ -95,8 +95,10 @@ class NewMachine:
         """The content of MEMBER in the recovered directory; None if it needs none. Raises Error.
 
         The application corrects its files in a temporary folder, and keeps the old versions there with _OLD_SUFFIX.
-        These old versions are left out. Secret files are never written to that folder, and stay as they are. Nothing is
-        corrected if the member was in no cluster, and so has no `address`, or if it lacked needed files (`absent`).
+        These old versions are left out. Secret files are never written to that folder, and stay as they are.
+
+        The files are returned uncorrected in two cases: the member was in no cluster, and so has no `address`, or some
+        needed files were already `absent` when the archive saved the member.
         """
         files = self.files
         if not (self.saved and files):

@@ -8,7 +8,7 @@ a refused connection suggests that a node is stopped. A node that answers, but c
 
     what answers                                          a recovery is refused
     a node that we trust, and that rejects us             always: it may lead a cluster that has left this member out
-    something that may be a node with other certificates  if it is needed to make the running voters a majority
+    something that may be a node with other certificates  if a majority of the voters runs, counting this one
     a program that is no node, such as a web server       never
 
 Everything else is reported as not checked.
@@ -64,7 +64,11 @@ class MemberAnswers:
 
     @property
     def sign_of_life(self) -> str:
-        """Why the cluster needs no recovery; "" if nothing shows that."""
+        """Why the cluster needs no recovery; "" if nothing shows that.
+
+        There are three signs: a node leads, a voter names a leader that is not known to be stopped, or a majority of
+        the voters answers.
+        """
         for node in self.members:
             if node.claims_to_lead:
                 return f"{node.address} leads"
@@ -80,7 +84,10 @@ class MemberAnswers:
         return ""
 
     def objection(self, members: Iterable[StoredMember]) -> str:
-        """Why the data of one of these members must not be changed beside the others; "" if nothing shows that."""
+        """Why the answers forbid a recovery of the cluster with these `members`; "" if they do not.
+
+        Besides a `sign_of_life`, the first two rows of the table at the top of this module forbid it.
+        """
         if self.sign_of_life:
             return f"the cluster is still running: {self.sign_of_life}"
         if self.rejecting:
@@ -170,7 +177,10 @@ def _speaks_tls(address: str) -> bool:
 
 
 def _has_answered(node: Node) -> bool:
-    """Unlike `is_online`, this also holds for a node that leads a second cluster, or has no data."""
+    """Whether the node has answered the question who leads. `named_leader` is "" if it knows no leader.
+
+    Unlike `is_online`, this also holds for a node that leads a second cluster, or has no data.
+    """
     return node.named_leader is not None
 
 

@@ -76,7 +76,10 @@ class PackedFolder(Folder):
         return runs[position - 1][-1].last + 1, runs[position][0].first - 1
 
     def check_base(self, is_backup: bool = False) -> None:
-        """Raise Error if these entries follow a gap, and have no snapshot. `is_backup` chooses the advised command."""
+        """Raise Error if the wanted entries follow a gap, and no snapshot lets them be applied.
+
+        `is_backup` makes the advice name the command `backup` instead of `sql`.
+        """
         runs = self.runs()
         run = runs[self._choose_run(runs)]
         if run[0].first > 1 and not self.bases(run):
@@ -99,19 +102,19 @@ class PackedFolder(Folder):
         return any(run[0].first < first <= run[-1].last + 1 for run in self.runs())
 
     def _choose_run(self, runs: list[list[ClosedSegment]]) -> int:
-        """The position of the last run that does not begin after the wanted entries; 0 if all do.
+        """The position of the last run that begins at or before the last wanted entry; 0 if there is no such run.
 
-        Entries cannot be applied across a gap. So if the wanted ones lie on both sides of one, only the later run is
-        shown, and `missing` tells of the gap.
+        Entries cannot be applied across a gap. So if the wanted entries lie on both sides of a gap, only the later run
+        is shown, and `missing` tells of the gap.
         """
         return max([position for position, run in enumerate(runs) if run[0].first <= self._range[1]], default=0)
 
     def names(self) -> list[str]:
-        """The files that a node would have: the snapshot before the wanted entries, and all from there to the last.
+        """The files that a node would have: the snapshot before the wanted entries, and the log up to their end.
 
-        `base` is the index of that snapshot, or 0 if there is none so early. If it is 0, a later snapshot helps: a page
-        that no entry writes between 100 and 300 is the same at entry 100 as in a snapshot at 300. So the run's first
-        snapshot is shown, with all segments up to it, which tell which pages were written in between.
+        `base` is the index of that snapshot, or 0 if no snapshot is early enough. In that case, a later snapshot helps:
+        a page that no entry writes between 100 and 300 is the same at entry 100 as in a snapshot at 300. So the run's
+        first snapshot is shown, with all segments up to it, which tell which pages were written in between.
         """
         first, last = self._range
         runs = self.runs()
@@ -175,7 +178,7 @@ class PackedFolder(Folder):
                 raise OSError(f"{name}{SUFFIX}: {reason_of(error)}") from None
 
     def segments(self) -> list[ClosedSegment]:
-        """All segments, without those whose entries a longer one has, too."""
+        """All segments in order, except those whose entries are all in a longer segment."""
         kept: list[ClosedSegment] = []
         segments = closed_segments(self._packed_names())
         for segment in sorted(segments, key=lambda segment: (segment.first, -segment.last)):
@@ -216,7 +219,7 @@ class PackedFolder(Folder):
         return list(times)[position] if position < len(times) else END_INDEX
 
     def times(self, segments: Iterable[ClosedSegment]) -> dict[int, float]:
-        """The times by which some entries of these segments were written, without those of a wrong clock."""
+        """By entry, the time by which it was written, from the marks of these segments. Wrong times are corrected."""
         times = {}
         for segment in segments:
             with suppress(OSError):  # the damage is reported if the segment is needed
@@ -224,5 +227,5 @@ class PackedFolder(Folder):
         return dict(zip(times, plausible(list(times.values())), strict=True))
 
     def bases(self, run: Sequence[ClosedSegment]) -> list[SnapshotName]:
-        """The snapshots that this run continues."""
+        """The snapshots from which the entries of this run can be applied: those within the run, or just before it."""
         return [snapshot for snapshot in self.snapshots() if run[0].first - 1 <= snapshot.index <= run[-1].last]

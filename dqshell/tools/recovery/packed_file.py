@@ -10,8 +10,8 @@ empty one:
     parts HEX...                 of a long segment: the CRC-32 of each 128 KiB, so that a reader can stop early
     crc32 HEX                    of the lines before this one
 
-Format 1 has none of the last three. Then the content follows, compressed as by xz, which has checksums of its own.
-Without dqshell, `sed '1,/^$/d' NAME.packed | xz -d` unpacks it.
+Format 1 lacks the lines outline, parts and crc32. After the empty line, the content follows, compressed as by xz, which
+has checksums of its own. Without dqshell, `sed '1,/^$/d' NAME.packed | xz -d` unpacks it.
 
 xz is used because each transaction writes whole pages, which hardly differ from their earlier versions. gzip looks back
 only 32 KB, so it rarely finds those versions, and its files are up to 20 times larger.
@@ -120,12 +120,13 @@ def unpack(file: BinaryIO) -> BinaryIO:
 
 
 def unpack_as_needed(file: BinaryIO) -> BinaryIO:
-    """The content of a compressed file, which is unpacked only as far as it is read, if the file allows that.
+    """The content of a compressed file, which is unpacked only as far as it is read.
 
-    Then `file` must stay open, and reading raises OSError if it is damaged.
+    `file` must stay open, and reading raises OSError if it is damaged. If the header has no checksums of the parts, the
+    whole file is unpacked at once instead.
     """
     head = read_head(file)
-    if not head.parts:  # then nothing checks the content before its end
+    if not head.parts:  # without these checksums, damage shows only at the end of the content
         return _unpack_all(file, head.size)
     return BufferedReader(_Unpacking(file, head, _buffer_for(head.size)))
 

@@ -41,28 +41,34 @@ class Parting:
 
 
 def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:
-    """Where two logs have parted at a recovery. None if nothing speaks against their being of one cluster.
+    """Where two logs have parted at a recovery; None if there is no sign of that.
 
     `entries` has the term and a checksum of each entry, by index. `recovered_at` is the index of the last entry that
     seems to be from a recovery. A recovery raises the term by TERM_STEP, which is a million.
+
+    `shared` has the indexes that both logs have, and `index` is the first of these at which the logs differ.
     """
     shared = sorted(one.entries.keys() & other.entries.keys())
-    # Terms are not enough: dqlite's own recovery, and dqshell's up to 0.5.0, use one that the old members may use, too.
+    # Checksums are compared, too, because terms are not enough. dqlite's own recovery, and dqshell's up to 0.5.0, use a
+    # term that the old members may also use.
     index = next((index for index in shared if one.entries[index] != other.entries[index]), None)
     if index is None:
         end = min(one.last.index, other.last.index)
+        # If the logs have no index in common, only their terms and members can suggest a parting.
         is_hidden = end > 0 and not shared and _seem_apart(one, other)
         return Parting(end + 1, is_certain=False, is_guess=True) if is_hidden else None
     if index == 1:  # they have never been one cluster
         return None
     if max(one.recovered_at, other.recovered_at) >= index:
         return Parting(index, is_certain=index > shared[0])  # otherwise they may have parted before the overlap
-    # An only voter commits by itself: it may be a first node that was set up anew, or put back from an early copy.
+    # A node that is the only voter commits by itself, so its differing entries count. It may be a first node that was
+    # set up anew, or put back from an early copy.
     if one.members != other.members and any(_is_alone_at(side, index) for side in (one, other)):
         return Parting(index, is_certain=False)
     # A snapshot has only committed entries, and within one cluster those never differ.
     both_committed = all(side.snapshot and side.snapshot.index >= index for side in (one, other))
-    # If an earlier entry agrees, the logs still have the place where they part, and would show a recovery there.
+    # These signs count only if the logs differ from their first shared entry on. Otherwise, both still have the entry
+    # at which they part, and a recovery would show there.
     if index == shared[0] and (both_committed or _seem_apart(one, other)):
         return Parting(index, is_certain=False)
     return None
@@ -77,7 +83,8 @@ def _is_alone_at(directory: DataDirectory, index: int) -> bool:
 def _seem_apart(one: DataDirectory, other: DataDirectory) -> bool:
     """Whether the terms or the members suggest a recovery whose entry is gone.
 
-    The members suggest it if both sides share some, and yet one side has a majority of voters without those.
+    The terms suggest it if they lie in different millions. The members suggest it if the two sides have some members in
+    common, but one side has a majority of voters even without those common members.
     """
     if one.last.term // TERM_STEP != other.last.term // TERM_STEP:
         return True
@@ -96,6 +103,7 @@ def describe_own_part(directory: DataDirectory, parting: Parting) -> str:
     counts: Counter[str] = Counter()
     for segment in directory.segments:
         if segment.last >= first:
+            # Each item describes one entry. An entry without a `database` is no transaction.
             items = read_contents(directory.files, segment.file).items[segment.skipped :]
             for index, item in enumerate(items, segment.first):
                 if item and item.database is not None and first <= index <= min(last, segment.last):

@@ -8,11 +8,11 @@ never renamed, only its content is replaced: it may be a mount point, or a link.
 way goes to one private folder outside the application's, because applications stumble over files that they do not know:
 
     NAME.replaced/data     what the data directory held
-    NAME.replaced/moving   the same until all of it is there, so that an interrupted move is continued
+    NAME.replaced/moving   that content while it is being moved, so that an interrupted move can be continued
     NAME.replaced/files    the member's other files
 
 If a command is run again after an interruption, what it replaced the first time gets the name data.~1~, or FILE.~1~.
-Once it has finished, it does nothing any more, because the node may have newer data by then.
+If a command is run again after it has finished, it does nothing, because the node may have newer data by then.
 """
 
 from __future__ import annotations
@@ -64,8 +64,10 @@ def is_inside(path: str, folder: str) -> bool:
 
 
 def folder_for_replaced(recovered: str, *own_folders: str) -> str:
-    """Where the replaced files go: beside the `recovered` directory, or else beside the first of the application's
-    folders that contains it."""
+    """The folder for the replaced files, which normally lies beside the `recovered` directory.
+
+    If that directory is inside one of the application's `own_folders`, the folder lies beside the first such folder.
+    """
     neighbour = next((folder for folder in own_folders if is_inside(recovered, folder)), recovered)
     return _argument(neighbour) + REPLACED
 
@@ -102,6 +104,6 @@ def _script(lines: tuple[str, ...], *arguments: str) -> str:
 
 
 def _argument(path: str) -> str:
-    """A path without a slash at its end, which no program takes for an option."""
+    """Make a path fit for a command: without a slash at its end, and with ./ where it could look like an option."""
     path = path.rstrip("/") or "/"
     return path if path[0].isalnum() or path[0] in "./" else f"./{path}"

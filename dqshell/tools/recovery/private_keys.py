@@ -48,6 +48,7 @@ def has_der_key(content: bytes) -> bool:
     if _AS_DER.search(content):
         return True
     # A revocation list begins like PKCS 8, but has a name after its algorithm, where a key has an octet string.
+    # `match[1]` is the byte with the length of the algorithm, which begins at the end of the match.
     return any(content.startswith(_OCTET_STRING, match.end() + ord(match[1])) for match in _PKCS_8.finditer(content))
 
 
@@ -55,7 +56,7 @@ def _decodings(content: bytes) -> Iterator[bytes]:
     """Yield what the parts of `content` that look encoded stand for."""
     if content.startswith(_GZIP):
         with suppress(zlib.error):
-            yield zlib.decompressobj(wbits=31).decompress(content, _MAX_UNPACKED_BYTES)
+            yield zlib.decompressobj(wbits=31).decompress(content, _MAX_UNPACKED_BYTES)  # 31: gzip's format
     # Without line breaks, other words may stick to the front of the encoded text. So each alignment is tried.
     joined = _LINE_BREAKS.sub(b"", content)
     for text in _BASE64.findall(joined):

@@ -94,10 +94,11 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> 
 
 
 def put_back(directory: str) -> None:
-    """Restore a directory's name if a process was killed while it exchanged names step by step. Raises Error."""
+    """Repair the names of the directories if a process was killed in `_exchange_in_steps`. Raises Error."""
     directory = os.path.realpath(directory)
     for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
-        # See _exchange_in_steps: if DIR is missing, take its first rename back; otherwise do its third.
+        # If DIR is missing, the kill came after the first rename, so DIR gets its name back. Otherwise, the kill came
+        # after the second rename, and only the third is left to do.
         name = path.removesuffix(ASIDE) if os.path.lexists(directory) else directory
         if not os.path.lexists(name):
             _log.info("an earlier run was interrupted; renaming %s to %s", path, name)
@@ -154,8 +155,9 @@ def _first_existing(*paths: str) -> str:
 def undo(directory: str, before: str, restore_others: Callable[[], None] = lambda: None) -> str:
     """Restore a directory as it was before a recovery. Returns the new path of the recovered one.
 
-    `before` may also be the result of `interrupted_undo`. `restore_others` is called once the old directory is in
-    place. Raises Error: then the directory is unchanged, unless the error's outcome says that it was applied.
+    `before` is the path of the old directory, or the result of `interrupted_undo`. `restore_others` restores the
+    application's files beside the directory, and is called once the old directory is in place. Raises Error: then the
+    directory is unchanged, unless the error's outcome says that it was applied.
     """
     directory = os.path.realpath(directory)
     marker = UNDOING + suffix_of(before)
@@ -245,7 +247,7 @@ def is_mount_point(directory: str) -> bool:
     directory = os.path.realpath(directory)
     escaped = re.sub(rb"[ \t\n\\]", lambda match: b"\\%03o" % ord(match[0]), os.fsencode(directory))
     with suppress(OSError), open("/proc/self/mountinfo", "rb") as mounts:
-        if any(line.split(b" ")[4] == escaped for line in mounts):
+        if any(line.split(b" ")[4] == escaped for line in mounts):  # the fifth field is the mount point
             return True
     return os.path.ismount(directory)
 
@@ -344,7 +346,8 @@ def _exchange_in_steps(path: str, other: str) -> None:
 def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> None:
     """Write the new directory: the files that are not dqlite's, the `texts`, and the log.
 
-    A `model` is an existing file whose owner and mode a new file gets. A directory `is_packed` if it is an archive.
+    A `model` is an existing file whose owner and mode a new file gets. A metadata file is preferred for that. A
+    directory `is_packed` if it is an archive.
     """
     os.mkdir(new, 0o700)
     write_new(os.path.join(new, UNFINISHED), b"", None)

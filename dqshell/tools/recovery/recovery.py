@@ -92,7 +92,7 @@ class NodeDirectory:
 
     @property
     def left_behind(self) -> str:
-        """Why its node got no more changes; "" if nothing shows that."""
+        """Why its node got no more changes, as a spare or a removed member does; "" if nothing shows that."""
         files = SavedFolder(self.saved) if self.saved else self.directory.files
         return why_left_behind(files, owner_of(files), self.directory.members)
 
@@ -136,7 +136,7 @@ class Recovery:
     obstacles: list[AbortRisk] = field(default_factory=list)
     corrected: list[str] | None = None  # the application's files that `carry_out` has changed; None until it has
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
-    outdated_servers: list[str] = field(default_factory=list)  # the places of settings that name no remaining node
+    outdated_servers: list[str] = field(default_factory=list)  # where a setting `servers` names no remaining node
 
     @property
     def kept(self) -> list[StoredMember]:
@@ -209,7 +209,7 @@ class Recovery:
     @property
     def objection(self) -> str:
         """Why the answers of the members forbid the recovery; "" if they do not."""
-        # A cluster at other addresses calls none of the old members, so it need not be known whether they work.
+        # A copy that is recovered under new addresses calls no old member, so it does not matter whether those work.
         is_harmless = self.is_drill or (self.is_apart and not self.answers.sign_of_life and not self._is_in_place)
         return "" if is_harmless else self.answers.objection(self.before)
 
@@ -223,9 +223,9 @@ class Recovery:
     def running(self) -> list[str]:
         """Reasons to believe that a node is running on this machine, which forbids the recovery.
 
-        In a drill, the real cluster may listen on this machine, so only a node that uses the target itself counts. But
-        without a lock file, only an address in use shows such a node, so the addresses are then checked as usual.
-        A folder of `dqshell archive` (PackedFolder) needs no lock file for that, because no node runs from it.
+        Normally, a program that listens at a member's address counts. In a drill, that may be the real cluster, so only
+        a node that uses the target itself counts. This exception needs a lock file in the target, which shows such a
+        node, or a target that is a folder of `dqshell archive` (PackedFolder), from which no node runs.
         """
         target = self.target
         has_lock = os.path.exists(os.path.join(target.path, LOCK))
@@ -246,12 +246,12 @@ class Recovery:
 
     @property
     def dangers_of_a_real_run(self) -> list[str]:
-        """Those of the `dangers` that stop only a real run, and do not fail a dry run.
+        """Those of the `dangers` that stop only a real run, and that a dry run tolerates.
 
         People rehearse with a copy while the cluster is in use, and often without its certificates. So a dry run
-        tolerates the members' `objection`, unless the target is the node's real directory, and the recovery would split
-        the cluster. Along with an objection, it also tolerates nodes that run on this machine, if the target is a copy
-        that no node uses.
+        tolerates the members' `objection`, except if the cluster still works and would be split by recovering the
+        node's real directory. If there is an objection, and the target is a copy that no node uses, a dry run also
+        tolerates nodes that run on this machine.
         """
         if not self.objection or (self.splits_the_cluster and not self.is_of_a_copy):
             return []
@@ -471,7 +471,7 @@ def plan(
         address = next(member.address for member in kept if member.id == target.id)
         known = target.archived if application is PLAIN else application
         machine = NewMachine.plan(known, target.saved, address, variables or {})
-        # The archive's application applies only without --move. With it, this may be a drill, which must neither be
+        # The application's rules apply only without --move. With --move, this may be a drill, which must neither be
         # refused for the application's sake, nor keep the old members as spares.
         if not moving:
             application = known
@@ -580,7 +580,7 @@ def _choose_target(
 
 
 def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[AbortRisk]:
-    """The obstacles that the source and the new addresses bring."""
+    """The reasons why the recovered node may abort: faults in the source's data, and objections to new addresses."""
     directory = recovery.source.directory
     obstacles = [
         AbortRisk(
@@ -616,8 +616,8 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[AbortRisk
 
 
 def running(homes: Sequence[NodeDirectory], but: Collection[str] = ()) -> list[str]:
-    """Reasons to believe that a node of these directories, or another member on this machine, is running. `but`: the
-    addresses at which something else is known to listen."""
+    """Reasons to believe that a node of these directories, or another member on this machine, is running.
+    `but` has the addresses to skip, because a program that is no node is known to listen there."""
     members = [member for home in homes for member in home.directory.members]
     addresses = dict.fromkeys(member.address for member in members if member.address not in but)
     with explained("read", "/proc"):

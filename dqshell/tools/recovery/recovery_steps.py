@@ -16,7 +16,7 @@ The steps depend on these facts of a Recovery:
     target     the directory that was recovered; `source` is the one whose log was used
     kept       the members that remain, the recovered node first
     obstacles  reasons why the node may abort even after the recovery
-    machine    set only if that is an archive: which of the member's own files it has `saved`, and their `root`
+    machine    set only if the target is an archive: the member's files that it has `saved`, and their folder, `root`
     lacks      the application's files that the member needs, and does not have
     answers    what was found at the members' addresses; a `foreign` node belongs to another cluster
     is_apart   no remaining node has an address of the old cluster, so this may be a drill
@@ -59,7 +59,7 @@ def next_steps(recovery: Recovery) -> Iterator[NextStep]:
 
 
 def _steps_of_a_drill(recovery: Recovery) -> Iterator[NextStep]:
-    """The application's commands are left out, because they may act on the cluster that is in use."""
+    """The steps of a drill. They leave out the application's commands, which may act on the cluster that is in use."""
     live = listed(sorted(recovery.answers.addresses_in_use))
     yield NextStep(
         f"Leave {live} untouched. If you run the application on the recovered copy, use a machine that cannot reach "
@@ -141,7 +141,8 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     target, recovered = recovery.target, recovery.for_the_application
     first, *others = recovery.kept
     named = recovered.named
-    # The next steps need this node, so wait for it, unless it may fail to start: the wait would then take ten minutes.
+    # The next steps need this node, so the command waits until it is ready. But if the node may fail to start, a
+    # command that does not wait is used, because the wait would then take ten minutes.
     command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
     start = partial(NextStep, f"Start {named(first)}", command)
     if recovery.obstacles:
@@ -185,8 +186,8 @@ def _starting_despite_obstacles(recovery: Recovery, start: NextStep) -> Iterator
 def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
     """The step that keeps the lost members from starting with their old data.
 
-    If the user cannot reach that data, the remaining members can get new addresses instead. `exposed` are those that
-    still have an old one.
+    If the user cannot reach that data, the remaining members can get new addresses instead. `exposed` has the remaining
+    members that still have an old address, at which a lost member could find them.
     """
     answers = recovery.answers
     lost = [member for member in recovery.lost if member.address not in answers.foreign]
@@ -226,7 +227,7 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
 
 
 def _is_protected_by_a_move(recovery: Recovery) -> bool:
-    """Whether the members can get new addresses, which the lost ones would not learn.
+    """Whether another recovery could give the remaining members new addresses, which the lost ones would not learn.
 
     That is impossible if the application keeps lost members as spares (`keeps_lost`), or has a reason against new
     addresses (`move_objection`).
@@ -244,7 +245,7 @@ def _growing(recovery: Recovery) -> Iterator[NextStep]:
     """
     application = recovery.application
     first, *others = recovery.kept
-    if application is not PLAIN and first.address.isdecimal():  # a server that is not clustered has no real address
+    if application is not PLAIN and first.address.isdecimal():  # an LXD without a cluster has the address "1"
         return
     is_bare = recovery.target.owner.kind == BARE and not recovery.target.saved
     has_only_moved = bool(recovery.moved) and not recovery.lost

@@ -71,7 +71,7 @@ def _candidates(view: View, node: Node, servers: str, given: str) -> Iterator[st
 
 
 def _belongs_to(directory: str, node: Node) -> bool:
-    """Whether the files in a directory name this node: its address, and its id if they have one (0 if not)."""
+    """Whether the files in a directory name this node's address and id. `owner.id` is 0 if they have no id."""
     if not os.access(directory, os.R_OK):
         return False
     owner = owner_at(directory)

@@ -80,10 +80,10 @@ class SavedMember:
     def flaws(self) -> dict[str, Flaw]:
         """The flaws of the saved keys, their certificates, and the vital files. Raises OSError, MachineError.
 
-        `misfits` finds the keys that do not belong to their certificates. Besides, a file is checked if its name tells
-        what it must contain (`has_known_form`). It is "in use" if it is vital, or is half of a pair such as server.crt
-        and server.key. Any other .key file may be some secret of a program that we do not know, so it is reported only
-        if it is empty or damaged.
+        `misfits` finds the keys that do not belong to their certificates. A single file can be checked only if its name
+        tells what it must contain (`has_known_form`). Every flaw is reported for a file that is "in use": one that is
+        vital, or is half of a pair such as server.crt and server.key. Any other .key file may be some secret of a
+        program that we do not know, so it is reported only if it is empty or damaged.
         """
         paths = set(self.paths)
         found = misfits(self.contents)
@@ -96,7 +96,10 @@ class SavedMember:
         return dict(sorted(found.items()))
 
     def unusable(self) -> dict[str, Flaw]:
-        """Those flaws that keep the member from coming back. The other files may be leftovers. Raises as `flaws`."""
+        """The flaws of vital files, which keep the member from coming back. Raises as `flaws` does.
+
+        A file that is not vital may be a mere leftover.
+        """
         return {path: flaw for path, flaw in self.flaws().items() if self.is_vital(path)}
 
     def encode(self) -> bytes:

@@ -45,9 +45,10 @@ _PAGES_AT_ONCE = 1024  # that are copied between two checks for an interrupt
 _MAX_COMPLAINTS = 10
 _UNLIMITED_COMPLAINTS = (1 << 31) - 1
 
+# The generated columns that are not stored, for which `hidden` is 2.
 _VIRTUAL_COLUMNS = """SELECT s.name, c.name FROM sqlite_master AS s, pragma_table_xinfo(s.name) AS c
     WHERE s.type = 'table' AND s.rootpage > 0 AND c.hidden = 2"""
-# The indexes whose entries depend on more than the stored values. The column number -2 stands for an expression.
+# The "computed" indexes, whose entries depend on more than the stored values. The column number -2 is an expression.
 _COMPUTED_INDEXES = f"""SELECT i.name, s.name
     FROM sqlite_master AS s, pragma_index_list(s.name) AS i, pragma_index_xinfo(i.name) AS c
     WHERE s.type = 'table' AND s.rootpage > 0 AND (i.partial OR c.cid = -2
@@ -99,8 +100,9 @@ def is_damaged_page(error: sqlite3.Error) -> bool:
 
 
 def is_damage(error: sqlite3.Error) -> bool:
-    """Whether a database is damaged, if `skip_unknown` or a statement after it has failed with this error."""
-    # Python has a subclass for each other code. It tells the codes themselves only from 3.11 on.
+    """Whether this error, from `skip_unknown` or from a later statement, means that the database is damaged."""
+    # Python raises a plain DatabaseError for damage, and a subclass for each other code of SQLite. It tells the codes
+    # themselves only from 3.11 on.
     return type(error) is sqlite3.DatabaseError or str(error) == "unsupported file format"
 
 
@@ -157,7 +159,7 @@ class _Checker:
 
     def __init__(self, pragma: str, progress: ReportProgress) -> None:
         self.result = IntegrityResult()
-        self.has_copy = False
+        self.has_copy = False  # whether the check has needed a temporary copy of the database
         self._pragma = pragma
         self._progress = progress
         self._simplified: set[str] = set()  # the names of tables and indexes in the copy
@@ -165,8 +167,9 @@ class _Checker:
     def check(self, connection: sqlite3.Connection) -> None:
         """Check the database itself if this SQLite can, and otherwise a copy with simplified definitions.
 
-        `unknown` has the objects whose definitions this SQLite cannot read. Those with a `root` have pages. If none
-        has, `_failure_of_run` checks the database itself, and the copy is needed only if that check cannot finish.
+        `unknown` has the objects whose definitions this SQLite cannot read. The copy is needed if one of them has
+        pages, which its `root` page shows. Otherwise, `_failure_of_run` checks the database itself, and the copy is
+        needed only if that check cannot finish.
         """
         connection.set_progress_handler(self._must_stop, _STEPS_PER_INTERRUPT_CHECK)
         unknown = skip_unknown(connection)

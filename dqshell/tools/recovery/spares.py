@@ -3,9 +3,9 @@
 Such a node is "left behind". Its log looks healthy, but may be months old, so `inspect`, `recover`, `history` and
 `backup --directory` warn of it.
 
-The leader does not send a node the entry that does this, so its log still calls it a voter. Only the application's own
-list of members tells: cluster.yaml, or LXD's local.db. The application rewrites that every 10 to 30 s, so for that long
-it still calls a node a spare that has just joined, or was just promoted.
+The leader does not send a node the entry that demotes or removes it, so the node's log still calls it a voter. Only the
+application's own list of members tells: cluster.yaml, or LXD's local.db. The application rewrites that list every 10 to
+30 s. For that long, a node that has just joined, or was just promoted, may still be listed as a spare.
 
 For example, a node is left behind if its cluster.yaml lists it as a spare, and it has received no entry since that file
 was written. If an entry came later, the file is merely out of date.
@@ -64,8 +64,9 @@ def caveats_if_left_behind(place: DataPlace, members: Collection[StoredMember]) 
 def _has_entries_after(files: Folder, member_list: str) -> bool:
     """Whether the node has received an entry since this file was written.
 
-    Closed segments do not tell, because a stop or a start gives them a new time. Nor do the times of a careless copy,
-    so without a running node, the segment must be newer than all other files, as it is in the original.
+    The time of the newest open segment with entries decides. Closed segments do not tell, because a stop or a start
+    gives them a new time. If no node runs here, the directory may be a copy that has not kept the times. So the segment
+    must then be newer than all other files except the metadata, as it is in the original.
     """
     with suppress(OSError, Damaged):
         names = [name for name in files.names() if name not in METADATA]

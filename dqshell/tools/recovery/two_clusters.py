@@ -31,7 +31,12 @@ Ask = Callable[[Sequence[str]], Sequence[Node]]
 
 
 def two_clusters(inspection: Inspection, service: Service, view: View, ask: Ask | None) -> list[Finding]:
-    """A finding if there are two clusters, or may be. `ask` reaches the members that only the node's files name."""
+    """Return a finding if there are two clusters, or may be. `ask` reaches members that only the node's files name.
+
+    If `view` has no confirmed leader, those members are asked, too, and may reveal a leader. Such a leader either lists
+    this node, or has removed it, or has no member in common with it and is ignored. `keys` gives the set of the
+    members' ids and addresses.
+    """
     own = inspection.member
     if own is None or any(diagnosis.is_loss for diagnosis in inspection.damage):
         return []  # a damaged log may end with an old list of members
@@ -67,7 +72,11 @@ def _named_in_files(inspection: Inspection) -> set[str]:
 
 
 def _beside_a_leader(address: str, members: Sequence[ServerInfo], leader: Node, service: Service) -> list[Finding]:
-    """A voter is in a second cluster if the leader lists it, but none of the other voters that its files have."""
+    """Return a finding if the node at `address`, whose files list these `members`, is not in the leader's cluster.
+
+    That takes three things: the node is a voter by its own files, the leader still lists the node, and the leader lists
+    none of the other voters in those files.
+    """
     voters = [member for member in members if member.role == VOTER]
     others = [voter for voter in voters if voter.address != address]
     is_listed = leader.address != address and any(member.address == address for member in leader.members)

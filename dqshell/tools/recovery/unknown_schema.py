@@ -32,8 +32,8 @@ _BLOBS_IN_SCHEMA = """SELECT 1 FROM sqlite_master
 def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
     """Make the connection ignore the objects whose definitions it cannot read, and return them.
 
-    If there are any, nothing may be written: their indexes and triggers would not follow. Raises sqlite3.Error, also
-    for a definition that no version of SQLite has written.
+    If there are any, the caller must not write, because skipped indexes would not be updated, and skipped triggers
+    would not fire. Raises sqlite3.Error, also for a definition that no version of SQLite has written.
 
     It also counts as damage if an index or a trigger belongs to a table that the schema lacks (`has_orphans`).
     """
@@ -49,6 +49,7 @@ def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
         objects = objects_of(connection)
         unknown = unknown_among(connection, objects)
         has_orphans = not {fold(item.table) for item in objects} <= {fold(item.name) for item in objects}
+        # The error stands if the schema is damaged, or if no skipped definition explains the error.
         if has_orphans or not unknown or not all(map(_is_plausible, unknown)):
             raise
         return unknown
@@ -94,7 +95,8 @@ def cannot_read(unknown: Sequence[SchemaObject]) -> str:
 def simplify(copy: sqlite3.Connection, objects: Sequence[SchemaObject]) -> set[str]:
     """Give these objects, and the indexes of these tables, definitions that fit any pages. Raises sqlite3.Error.
 
-    Objects without pages are removed. Returns the names of the others. The copy can then only be checked.
+    Objects without pages, such as views, are removed instead. Returns the names of the objects that got a new
+    definition. The copy can then only be checked.
     """
     copy.execute("PRAGMA writable_schema=ON")
     tables = {item.name for item in objects if item.kind == "table"}
@@ -113,7 +115,10 @@ def simplify(copy: sqlite3.Connection, objects: Sequence[SchemaObject]) -> set[s
 
 
 def _simple_sql(item: SchemaObject) -> str:
-    """A definition for the same kind of tree. An index has as many entries as before, unless it is partial."""
+    """A trivial definition for which SQLite expects the same kind of b-tree.
+
+    SQLite still expects an index to have an entry for each row, unless the index is partial.
+    """
     name = quoted(item.name)
     if item.kind == "index":
         condition = " WHERE 0" if item.definition.is_partial else ""
@@ -136,7 +141,8 @@ def _can_load(connection: sqlite3.Connection) -> bool:
 def _accept_other_arguments(connection: sqlite3.Connection) -> None:
     """Let definitions call SQLite's functions with any number of arguments, such as json_valid() with two.
 
-    Such a table could not be skipped: SQLite would load it without its constraints, and with NULL in virtual columns.
+    A table with such a call could not be skipped: SQLite would load it without its constraints, and with NULL in
+    virtual columns.
     """
     counts: dict[str, set[int]] = {}
     with closing(sqlite3.connect(":memory:")) as empty:

@@ -31,8 +31,9 @@ from .choice import WHOLE_INSTEAD, the_table
 class ApplicationCheck:
     """Checks tables for the application that has made the file `source`. `live` queries the database. Raises Error.
 
-    `_saved` and `_live` are the lists of members in the file and in the database; None if there is none. The id of a
-    member is its `row` in the application's table, and not its id in dqlite.
+    `_saved` and `_live` are the lists of members in the file and in the database; None if there is no such list. In
+    this module, the id of a member means `member.row`, the id of its row in the application's table of members. That is
+    not its id in dqlite.
     """
 
     def __init__(self, session: Session, source: SqliteFile, live: Query) -> None:

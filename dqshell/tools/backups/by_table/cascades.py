@@ -23,15 +23,17 @@ from .differences import Differences
 
 def tables_with_losses(saved: Query, live: Query, chosen: Sequence[str], is_all_utf8: bool) -> list[str]:
     """The tables into which deletions from the `chosen` ones may have cascaded, directly or not. Raises Error."""
+    # CHANGING_ACTIONS are CASCADE, SET NULL and SET DEFAULT. A key counts only if the file has it, too, and if it has
+    # as many columns as it refers to (`fits_parent`).
     cascading = {_identity(key) for key in SchemaReader(live).foreign_keys() if key.on_delete in CHANGING_ACTIONS}
     keys = [key for key in SchemaReader(saved).foreign_keys() if key.fits_parent and _identity(key) in cascading]
     differences = Differences(saved, live, is_all_utf8)
     tables = list(chosen)
-    for parent in tables:  # which grows meanwhile
+    for parent in tables:  # the list grows during the loop, so indirect cascades are found, too
         for key in keys:
             if fold(key.parent) != fold(parent) or fold(key.table) in map(fold, tables):
                 continue
-            unused = differences.lost_values(key.table, key.columns)
+            unused = differences.lost_values(key.table, key.columns)  # such as the profile_id 7 in the example
             if differences.has_lost_rows(parent, key.parent_columns, unused):
                 tables.append(key.table)
     return tables[len(chosen) :]

@@ -37,7 +37,7 @@ class ChosenTable:
     stored: FileTable  # those rows, under the name and the definition that the table will have
     saved: list[SchemaObject]  # its definition, indexes and triggers in the file
     live: list[SchemaObject]  # its definition, indexes and triggers in the database; empty if it is missing there
-    rows_before: int = 0
+    rows_before: int = 0  # the number of its rows in the database before the restore
 
     @property
     def name(self) -> str:
@@ -113,6 +113,7 @@ class TableComparison:
         self._live_objects = SchemaReader(live).objects()
 
     def choose(self, table: FileTable) -> ChosenTable:
+        """Pair a table of the file with the one in the database. Raises Refused if the rows cannot be restored."""
         saved = objects_of(table.name, self._saved_objects)
         live = objects_of(table.name, self._live_objects)
         self._refuse_virtual(table, live or saved)
@@ -126,7 +127,8 @@ class TableComparison:
     def _refuse_virtual(self, table: FileTable, its_objects: Sequence[SchemaObject]) -> None:
         """Refuse a virtual table, a shadow table, and a table that feeds a virtual table.
 
-        A table feeds one if the virtual table's option `content` leads to it, or if its triggers write to that table.
+        For example, books feeds the full-text index books_fts in two cases: the option `content` of books_fts leads to
+        books, or a trigger of books writes to books_fts.
         """
         if table.is_virtual:
             raise refusal(

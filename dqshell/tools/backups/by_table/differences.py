@@ -45,9 +45,10 @@ class Differences:
         return set(map(tuple, self._saved(sql, []))).difference(map(tuple, self._live(sql, [])))
 
     def has_lost_rows(self, table: str, key: Sequence[str], values: Values) -> bool:
-        """Whether one of these values of the columns `key` occurs in the file, but no longer in the database.
+        """Whether the file has a row with one of these `values` in the columns `key`, and the database lacks it.
 
-        A row of the database does not count if its id may have been given to another row (see `_reused_id`).
+        If the id of a deleted row may have been given to a new row (see `_reused_id`), the row with that id counts as
+        lost, too. The SQL condition `is_old` leaves that id out of the database's rows.
         """
         if not values or not _columns(self._saved, table).issuperset(map(fold, key)):
             return False
@@ -65,10 +66,11 @@ class Differences:
         return False
 
     def _reused_id(self, table: str, key: Sequence[str]) -> int | None:
-        """The highest id in the file, if another row may have it now.
+        """Return the table's highest id in the file, if another row may have that id in the database.
 
         Without AUTOINCREMENT, SQLite gives the highest id to the next new row once the row with that id was deleted. So
-        the id counts as reused if its row differs between the two sides, although an UPDATE would look the same.
+        the id counts as reused if its row differs between the file and the database, although an UPDATE would look the
+        same. Returns None if the row is unchanged, if the table has AUTOINCREMENT, or if `key` is not its rowid.
         """
         schema = SchemaReader(self._saved)
         saved, created = schema.table(table), schema.find(table, "table")
@@ -89,7 +91,10 @@ class Differences:
         return sum(surplus for surplus in rows.values() if surplus > 0)
 
     def _all_hashes(self, query: Query, table: str) -> Iterator[int]:
-        """A large table is read in parts, which keeps each read of the server short, and our memory small."""
+        """Yield a hash of each row.
+
+        A large table is read in parts, which keeps each read of the server short, and our memory small.
+        """
         select = self._select_all(table)
         limit = max(_MIN_ROWS_PER_QUERY, count_rows(query, table) // _MAX_QUERIES_PER_TABLE + 1)
         for offset in count(0, limit):

@@ -80,17 +80,18 @@ class TableLoader(BackupLoader):
         self._finish_tables(counters)
 
     def _note_old_state(self) -> dict[str, int]:
-        """Count the old rows into `rows_before`. Returns the least value for each AUTOINCREMENT counter."""
+        """Set `rows_before` of each existing table. Returns the least value of each table's AUTOINCREMENT counter."""
         live = self.session.query
         counters = {}
         for table in self._chosen:
             if table.exists:
                 table.rows_before = count_rows(live, table.name)
-            if table.stored.definition.definition.has_autoincrement:  # the table's entry in the schema, then its SQL
+            if table.stored.definition.definition.has_autoincrement:  # the second `definition` is the parsed SQL
                 counters[table.name] = max(_counter(live, table.name), _counter(self.source.query, table.name))
         return counters
 
     def _finish_tables(self, counters: dict[str, int]) -> None:
+        """Check the row counts, raise the counters to these values, create the triggers, and check the foreign keys."""
         run = self.session.run
         self._check_rows()
         for name, least in counters.items():

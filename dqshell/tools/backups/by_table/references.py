@@ -3,9 +3,10 @@
 Suppose that `restore --table authors` uses a file that was made before the author 9 was added. A row of books with
 author_id = 9 would then refer to nothing, so the restore is refused.
 
-A value dangles if the parent table has no row with it. That is tolerated if it dangles in the database already, or if
-it comes from the file and dangles there. PRAGMA foreign_key_check would not do: it names rows and not values, it
-cannot compare two databases, and one key without a unique index makes it fail for the whole table.
+The table with a foreign key is the child, and the table that it refers to is the parent. A value of the child dangles
+if no row of the parent has that value. A dangling value is tolerated if it dangles in the database already, or if it
+comes from the file and dangles there. PRAGMA foreign_key_check would not do: it names rows and not values, it cannot
+compare two databases, and one key without a unique index makes it fail for the whole table.
 
 While the restore is planned, `would_dangle` reads the children's values from the file and looks them up in the
 database, or the reverse. That needs no lock. Since programs go on writing, `dangle_now` checks again, in the
@@ -52,7 +53,7 @@ class ReferenceCheck:
         self._chosen = set(map(fold, chosen))
         self._missing = self._chosen - {fold(table.name) for table in SchemaReader(live).objects("table")}
         self._is_all_utf8 = is_all_utf8
-        self._tolerated: dict[FoldedReference, Values] = {}  # the values that dangle without the restore's doing
+        self._tolerated: dict[FoldedReference, Values] = {}  # the values that dangle even without the restore
 
     def would_dangle(self) -> list[FoldedReference]:
         """The keys that the restore would break. Call this first: it also notes the values that are tolerated."""
@@ -78,6 +79,7 @@ class ReferenceCheck:
         keys = []
         for key in SchemaReader(query).foreign_keys():
             child, parent = fold(key.table), fold(key.parent)
+            # A key matters if its child is chosen, or if its parent is chosen and exists in the database.
             if child not in self._chosen and (parent not in self._chosen or parent in self._missing):
                 continue  # whatever refers to a missing table dangles already
             parent_columns = () if key.is_implicit else tuple(map(fold, key.parent_columns))
@@ -110,6 +112,7 @@ class ReferenceCheck:
             yield self._select(parents, key, f"(SELECT {names} FROM (VALUES {rows}))", parent_columns)
 
     def _dangling(self, query: Query, key: FoldedReference) -> Values:
+        """The values of the key that dangle at present, in the file or the database that `query` reads."""
         return self._select(query, key, quoted(key.child), _parent_columns(query, key))
 
     def _select(self, query: Query, key: FoldedReference, rows: str, parent_columns: tuple[str, ...]) -> Values:

@@ -25,7 +25,8 @@ def rehearse(source: SqliteFile, table: ChosenTable) -> int:
     Raises Refused if a row breaks a constraint, and Error if this machine lacks the room, a function or a collation.
     """
     name, columns = quoted(table.name), ", ".join(table.stored.columns)
-    # As in any restore, a row that broke a CHECK at the time of the backup comes back as it was.
+    # As in any restore, a row that broke a CHECK at the time of the backup comes back as it was. So CHECK constraints
+    # are tested only if the table's definition (`stored.sql`) differs from the one in the file (`saved`).
     has_same_checks = any(item.sql == table.stored.sql for item in table.saved)
     try:
         source.query(f"PRAGMA ignore_check_constraints={int(has_same_checks)}")

@@ -65,7 +65,7 @@ class TableRestore(restore.Restore):
         self._application = ApplicationCheck(session, source, self._live)
         self._comparison = TableComparison(source, self._live, session.database)
         self._in_file = {fold(table.name): table for table in source.tables}
-        self._unchecked: list[str] = []
+        self._unchecked: list[str] = []  # notices about rehearsals that have failed; `_size_of` adds them
         restore.check_name(session)
         self.chosen = [self._choose(table.name) for table in find_tables(source, names)]
         self._names = [table.name for table in self.chosen]
@@ -145,6 +145,7 @@ class TableRestore(restore.Restore):
         )
 
     def _how_to_mend(self, dangling: Sequence[FoldedReference]) -> str:
+        """The advice for these broken keys: restore the related tables too if possible, or else change the rows."""
         try:
             others = self._with_needed([], dangling)
         except Refused as error:
@@ -224,7 +225,7 @@ class TableRestore(restore.Restore):
         yield from self._application.warnings(self._names)
 
     def _smaller_way(self, size: int) -> Iterator[str]:
-        """There is none: --save-first, which a whole restore suggests, would drop the old rows first."""
+        """Suggest nothing. A whole restore suggests --save-first here, but that would drop the old rows first."""
         yield from ()
 
     def _left_out(self) -> Iterator[str]:
@@ -261,7 +262,10 @@ class TableRestore(restore.Restore):
 
 
 def _queries_of(session: Session) -> Query:
-    """Runs queries on the session's database. A missing one has no tables, and is not created by asking."""
+    """Return a function that queries the session's database.
+
+    If the database does not exist, the function returns no rows and sends no query, which would create the database.
+    """
     restoring = RestoringSession(session)
     return lambda sql, params: [] if session.is_missing() else restoring.query(sql, params)
 

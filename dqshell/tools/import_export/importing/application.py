@@ -21,7 +21,8 @@ def restart_warning(table: TargetTable) -> str:
     def overlooks(application: applications.Application) -> bool:
         return application.uses(session.database) and application.caches(fold(table.name))
 
-    if not any(map(overlooks, applications.ALL)):  # other imports need no query
+    # Most imports concern no table that any application keeps in memory, and so need no query.
+    if not any(map(overlooks, applications.ALL)):
         return ""
     tables = [name for kind, name, _ in SchemaReader(partial(ask, session)).names() if kind == "table"]
     application = applications.by_tables(tables, session.network.application)

@@ -28,8 +28,8 @@ from .text import DecodedText
 
 # Regular expressions for what may be in a file. < is the beginning of a field, > its end, and ~ the separator.
 _QUOTE = rb'<"'
-_DOUBLED = rb'<"(?:(?:[^"\t\n]*"")+[^"\t\n]*)?">'  # a quote inside quotes is doubled, or nothing is inside, ...
-_ESCAPED = rb'<"[^"]*\\"(?!["\r\n~]|\Z)'  # ... or escaped
+_DOUBLED = rb'<"(?:(?:[^"\t\n]*"")+[^"\t\n]*)?">'  # a quoted field that has doubled quotes, or is empty
+_ESCAPED = rb'<"[^"]*\\"(?!["\r\n~]|\Z)'  # a quoted field that has \" inside
 _NULL = rb"<\\N>"
 _PATH = rb'<"?[A-Za-z]:\\[^\\]'
 # The escapes that programs write, outside and inside quotes, except those of _LETTER.
@@ -97,7 +97,10 @@ class _Signs:
         self._are_uncertain = are_escapes is None and not has_path
 
     def check(self, has_nulls: bool) -> None:
-        """Raise InterfaceError if the file can be read in two ways.
+        r"""Raise InterfaceError if the file can be read in two ways.
+
+        That is so if it has \N although its other backslashes are data. It is also so if it has tabs and no quotes, and
+        each of its backslashes may be data or an escape.
 
         `has_nulls` means that an empty field is NULL, because the user has not chosen a text for NULL with --null.
         """
@@ -153,9 +156,13 @@ def _compile(pattern: bytes, column: bytes) -> re.Pattern[bytes]:
 
 
 def _are_escapes(head: bytes, column: bytes, is_quoted: bool) -> bool | None:
-    """True if the backslashes are escapes, and False if at least one of them cannot be an escape.
+    r"""Tell what the backslashes in the head are.
 
-    None if there are no backslashes, or only those of _LETTER. In a file with quotes, those of _LETTER count as data.
+        True    all can be escapes, and at least one is a clear sign of that, such as \N
+        False   at least one cannot be an escape
+        None    nothing decides: there are no backslashes, or only those of _LETTER, such as \t
+
+    In a file with quotes, those of _LETTER count as data, and so give False.
     """
     escapes = _ESCAPES_IN_QUOTES if is_quoted else _ESCAPES
     # The head may end in the middle of an escape.

@@ -50,8 +50,8 @@ from .table import (
 
 Columns = list[tuple[str, str]]  # names and declared types
 
-# The columns for the fields, or None if there is nothing to import; and the records that were read for this decision,
-# but are rows.
+# The result of a choice. The first item has the columns for the fields, or is None if there is nothing to import. The
+# second has the records that were read to make the choice, and must still be imported.
 Chosen = tuple[Columns | None, list[Record]]
 
 _IF_IT_IS_A_ROW = (
@@ -142,12 +142,12 @@ class ColumnChoice:
         return self._columns_named(known, names, source), []
 
     def _check_for_header(self, line: int, fields: Sequence[str], known: Columns) -> None:
-        """Warn if at least half of the fields of the first row are names of columns.
+        """Warn if the first record may be a header, because at least half of its fields are names of columns.
 
-        An import that updates rows is refused if even one field is such a name.
+        An import that updates rows is refused instead, and one such field is enough for that.
 
-        `meant` has, for each field, the columns that it may name. The suggested --columns has `other` for each field
-        that names none or several.
+        `meant` has, for each field, the columns that it may name. The advice suggests a value for --columns. For a
+        field that names no column or several, it has `other`: the only column that is left over, or else a placeholder.
         """
         meant = _columns_like(fields, known)
         count = len(set(filter(None, meant)))
@@ -219,7 +219,8 @@ class ColumnChoice:
         if obstacles:
             self._explain_texts({names[place]: value for place, value in sorted(obstacles.items())})
         elif is_detected and not set(types) <= {"TEXT", ""}:
-            how = "use" if self._loader.resuming else "use the import subcommand with"  # only .import lacks `resuming`
+            # `resuming` is None only for .import, which has no such option.
+            how = "use" if self._loader.resuming else "use the import subcommand with"
             self._console.notice(f"the column types are guessed. To store numbers as text, {how} `--types text`")
         return list(zip(names, types, strict=True))
 
@@ -234,6 +235,8 @@ class ColumnChoice:
         notice = f"the column {'. The column '.join(sentences)}"
         if len(obstacles) > _MAX_EXPLAINED_COLUMNS:
             notice += f". {len(obstacles)} columns in all are TEXT for such reasons"
+        # Each kind of obstacle has its own advice: numbers with commas, words such as 'n/a', and quantities such as
+        # 12.50, of which a numeric column would change only the notation.
         words = [value for value in obstacles.values() if not (is_number(value) or is_number_with_comma(value))]
         has_commas = any(map(is_number_with_comma, obstacles.values()))
         if has_commas:
@@ -337,7 +340,7 @@ def _describe_columns(names: Sequence[str], types: Sequence[str]) -> str:
 
 
 def _are_columns(names: Sequence[str], columns: Columns) -> bool:
-    """Whether the names are those of different columns of the table, in any order, so that they are a header.
+    """Whether these are the names of distinct columns of the table, in any order, so that they are a header.
 
     They need not name all columns, because a record with too few fields cannot be a row anyway. But a single name
     counts only for a table with one column, because a line with one word may be the title of the file.

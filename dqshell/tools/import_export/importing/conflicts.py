@@ -7,16 +7,20 @@ file with the columns id and price, where `SELECT RAISE(IGNORE)` goes on to the 
     SELECT RAISE(IGNORE) WHERE changes();
     INSERT INTO products (id, price) VALUES (NEW.id, NEW.price);
 
-Only the keys count for which the file has all columns. They are tried in turn, and the first that finds a row decides.
-If the record has another row's value for a second key, the update violates that key, and the record is a bad one.
-docs/guides/data.md has these rules for users.
+A key is used only if the file has all of its columns. These keys are tried in turn, and the first that finds a row
+decides. If the record has another row's value for a second key, the update violates that key, and the record is a bad
+one. docs/guides/data.md has these rules for users.
 
 Some fields can be read in two ways, such as \x41 as a text or a blob. The reading that the import did not choose is the
 field's lookalike (see lookalikes.py). If the row's present value equals either reading, it stays. If not, the reading
 is stored that has the type of the present value.
 
-If a field is stored as something else than it looks like, that is a surprise: a step notes a word such as "blob2", with
-the place (position) of the field, so that run.py can warn of it.
+A "surprise" is a field that is stored as something else than it looks like, such as \x41 as a text. Only the trigger
+knows which fields it stores. So a step reports each surprise by writing a word into a temporary table, which is called
+a "note". The word "blob2" says that a field at position 2 looked like a blob, but was stored otherwise. The driver
+collects these words, and run.py warns of them.
+
+A "place" is always the position of a column in the file's records, counted from 0.
 """
 
 from __future__ import annotations
@@ -46,9 +50,9 @@ _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON 
 _NEXT_RECORD = "SELECT RAISE(IGNORE)"
 _IS_NUMBER = "IN ('integer', 'real')"
 
-# The words that the steps note. The first is for a record that was inserted with NULL in each of its keys. The others
-# are followed by the place of a field that looks like this, but was stored as something else.
+# The words that the steps write as notes. _KEYLESS says that a record was inserted with NULL in each of its keys.
 _KEYLESS = "keyless"
+# These say what a surprising field looked like, and are followed by its place, as in "blob2".
 BLOB, EMPTY, NUMBER = "blob", "empty", "number"
 
 
@@ -67,34 +71,36 @@ def _same_id(column: str, value: str, key: UniqueKey) -> str:
 
 
 def _words(conditions: dict[str, str]) -> str:
-    """The SQL for one text with each of these words whose condition holds. Separate steps would compile slowly."""
+    """The SQL for a text that lists the words whose SQL conditions hold, as in 'blob2 empty3 '.
+
+    One expression serves for all words, because a step for each would compile slowly.
+    """
     return joined(" || ", [f"CASE WHEN {when} THEN '{word} ' ELSE '' END" for word, when in conditions.items()])
 
 
 def _lacks_each(keys: Sequence[UniqueKey], is_missing: Callable[[str], str]) -> str:
-    """The condition that each of the keys has a term for which `is_missing` holds."""
+    """The SQL condition that every key lacks a value. `is_missing` makes that condition for one term of a key."""
     return " AND ".join(f"({' OR '.join(is_missing(term) for term, _ in key.terms)})" for key in keys)
 
 
 class Conflicts:
     """Makes the steps for one table, and tells what they have noted. Raises InterfaceError if the table has no key.
 
-    The form of the file decides what a missing value looks like. If it `marks_empty_texts`, such a value is NULL, and
-    differs from an empty text. An object of JSON may also leave a column out (_ABSENT). A key `fixes` a column if the
-    row that it finds has exactly the record's value there, so that the column need not be updated.
+    A key's `terms` are the SQL of its columns or expressions, each with its collation. A row is "keyless" if every key
+    lacks a value in some term, so that no record can find the row.
 
-    A key's `terms` are the SQL of its columns or expressions. A row is "keyless" if each key has a term without a
-    value, so that no record can find it. `has_ignoring_trigger` says that a trigger of the table may skip a record with
-    RAISE(IGNORE).
+    `plan.form` describes the file, and decides what a missing value looks like. If the form `marks_empty_texts`, a
+    missing value arrives as NULL, and differs from an empty text. Otherwise, the file may write both alike. An object
+    of JSON may also leave a column out, which arrives as _ABSENT.
     """
 
     def __init__(self, target: TargetTable, plan: ImportPlan) -> None:
         self._target = target
         self._plan = plan
         self._columns: Sequence[str] = ()  # those of the file
-        self._notes: set[str] = set()
-        self._number_places: Collection[int] = ()  # of columns without a type that hold numbers
-        self._has_keyless_rows = False
+        self._notes: set[str] = set()  # the driver adds the words that the steps have noted
+        self._number_places: Collection[int] = ()  # the columns without a type in which the table has numbers
+        self._has_keyless_rows = False  # the table had such rows before the import
         self.key_columns: list[str] = []  # those of the file's columns by which a record finds its row
         schema = SchemaReader(partial(ask, target.session))
         table = None if target.session.is_missing() else schema.table(target.name)
@@ -115,8 +121,9 @@ class Conflicts:
                 advice="To say which column identifies a row, run this SQL first:\n"
                 f"  CREATE UNIQUE INDEX {identifier(f'{target.name}_key')} ON {target.shown} (COLUMN);",
             )
-        self._children = schema.foreign_keys_to(target.name)
+        self._children = schema.foreign_keys_to(target.name)  # the foreign keys that refer to this table
         self._has_triggers = any(entry.kind == "trigger" for entry in objects)
+        # Whether a trigger of the table may skip a record with RAISE(IGNORE).
         self.has_ignoring_trigger = any(("(", "IGNORE") in pairwise(tokens(entry.sql)) for entry in objects)
         # A table's own ON CONFLICT would delete rows, or hide bad records. But OR ABORT also overrules the statements
         # in its triggers, so it is used only where it is needed.
@@ -142,6 +149,7 @@ class Conflicts:
         return sample
 
     def _has_key(self, record: Record) -> bool:
+        """Whether a JSON object has all columns of some key. An array or a malformed record passes, too."""
         try:
             value = parse(record[1]) if isinstance(record[1], str) else record[1]
         except DataError:  # the import says what is wrong with it
@@ -149,6 +157,7 @@ class Conflicts:
         return not isinstance(value, dict) or bool(self._covered_by(list(value)))
 
     def _covered_by(self, columns: Sequence[str]) -> list[UniqueKey]:
+        """Return the keys that need no other columns than these."""
         given = set(map(fold, columns))
         return [key for key in self._keys.keys if given.issuperset(map(fold, key.columns))]
 
@@ -161,12 +170,14 @@ class Conflicts:
         )
 
     def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:
-        """Prepare the session for records with these columns. Raises InterfaceError if they cover no key.
+        """Prepare the session for records with these columns. Raises InterfaceError if they include no whole key.
 
-        At the `number_places`, a number that is stored as a text is noted. `may_try_insert` tells the driver that a
-        plain INSERT either does the same as the steps, or fails without a trace, so that it can try that first.
-        That does not hold if the table has triggers. And only the steps replace _ABSENT in JSON, and make the notes
-        about numbers and keyless rows.
+        `number_places` are the columns without a type in which the table has numbers. A number that is stored there as
+        a text is a surprise.
+
+        `may_try_insert` lets the driver try a plain INSERT first. That is right only if the INSERT either does the same
+        as the steps, or fails without a trace. So it is ruled out for a table with triggers. It is also ruled out for
+        JSON, where only the steps replace _ABSENT, and if notes about numbers or keyless rows may be needed.
         """
         keys = self._covered_by(columns)
         if not keys:
@@ -182,12 +193,15 @@ class Conflicts:
         self._has_keyless_rows = self._finds_keyless_row(keys)
         updated = []
         if self._plan.updates:
+            # A key `fixes` a column if the row that it finds has exactly the record's value there. A column that all
+            # keys fix is never updated.
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
         ask(self._target.session, "PRAGMA temp_store=MEMORY")  # a temporary file would crash old servers
         may_try_insert = not (self._has_triggers or self._plan.form.is_json or number_places or self._has_keyless_rows)
         return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, self._notes, may_try_insert)
 
     def _may_be_null(self, key: UniqueKey) -> bool:
+        """Whether a row can have NULL in some term of this key. An expression always counts as possibly NULL."""
         never_null = set(self._target.required)
         if self._table.is_keyed_by_rowid:
             never_null.update(self._table.primary_key)
@@ -196,8 +210,8 @@ class Conflicts:
     def _finds_keyless_row(self, keys: Sequence[UniqueKey]) -> bool:
         """Whether the table has a row that these keys cannot find, so that its record would add it again.
 
-        A key that is never NULL finds every row. But a record of JSON may leave it out, so there only the other keys
-        count.
+        If one of the keys is never NULL, it finds every row, and the answer is no. JSON is an exception: a record may
+        leave out such a key, so only the keys that may be NULL are considered.
         """
         if self._plan.form.is_json:
             keys = list(filter(self._may_be_null, keys))
@@ -217,17 +231,29 @@ class Conflicts:
         return _KEYLESS in self._notes
 
     def _steps(self, unused: Collection[int], ambiguous: Collection[int], odd: Collection[int]) -> list[str]:
-        """Return the statements of the trigger. Each argument has places of fields, judged by the records so far.
+        """Return the statements of the trigger. For each record, they do this:
 
-        unused     no record has had a value there
-        ambiguous  a field has had a lookalike there
-        odd        such a lookalike was a blob or an empty text
+            for each key in turn
+                fail if the record would overwrite a row only because both have an empty key
+                for each condition by which the key finds a row (see `_matches`)
+                    note the surprises that an update of that row would store
+                    if there is such a row, update or skip it, and go on to the next record
+            insert the record, because no key has found a row
+            note the surprises of the new row, and whether it is keyless
+
+        The driver calls this again whenever the records so far need other steps. Each argument is a set of places:
+
+            unused     every record has left this column out, as objects of JSON can
+            ambiguous  some field in this column has had a lookalike
+            odd        some field in this column has had a lookalike that is a blob or an empty text
         """
         columns = self._columns
+        # By column, the SQL by which the trigger reads the record's value, and its lookalike (NULL if it has none).
         given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
         lookalikes = {columns[place]: incoming_lookalike(place) for place in ambiguous}
         new_row = self._new_row(given)
         surprises = self._surprises(odd)
+        # The columns in which an empty field may mean either a missing value or an empty text.
         may_be_missing = [] if self._plan.form.marks_empty_texts else [columns[place] for place in odd]
         steps: list[str] = []
         keys = self._covered_by(list(given))
@@ -245,15 +271,17 @@ class Conflicts:
         values = ", ".join(new_row[name] for name in columns)
         steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
         if self.has_ignoring_trigger:
-            steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
+            steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")  # an ignored record gets no notes
         return [*steps, note(_words(notes))] if notes else steps
 
     def _may_mistake_for_empty(self, key: UniqueKey) -> bool:
         """Whether a record that lacks this key arrives with empty texts for it, and not with NULL.
 
-        That cannot happen if the fields have types, as in JSON, or if the key is the rowid, which is never a text. In a
-        column that is NOT NULL (`required`), an empty field is an empty text even if the file `marks_empty_texts`.
-        In JSON, an empty text is a key like any other.
+        That happens in csv and tsv in two cases: the file writes a missing value like an empty text, or all columns of
+        the key are NOT NULL (`required`), so that the import makes empty texts of their empty fields.
+
+        It never happens for the rowid, which cannot be a text, and is the first key if a column stands for it. Nor does
+        it happen if the fields have types. In JSON, for example, an empty text is a key like any other.
         """
         form = self._plan.form
         if not form.has_only_texts or (self._table.is_keyed_by_rowid and key is self._keys.keys[0]):
@@ -265,7 +293,7 @@ class Conflicts:
     ) -> str:
         """A step that fails if a record would change a row that it finds only because both have '' in this key.
 
-        It does not fail if another of the `keys`, which is not empty, finds the same row.
+        The record is accepted if another of the `keys` is not empty in it, and finds the same row.
         """
 
         def is_empty(one: UniqueKey) -> str:
@@ -281,7 +309,10 @@ class Conflicts:
         return f"SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql} WHERE {' AND '.join(conditions)}"
 
     def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
-        """Each possible surprise: the word to note, the place of its field, and the SQL condition for it."""
+        """Return each possible surprise: the word to note, the place of its field, and the SQL condition for it.
+
+        `odd` has the places at which a lookalike has been a blob or an empty text.
+        """
         looks = [(BLOB, place, f"typeof({incoming_lookalike(place)}) = 'blob'") for place in odd]
         looks += [(EMPTY, place, f"{incoming_lookalike(place)} = ''") for place in odd]
         looks += [(NUMBER, place, is_number_text(incoming_value(place))) for place in self._number_places]
@@ -305,19 +336,26 @@ class Conflicts:
     def _matches(
         self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str], may_be_missing: Collection[str]
     ) -> Iterator[str]:
-        """The conditions by which a key finds a row: first by the record's values, and then by their lookalikes.
+        """Yield the SQL conditions by which a key finds a row. `given` and `lookalikes` have SQL, by column.
 
-        `given` and `lookalikes` have the SQL for these, by column. In the columns `may_be_missing`, an empty field may
-        be a missing value or an empty text.
+        The first condition compares with the record's values. If a column of the key has lookalikes, a second condition
+        accepts either reading. In outline, for the key `id`:
+
+            id = NEW.id
+            id IN (NEW.id, ifnull(the lookalike of NEW.id, NEW.id))
+
+        In the columns `may_be_missing`, an empty field arrives as NULL with the lookalike ''. Such a record may simply
+        lack its key. So it finds the row with the key '' only if it would change nothing in that row.
         """
         new_row = self._new_row(given)
-        is_given = ""
+        is_given = ""  # an object of JSON finds no row by a key that it leaves out
         if self._plan.form.is_json:
             is_given = "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
         yield self._keys.match(key, new_row) + is_given
+        # `others` has the second reading of each column of the key that has one.
         if others := {name: f"ifnull({lookalikes[name]}, {given[name]})" for name in key.columns if name in lookalikes}:
             match = self._keys.match(key, new_row, new_row | others) + is_given
-            # An empty field is NULL, which is no key. It finds a row with the key '' only if all other values match.
+            # `filled` has the conditions that the fields of the key were not empty.
             if filled := [f"{lookalikes[name]} IS NOT ''" for name in others if name in may_be_missing]:
                 values = {name: self._new_value(name, given[name], lookalikes.get(name)) for name in given}
                 match += f" AND ({' AND '.join(filled)} OR {are_same(values)})"
@@ -331,8 +369,8 @@ class Conflicts:
     def _changes(self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
         """The SQL for the new values of a row that this key has found, by column.
 
-        The columns that the key `fixes` are left out. Setting one, even to the same value, makes SQLite search for the
-        rows that refer to it.
+        The columns that the key `fixes` are left out, because the row has exactly the record's values there. Setting
+        such a column, even to the same value, would make SQLite search for the rows that refer to it.
         """
         changes = {}
         for name, value in given.items():
@@ -360,11 +398,13 @@ class Conflicts:
         return f"CASE {cases} ELSE {self._unless_absent(value, old)} END"
 
     def _unless_absent(self, value: str, otherwise: str) -> str:
+        """The SQL for `value`, or for `otherwise` if an object of JSON has left the column out."""
         if not self._plan.form.is_json:
             return value
         return f"CASE {value} WHEN {_ABSENT} THEN {otherwise} ELSE {value} END"
 
     def _steps_for_existing_row(self, match: str, changes: dict[str, str]) -> Iterator[str]:
+        """Steps that update the row which `match` finds, or skip it if there are no `changes`, and end the record."""
         table = self._target.sql
         if changes:
             yield from self._refusals_of_cascades(match, changes)

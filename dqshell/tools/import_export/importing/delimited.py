@@ -75,7 +75,7 @@ class DelimitedRecords(RecordsInLines):
     def __init__(self, file: Readable, separators: Separators) -> None:
         super().__init__(file, separators.row.encode())
         self.has_nulls = False  # an empty field is None, unless it is quoted
-        self.merged: dict[int, int] = {}
+        self.merged: dict[int, int] = {}  # the first and the last line of each record with a stray quote
         self._separators = separators
         self._column = separators.column.encode()
         self._quote = separators.quote.encode()
@@ -83,7 +83,7 @@ class DelimitedRecords(RecordsInLines):
         self._record: list[str] = []  # the lines of the current record
         self._parts = 0  # unread parts of the last line, which carriage returns have divided (see _texts)
         self._is_over = False  # csv has asked for a line after the last one
-        self._beginnings = _opening_quotes(separators)
+        self._beginnings = _opening_quotes(separators)  # a pattern that tells which fields are quoted
         csv.field_size_limit(records.MAX_RECORD_BYTES)
         self._fields: Iterator[list[str]]
         if self._is_ascii:
@@ -117,7 +117,10 @@ class DelimitedRecords(RecordsInLines):
         return line, fields
 
     def _note_stray_quote(self, line: int) -> None:
-        """Note the current record, which spans lines, if text follows a closing quote. `take` never accepts one."""
+        """Add the current record, which spans lines, to `merged` if text follows one of its closing quotes.
+
+        `take` never accepts such a record, so only `__next__` needs this check.
+        """
         try:
             next(csv.reader(self._record, strict=True, **self._separators.options))
         except csv.Error:

@@ -29,7 +29,7 @@ Numbered = tuple[int, Sequence[object]]  # the line of a record, and its fields
 
 _DELIMITERS = ",;\t|"
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
-_TYPED = {"\\t": "\t", "tab": "\t", "comma": ",", "semicolon": ";", "pipe": "|", "space": " "}
+_TYPED = {"\\t": "\t", "tab": "\t", "comma": ",", "semicolon": ";", "pipe": "|", "space": " "}  # what users may type
 _SAMPLE_LINES = 200
 _SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those in "1,5" and "Doe, Jane"
 _NUMBER = re.compile(r"\s*[-+]?[0-9][0-9.,' ]*%?\s*")
@@ -125,7 +125,10 @@ def find(
 
 
 def _without_margins(records: list[Numbered], form: FileForm, listener: Listener) -> list[Numbered]:
-    """Note in `form` the blank cells above and left of a table, which spreadsheets save as empty fields."""
+    """Return the records without the blank columns left of the table, which spreadsheets save as empty fields.
+
+    The numbers of blank lines above the table and of blank columns are stored in `form`.
+    """
     if len(records) < 2:
         return records
     form.skip_lines = records[0][0] - 1
@@ -161,7 +164,8 @@ def _records(lines: Sequence[str], separators: Separators, above: int = 0) -> li
 def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Listener) -> str:
     """The character that separates the fields; a comma unless there is evidence for another one.
 
-    If commas make as good a table as another character, they win, unless all are like those in "1,5" and "Doe, Jane".
+    If commas make as good a table as another character, the comma wins. The exception is a file in which all commas
+    look like part of a value, as in "1,5" and "Doe, Jane".
     """
     likely = _likely_delimiters(lines, quote, width)
     if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
@@ -210,9 +214,11 @@ class _Shape:
         self.others = len(widths) - count  # records of another width
         title = widths.index(self.width) if count else 0  # the number of records above the table
         below_title = len(widths) - title
-        # If all records below the title have one width, the title may have any length. Up to 4 fields may be chance.
+        # A table is regular if all records below the title have one width. The title may then have any length. But it
+        # takes two records and more than 4 fields in all, because fewer may agree by chance.
         is_regular = count == below_title and count > 1 and count * self.width > 4
-        # An irregular table must be the larger part of the file. If it has a title, fewer of its records may differ.
+        # An irregular table must be the larger part of the file (`is_most`). And half of the records from its beginning
+        # on must have its width, or three quarters if it has a title (`is_steady`).
         least_share = 0.75 if title else 0.5
         is_steady = count >= least_share * below_title
         is_most = count > self.others or (count == self.others and count > 1)
@@ -241,8 +247,9 @@ def check_header(records: Sequence[Numbered], form: FileForm, listener: Listener
 def _check_title(records: Sequence[Numbered], listener: Listener) -> None:
     """Refuse a file whose first record is a title, while a later record looks like the header.
 
-    A record looks like a header if it `_names_most` columns. If the first two both do, and the second has texts above a
-    column of numbers, the file is refused only if a blank line separates the two. Otherwise the user gets a warning.
+    A record looks like a header if it has names for most columns (`_names_most`). If the first record does, it is
+    accepted, unless the second one does, too, and has a text above a column of numbers. In that doubtful case, the file
+    is refused if a blank line separates the two records. Without a blank line, the user only gets a warning.
     """
     sample = records[:20]
     if len(sample) < 2:

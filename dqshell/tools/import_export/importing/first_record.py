@@ -63,7 +63,7 @@ def _is_like_a_row(first: Sequence[str], rows: Sequence[Sequence[str]]) -> bool:
 
 
 def _has_content(field: str) -> bool:
-    """Whether it is neither empty nor a sign for a missing value."""
+    """Whether a field has a letter or a digit, and is not a notation for NULL."""
     return field not in (r"\N", "NULL") and any(map(str.isalnum, field))
 
 

@@ -30,8 +30,8 @@ class IndexPages:
         self._updates = updates
         self._old_pages = 0  # the most pages that can have rows to update
         self._table = table
-        self._rows = 0  # in the table; until `_indexes` is known, only ours
-        self._indexes: int | None = None
+        self._rows = 0  # the rows in the table; until `_indexes` is known, only the imported ones
+        self._indexes: int | None = None  # the number of indexes; None until the table has been inspected
 
     def size_for(self, rows: int) -> float:
         """The bytes that so many more rows add to the load. Raises Error."""
@@ -39,7 +39,7 @@ class IndexPages:
         if self._indexes is None:
             if self._rows < _MIN_ROWS_FOR_ESTIMATE:
                 return 0
-            rows = self._rows
+            rows = self._rows  # the earlier calls have returned 0, so their rows count now
             self._indexes = self._inspect_table()
         # The rows of a batch share the pages of a small index. In a large one, each has a page to itself.
         pages_for_a_row = min(self._rows / _ENTRIES_PER_PAGE / MAX_BATCH_ROWS, 1.0)
@@ -47,7 +47,7 @@ class IndexPages:
         return rows * (self._indexes * pages_for_a_row + updated_pages_for_a_row) * CHANGED_PAGE_BYTES
 
     def _inspect_table(self) -> int:
-        """Return the number of indexes, and add the rows that the table has."""
+        """Return the number of indexes. Also add the table's existing rows to `_rows`, and set `_old_pages`."""
         session, name = self._table.session, self._table.name
         query = partial(ask, session)
         with session.own_reads():

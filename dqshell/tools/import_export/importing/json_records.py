@@ -102,7 +102,11 @@ class JsonValues(Records):
         return line, _with_digits(value, text)
 
     def _enter(self, columns: set[str], listener: Listener, wanted: str) -> Iterator[Record]:
-        """Read the first object. If it is the only value, and holds the records, go to their array."""
+        """Return the records of a file that begins with an object.
+
+        If that object is the only value, and has the records in an array, these are its items. Otherwise, the object is
+        itself the first record.
+        """
         line = self._line
         value, text = self._read_value()
         if self._next_character() or not (path := _path_to_records(value, columns, listener, wanted)):
@@ -206,6 +210,7 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
         {"errors": [], "items": [{"id": 1}]}   the records are the items
     """
     candidates = {".".join(path): path for path in _arrays(value, ())}
+    # An empty array beside other keys counts as "no records" only if the table exists, and it is the only array.
     ignores_empty_arrays = len(value) > 1 and (not columns or len(candidates) > 1)
     if wanted:
         if wanted not in candidates:
@@ -223,7 +228,7 @@ def _path_to_records(value: Any, columns: set[str], listener: Listener, wanted: 
             f"the file has records under several JSON keys: {', '.join(map(repr, candidates))}",
             advice=f"Choose one key with --sheet, for example:\n  {shell_command('--sheet', next(iter(candidates)))}",
         )
-    for name, path in candidates.items():
+    for name, path in candidates.items():  # at most one is left
         listener.caveat(f"the records under the JSON key {name!r} are imported")
         return path
     if not columns and any(isinstance(item, (dict, list)) for item in value.values()):

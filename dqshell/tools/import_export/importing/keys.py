@@ -45,6 +45,7 @@ class TableKeys:
         self._table = table
         self._columns = {fold(column.name): column.name for column in table.columns}
         self._definition = next(entry.definition for entry in objects if entry.kind == "table")
+        # The SQL formula of each generated column.
         self._generated = {column.name: self._formula(column.name) for column in table.columns if column.is_generated}
         self.keys: list[UniqueKey] = []
         if table.is_keyed_by_rowid:
@@ -75,6 +76,7 @@ class TableKeys:
         return list(dict.fromkeys(inputs))
 
     def _columns_in(self, nodes: Sequence[TreeNode]) -> list[str]:
+        """Return the columns that parsed SQL mentions, but not functions or types that have the name of a column."""
         names = []
         for place, node in enumerate(nodes):
             is_function_or_table = word_at(nodes, place + 1) in (GROUP, ".")
@@ -125,5 +127,6 @@ def _parts_of_index(sql: str) -> tuple[list[str], str]:
     for place, node in enumerate(nodes):
         if node.text == GROUP:
             terms = [term[:-1] if term[-1].word in ("ASC", "DESC") else term for term in items(node.inside)]
+            # After the parentheses comes the word WHERE, and then the condition.
             return [written(term) for term in terms], written(nodes[place + 2 :])
     return [], ""

@@ -71,12 +71,12 @@ class DotImport:
         self._verbose = options.get("v", 0)
         self._skip = options.get("skip", 0)
         named = [{"csv": CSV, "ascii": ASCII}[option] for option in options if option in ("csv", "ascii")]
-        self._is_by_mode = not named
+        self._is_by_mode = not named  # the separators come from the output mode, not from an option
         if named:
             self._separators = named[-1]  # the last option wins
         else:
             self._separators = _separators_of_mode(console.settings)
-        self._failed = 0
+        self._failed = 0  # the number of rows that could not be inserted
         self._loader = FileLoader(self._table, self._skip, self._reject)
         self._file = ""  # its name in messages
         self._is_in_transaction = session.transaction.in_progress
@@ -97,7 +97,8 @@ class DotImport:
         if self._verbose >= 2 or (self._verbose and self._is_by_mode):
             row, column = c_literal(self._separators.row.encode()), c_literal(self._separators.column.encode())
             self._console.line(f"Column separator {column}, row separator {row}")
-        if self._separators.row == "\n" or not self._separators.quote:  # only quotes need csv, which needs newlines
+        # Quotes need Python's csv, whose records must end with a newline. Without quotes, any row separator works.
+        if self._separators.row == "\n" or not self._separators.quote:
             records = DelimitedRecords(source, self._separators)
         else:
             records = _RecordsWithOtherEnd(source, self._separators)

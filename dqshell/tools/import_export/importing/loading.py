@@ -86,11 +86,11 @@ class FileLoader:
         self.missing_options: Sequence[str] = ()  # what a resumed import needs in addition, apart from --skip
         self.updates = False  # whether a record that is not new changes its row
         self._reject = reject
-        self._bad: list[int] = []  # numbers of records that were not rows
+        self._bad: list[int] = []  # the numbers of the records that could not be converted to rows, counted from 1
         # Rejected records, each with the number of rows that must be settled before it is reported.
         self._waiting: deque[tuple[int, RejectedRow]] = deque()
         self._has_read_all = False
-        self._references: Sequence[SelfReference] = ()
+        self._references: Sequence[SelfReference] = ()  # the table's foreign keys to itself
 
     def create_table(self, statement: str) -> None:
         """Create a table whose columns are named by the first record. Raises Error with advice for resuming.
@@ -236,8 +236,9 @@ class FileLoader:
     def _stop_at(self, bad: RejectedRow, bulk: Bulk) -> NoReturn:
         """Commit the rows before a record that is no row, and raise its error.
 
-        If those rows fail, too, because one of them may refer to a later row, `bulk.fell_short` notes that good rows
-        before the bad record were not applied. `bulk.stopped_at` notes the bad record.
+        `bulk.stopped_at` is set to the bad record. The rows before it may fail, too, because one of them refers to a
+        row that comes later. Then `bulk.fell_short` is set, which says that good rows before the bad record were not
+        applied.
         """
         try:
             bulk.flush()
@@ -254,7 +255,10 @@ class FileLoader:
         return bool(self._references) and error.reason.startswith("FOREIGN KEY")
 
     def settle(self) -> None:
-        """Report the bad records that a resumed import may skip, because no row before them waits any more."""
+        """Report each queued bad record once all rows before it are settled or doubtful.
+
+        From then on, a resumed import may skip that record, and would not report it.
+        """
         assert self.bulk is not None
         while self._reject and self._waiting and self._waiting[0][0] <= self.bulk.settled + self.bulk.doubtful:
             self._reject(self._waiting[0][1])
@@ -264,6 +268,7 @@ class FileLoader:
     def imported(self) -> int:
         """How many records have certainly become a row, or have updated one."""
         assert self.bulk is not None
+        # `applied` counts the inserted rows, and `not_new` the records whose row existed, with --on-conflict.
         return self.bulk.applied + (self.bulk.not_new if self.updates else 0)
 
     @property
@@ -295,7 +300,7 @@ class FileLoader:
         imported = f"{counted(applied, 'row')} {plural(applied, 'was', 'were')} imported into {self._table.shown}"
         # Records that were skipped count as progress, too: the first one may have created the table.
         if self.done(settled) + doubtful == 0:
-            return error.amended(detail=imported, advice=advice, stays=False)
+            return error.amended(detail=imported, advice=advice, stays=False)  # no part of the work remains
         unknown = ""
         if error.outcome is Outcome.UNKNOWN:
             unknown = f"the next {counted(doubtful, 'row')}"
@@ -304,9 +309,11 @@ class FileLoader:
     def _how_to_resume(self, error: Error, settled: int, doubtful: int, adding: str) -> str:
         """The advice for resuming. If a bad record has stopped the load, it begins with what to do about that record.
 
-        Skipping the bad record is offered only if all good rows before it were applied. If they were not
-        (`bulk.fell_short`), `done + 1` would skip a good record instead. Nor is it offered for a record that may span
-        lines, because a stray quote may have merged good records into it.
+        LoadStopped means that dqshell itself has stopped a large load (see driver/sessions/large_loads.py).
+
+        The advice also offers to skip the bad record, except in two cases. If good rows before it were not applied
+        (`bulk.fell_short`), `done + 1` would skip a good record instead. And if the record spans lines, a stray quote
+        may have merged good records into it.
         """
         done = self.done(settled)
         advice = without_rollback(error).advice
@@ -382,7 +389,7 @@ class ReadAhead:
         self._ahead = 0  # the number of records in them
         self._taken = 0  # bytes of the file up to the end of the last chunk that was yielded
         self._read = 0  # the same for the last chunk that was read
-        self._error: Exception | None = None
+        self._error: Exception | None = None  # from reading ahead; raised once the waiting chunks have been yielded
 
     def __iter__(self) -> Iterator[Chunk]:
         while True:

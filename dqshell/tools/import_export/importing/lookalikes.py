@@ -96,7 +96,7 @@ class Lookalikes:
             return float(field) if is_whole and float(field) == field else None
         if field == self._null:
             return None
-        if not isinstance(value, str):
+        if not isinstance(value, str):  # the import has converted the field, so the lookalike is its text
             # A numeric column cannot have the text of a number.
             return None if place in self._numeric and _NUMBER(field) else field
         if is_hex_blob(field):

@@ -33,7 +33,8 @@ def has_orphan(table: TargetTable, columns: Sequence[str], pack: Pack) -> bool:
 def _query(table: str, key: ForeignKey, rows: int) -> str:
     """A query that takes the key's values of so many rows as parameters, and returns a row if one is an orphan.
 
-    Values without a parent are also looked up in the table, because their record may have been skipped, or converted.
+    A value without a parent counts only if the table really has a row with it, because its record may have been
+    skipped, or the value converted.
     """
     given = [f"given.column{number + 1}" for number in range(len(key.columns))]
     stored = [f"child.{quoted(name)}" for name in key.columns]

@@ -61,8 +61,8 @@ class ImportPlan:
         self.batch = batch  # rows that are committed together
         self.stops = stops  # a bad record ends the import
         self.reject = reject  # a file for bad records; with `skip`, they are appended to it
-        self.named_types = _read_types(types)  # of single columns of a new table: text, numeric, or detected
-        self.types = self.named_types.pop("")  # of its other columns, if the file has no types
+        self.named_types = _read_types(types)  # for a new table, by column: text, numeric or detected
+        self.types = self.named_types.pop("")  # the type of all other columns, if the file has no types
         self.on_conflict = on_conflict  # update or ignore; without it, a duplicate is a bad record
         self.updates = on_conflict == "update"
         if not table:

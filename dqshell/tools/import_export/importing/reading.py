@@ -33,7 +33,7 @@ from .source import ImportSource
 from .text import DecodedText
 
 FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
-JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # how they begin
+JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # the beginning of an object, or of an array of objects
 _PACKED = (".gz", ".bz2", ".xz", ".zip")
 
 
@@ -127,8 +127,8 @@ def _detect_json(head: bytes, source: ImportSource, form: FileForm, listener: Li
 def _is_tsv(head: bytes, form: FileForm, width: int) -> bool:
     """Whether the file is to be taken for tsv, which has escapes instead of quotes.
 
-    If only its name says so, it must also have tabs, unless a single column is expected, or it does not look like a
-    table with another separator either.
+    If only the file's name says tsv, the user must have given no --delimiter, and one of these must hold: a single
+    column is expected, the file has tabs, or no other separator makes a table of it.
     """
     if form.format != "tsv" or form.quote is not None:  # --quote asks for the rules of csv, without escapes
         return False

@@ -39,7 +39,7 @@ from .records import Record, Records
 # A number as SQLite reads it.
 _is_number = re.compile(r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*", re.ASCII).fullmatch
 
-_SAFE_INTEGER_DIGITS = 18  # that an integer can have for certain
+_SAFE_INTEGER_DIGITS = 18  # an integer with at most so many digits always fits into 64 bits
 _QUOTES = "; if some fields are quoted, use `--quote '\"'`"
 
 
@@ -91,7 +91,7 @@ class RowMaker:
         self.rounded = 0  # integers in numeric columns that have more than 64 bits
         self.emptied: set[str] = set()  # numeric columns in which an empty text became NULL
         self.hex_texts: set[str] = set()  # columns in which a field stayed a text, although it is written like a blob
-        self.number_places: Collection[int] = ()  # see above
+        self.number_places: Collection[int] = ()  # set by run.py; see the docstring of the class
         self.number_texts: set[str] = set()  # the names of those columns that have got a number as a text
         self.lookalikes: Lookalikes | None = None  # for --on-conflict: the other values that fields may stand for
         self.names = [name for name, _ in columns]
@@ -101,15 +101,15 @@ class RowMaker:
         self.width = len(columns)
         self._null = null
         self._has_nulls = format == "csv"  # an empty field may be NULL; the other formats have a notation for it
-        self._is_typed = format not in ("csv", "tsv")  # otherwise, all fields are texts
+        self._is_typed = format not in ("csv", "tsv")  # the fields have types; in csv and tsv, all are texts
         self._objects: ObjectConverter | None = None
         if format in ("jsonl", "json"):
             self._objects = ObjectConverter(self.names, defaults)
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
         self._numbers: dict[int, str] = {}  # the names of the numeric columns, by position
-        self._required: list[int] = []  # positions
-        self._converters: dict[int, Callable[[Value], Value]] = {}
+        self._required: list[int] = []  # the positions of the columns in which NULL becomes an empty text
+        self._converters: dict[int, Callable[[Value], Value]] = {}  # by position, for the columns that need one
         for place, (name, kind) in enumerate(columns):
             self._prepare_column(place, name, kind, name in required)
             if place in defaults and place in self._converters:
@@ -208,6 +208,10 @@ class RowMaker:
         return self._converted(taken)
 
     def _needs_conversion(self, joined: JoinedPack) -> bool:
+        """Whether some field may need more than SQLite's own conversion, apart from the numeric columns.
+
+        That is so with --null, for a column with a converter, and if a NULL may have to become an empty text.
+        """
         if self._null is not None or self._converters or (joined.has_nulls and self._required):
             return True
         return b"\\x" in joined.data  # it may be a blob
@@ -215,7 +219,8 @@ class RowMaker:
     def _reals_in(self, texts: Sequence[str]) -> dict[int, Sequence[float]] | None:
         """The floats of each numeric column that holds reals, by position. Columns of integers need no entry.
 
-        Returns None if a numeric column has neither only integers nor only reals, so that each value must be looked at.
+        Returns None if some numeric column is mixed, or has other texts. Each of its values must then be converted by
+        itself.
         """
         reals: dict[int, Sequence[float]] = {}
         for place in self._numbers:

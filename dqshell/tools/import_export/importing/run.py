@@ -69,7 +69,7 @@ class Import:
         self._conflicts: Conflicts | None = None
         self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
-        self._rejected = 0
+        self._rejected = 0  # the number of bad records that were skipped
         self._rejected_lines: set[int] = set()
         self._may_be_out_of_order = False  # whether a rejected row may refer to one that came later
         self._rejects = RejectFile(plan.reject, appends=plan.skip > 0)
@@ -125,9 +125,13 @@ class Import:
         """Set up how records become rows, and load them.
 
         All fields of a format such as csv are texts, and a column without a type stores them as they are.
-        `number_places` are the positions of such columns in which the table already has numbers. With --on-conflict,
-        `lookalikes` gives a field a second value that it may stand for, such as the number 1 for the text '1'.
-        `optional` are the positions at which a missing JSON key does not simply become NULL.
+        `number_places` are the positions of such columns in which the table already has numbers.
+
+        With --on-conflict, `lookalikes` gives a field a second value that it may stand for, such as the number 1 for
+        the text '1'.
+
+        `optional` has the positions at which a missing JSON key does not become NULL. The column gets its default
+        instead, or keeps its value in an update.
         """
         plan = self._plan
         number_places = []
@@ -232,11 +236,17 @@ class Import:
 
     @property
     def _unless_rejected(self) -> str:
-        """The end of a sentence about stored values. Those are noted when they are read, also in a bad record."""
+        """A reservation to append to a sentence about stored values.
+
+        Such values are counted when they are read, so they may belong to a record that was rejected later.
+        """
         return ", unless their records were rejected" if self._rejected else ""
 
     def _report_surprises(self) -> None:
-        """Say what was stored in another way than the user expects. That also holds for an import that ends early."""
+        """Warn of merged lines, of blobs and numbers that were stored as texts, and of new rows without a key.
+
+        This is called for an import that ends early, too, if it has imported any row.
+        """
         rows, table = self._rows, self._table.shown
         if rows is None or self._loader.bulk is None or not self._loader.imported:
             return
@@ -275,9 +285,13 @@ class Import:
             )
 
     def _report_oddities(self, rows: RowMaker, bulk: Bulk) -> None:
-        """Point out what was imported, but may not be what the user wanted."""
+        """Point out lines that look like totals, and the values that did not fit their numeric columns.
+
+        Unlike `_report_surprises`, this is called only for an import that has reached the end of its file.
+        """
         caveat = self._console.caveat
-        has_ignored = bool(bulk.not_new) and not self._loader.updates  # nobody knows which records those are
+        # Some records were skipped because their rows exist, and it is not known which.
+        has_ignored = bool(bulk.not_new) and not self._loader.updates
         for line in self._loader.stray_records.suspicious_lines(rows.records):
             if line not in self._rejected_lines:
                 looks = "looks" if has_ignored else "was imported, but looks"
@@ -374,7 +388,7 @@ def _about_non_numbers(rows: RowMaker, is_all_imported: bool) -> str:
 def _with_missing_table(error: Error, target: str) -> Error:
     """Add advice if the error is about a missing table other than the `target` of the import."""
     missing = error.reason.removeprefix("no such table: main.")
-    if missing in (error.reason, target):
+    if missing in (error.reason, target):  # if it equals the reason, the error is not about a missing table
         return error
     advice = (
         "The import has stopped, probably because a trigger or a foreign key refers to the missing table "

@@ -72,8 +72,8 @@ def is_workbook(path: str) -> bool:
 class SheetRecords(Records):
     """Iterates over the rows of a sheet. Each record is the number of a row, and its values without the margin.
 
-    A row without values is a row of NULLs in a file that we wrote. Elsewhere, it is skipped, and reported if it is
-    between others.
+    In a file that `dqshell export` has written, a row without values is a row of NULLs. In any other file, such a row
+    is skipped, and the user is told if it lies between rows with values.
 
     `form` says which sheet to read, and how many rows to skip at its top. `width` is the number of columns that the
     import expects, or 0 if that is unknown. With `names_columns`, the first record is a header. Raises InterfaceError.
@@ -139,7 +139,8 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
         listener.notice(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
     book = _open_workbook(source)
     is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
-    if is_old and getattr(book, "_timedelta_formats", True):  # an old openpyxl is good enough if no cell is a duration
+    # An old openpyxl is good enough if the workbook has no format for durations.
+    if is_old and getattr(book, "_timedelta_formats", True):
         raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     sheet = _chosen_sheet(book.worksheets, name, listener)
     with sheet._get_source() as part:
@@ -166,7 +167,10 @@ def _in_usual_format(source: ImportSource) -> IO[bytes]:
 
 
 def _open_workbook(source: ImportSource) -> Any:
-    """Like openpyxl's load_workbook. But that deletes each "x005F_" from the shared texts, which garbles escapes."""
+    """Do what openpyxl's load_workbook does, but keep the shared texts as they are.
+
+    load_workbook deletes each "x005F_" from them, which garbles escapes.
+    """
     from openpyxl.cell.text import Text
     from openpyxl.reader.excel import ExcelReader
     from openpyxl.xml.constants import SHARED_STRINGS, SHEET_MAIN_NS

@@ -37,7 +37,7 @@ class ImportSource:
         self.total = size_of(file)  # the bytes of the whole file; 0 if unknown
         self._start = file.tell() if self.total else 0  # not 0 if another program has read a part of stdin
         self._file = file
-        self._again: BinaryIO | None = None
+        self._again: BinaryIO | None = None  # the file that `again` or `replacement` has opened
         self._process = process
 
     @classmethod
@@ -66,7 +66,7 @@ class ImportSource:
             return
         assert self._process.stdout is not None
         self._process.stdout.close()  # ends a command that is still writing
-        if wait_for_end(self._process) and kind is None:
+        if wait_for_end(self._process) and kind is None:  # the command has failed, and no other exception is on its way
             raise Error(
                 f"the command whose output was imported ended with exit code {self._process.returncode}, so the "
                 "imported data may be incomplete. Check the table"

@@ -28,8 +28,9 @@ _MIN_COLUMNS = 3  # with fewer columns, no record is suspicious
 class StrayRecords:
     """Keeps both ends of a file, to judge them after the import.
 
-    A record at either end is suspicious if at most half of its columns have a value, while the record next to it has
-    more. The last one is also suspicious if it begins with a word such as "Total" below a number.
+    A record at either end is suspicious if it is empty. It is also suspicious if at most half of its columns have a
+    value, while the record next to it has more than half. The last record is suspicious, too, if it begins with a word
+    such as "Total" below a number.
     """
 
     def __init__(self) -> None:

@@ -189,8 +189,9 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
     return f"CREATE TABLE {table}(\n{body})"
 
 
-# Each notation of a number is named by an example. _TYPES has the type that keeps a set of them unchanged.
-_INTEGER, _WHOLE, _FRACTION, _EMPTY, _NONE = "1", "1.0", "1.5", "", "none"  # _NONE: only TEXT would keep the value
+# A notation is a way to write a value, and is named by an example. _NONE is for a value that only TEXT would keep.
+_INTEGER, _WHOLE, _FRACTION, _EMPTY, _NONE = "1", "1.0", "1.5", "", "none"
+# For each set of notations, the type that keeps them all unchanged. Any other set needs TEXT.
 _TYPES = {
     frozenset((_INTEGER,)): "INTEGER",
     frozenset((_WHOLE,)): "REAL",
@@ -233,15 +234,17 @@ class ColumnTypes(NamedTuple):
 def column_types(
     records: Records, width: int, null: str | None, seen: Callable[[int], object], has_gaps: bool = False
 ) -> ColumnTypes:
-    """INTEGER, REAL or NUMERIC for each column whose values are all numbers as SQLite writes them, otherwise TEXT.
+    """Choose the types for the columns of a new table, so that every value reads back as it is in the file.
 
-    So every value reads back as it is in the file. `null`: the text that means NULL. NULLs and records of another width
-    do not count. `seen` is called with the number of records so far.
+    A column gets INTEGER, REAL or NUMERIC if all its values are numbers as SQLite writes them, and otherwise TEXT.
+    NULLs and records of another width do not count. `null` is the text that means NULL. `seen` is called with the
+    number of records so far.
 
     With `has_gaps`, an empty text among numbers is a missing number, unless the file has another way to write NULL.
 
-    An obstacle arises in two ways. One value fits no numeric type (_NONE), as "n/a" in 1, 2, n/a. Or no type fits the
-    notations together, as in 1, 2.0, or in numbers with an empty text. That is known only at the end.
+    An obstacle arises in two ways. Either one value fits no numeric type (_NONE), like "n/a" in 1, 2, n/a. Or no type
+    fits all notations together, as in 1, 2.0, or in numbers with an empty text. The second kind is known only at the
+    end of the file.
 
     Reading stops early once all columns are TEXT. But it goes on while an obstacle is a quantity, because a later code
     in that column would replace that obstacle (see `_note_codes`).

@@ -60,7 +60,7 @@ class PeekedFile:
         self.head = file.read(_READ_BYTES)
         while len(self.head) < least and (more := file.read(_READ_BYTES)):
             self.head += more
-        self._rest = self.head
+        self._rest = self.head  # the part of the head that `read` has not returned yet
 
     def read(self, size: int) -> bytes:
         if self._rest:
@@ -143,7 +143,7 @@ def _only_member(source: ImportSource) -> BufferedIOBase:
             advice="Unpack the archive, and import one of its files. If it is a spreadsheet, save it as .xlsx or "
             "csv instead.",
         )
-    if members[0].flag_bits & 1:
+    if members[0].flag_bits & 1:  # in a zip archive, this bit marks an encrypted file
         raise InterfaceError(
             f"{name} is an encrypted zip archive, which cannot be imported",
             advice="Unpack the archive with its password, and import the file that it contains.",

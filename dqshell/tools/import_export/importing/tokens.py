@@ -34,10 +34,12 @@ class UsingTokens:
         if not self._session.exactly_once:
             self._session.exactly_once = self._are_ours = True
             if self._session.tokens is not None:  # a read-only session has none
-                self._session.tokens.create = CREATE_FOR_LOAD
+                self._session.tokens.create = CREATE_FOR_LOAD  # this CREATE marks the table as made for a load
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         is_unknown = isinstance(error, Error) and error.outcome is Outcome.UNKNOWN
+        # Leave the tokens alone if they are the user's, if they may still be needed to settle an outcome, or if the
+        # cluster cannot be reached.
         if not self._are_ours or is_unknown or isinstance(error, (NoLeader, NodeUnreachable)):
             return  # at worst, a row and its table remain, which `dqshell sessions` can remove
         if isinstance(error, Interrupted):  # a user who interrupts does not want to wait for a leader
@@ -48,10 +50,11 @@ class UsingTokens:
             self._clean_up()
 
     def _clean_up(self) -> None:
+        """Turn tokens off, delete the session's row, and drop the table if a load has created it and it is empty."""
         session, tokens = self._session, self._session.tokens
         if tokens is None or session.transaction.in_progress:
             return
-        row = tokens.release()
+        row = tokens.release()  # the id of the session's row; "" if it has none
         session.exactly_once = False
         if not row and not ask(session, TABLE_IS_OF_LOAD):
             return

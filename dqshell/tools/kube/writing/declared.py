@@ -37,7 +37,8 @@ POLICY = ("spec", "persistentVolumeReclaimPolicy")
 
 # The earlier revisions of a workload. Its controller makes them, but cannot make the old ones again.
 REVISIONS = frozenset(("replicasets", "controllerrevisions"))
-# Only these count as derived when they have a controller. A Secret, for example, may hold data that nobody can remake.
+# Having a controller makes an object derived only if it is of these resources. A Secret with a controller, for example,
+# may hold data that nobody can make again.
 _MADE_BY_OWNERS = REVISIONS | {"pods", "jobs", "endpointslices"}
 
 _DECLARED_METADATA = ("uid", "labels", "annotations", "ownerReferences", "finalizers")

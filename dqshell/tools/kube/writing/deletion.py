@@ -34,7 +34,7 @@ def deletion(kine: Kine, name: str) -> Draft:
     if key.path == VOLUMES.path:
         draft.warnings.append("the data of the volume stay on the storage until you remove them yourself")
     # A new tombstone deletes only this key. Normally, finalizers would delete the contents first.
-    left = 0
+    left = 0  # the objects that stay behind in a namespace, or of a CustomResourceDefinition
     if key.path == NAMESPACES.path:
         left = sum(not head.deleted and inner.namespace == key.name for head, inner in lasting(kine.heads(ROOT)))
     elif key.path == DEFINITIONS.path:

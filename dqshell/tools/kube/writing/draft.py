@@ -42,7 +42,7 @@ class Draft:
     def __init__(self, kine: Kine) -> None:
         self.kine = kine
         self.catalog = ObjectCatalog(kine)
-        self.steps: dict[str, WriteStep] = {}
+        self.steps: dict[str, WriteStep] = {}  # by key
         self.written: dict[str, ObjectState] = {}  # claims, volumes and Services, as the command asked for them
         self.to_retain: set[str] = set()  # volumes that are to get the policy Retain, whatever else happens
         self.warnings: list[str] = []  # what else will happen, or will not
@@ -85,6 +85,7 @@ class Draft:
         self._add(WriteAction.CANCEL, replace(present, value=new_value(present.value)), present, new_value)
 
     def leave_out(self, warning: str) -> None:
+        """Record that something which the user has asked for cannot be written, and warn of it."""
         self.warnings.append(warning)
         self.is_partial = True
 
@@ -116,8 +117,8 @@ class Draft:
     def _check_tombstone(self, present: ObjectState) -> None:
         """Warn if the API servers cannot decode the row that deletes this object, which repeats its old value.
 
-        There is no warning if the old value is sound or encrypted. Nor is there one if a `stand_in` can be written in
-        place of the old value: an object that has only the same kind and name.
+        The warning is needed only for a damaged value, and only if no `stand_in` can be written in its place. A
+        stand-in is an object that has just the same kind and name. An encrypted value does not count as damaged.
         """
         if not (present.object or encryption(present.value) or stand_in(present.key, present.value)):
             self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
@@ -135,7 +136,10 @@ class Draft:
         self.warnings.append(advice)
 
     def _is_sound(self, state: ObjectState) -> bool:
-        """Whether the value may be written. A damaged one would make every list of its resource fail."""
+        """Whether the value may be written. A damaged one would make every list of its resource fail.
+
+        An encrypted value may be written. Both a damaged and an encrypted value add a warning to the draft.
+        """
         if state.object:
             return True
         try:
@@ -194,5 +198,5 @@ class Draft:
 
 
 def _with_retain(name: str, edit: Edit) -> Edit:
-    """No volume is ever written with a policy under which Kubernetes erases it."""
+    """Extend the edit of a volume so that it also sets the policy Retain, under which the data are never erased."""
     return lambda value: retained(ObjectState(name, edit(value)))

@@ -58,8 +58,8 @@ def obstacles(draft: Draft) -> Iterator[str]:
 def _missing_parents(draft: Draft, step: WriteStep) -> Iterator[str]:
     """Warn if an object comes back without any of its owners, or without its CustomResourceDefinition.
 
-    The path of a custom resource has a slash after its group. The catalog knows no `kind` for it if its definition is
-    gone.
+    Only a resource with a group in its path, such as cert-manager.io/issuers, can need a definition. If the definition
+    is gone, the catalog knows no `kind` for that path.
     """
     key, owners = step.key, step.references.owners
     if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
@@ -75,6 +75,11 @@ def _missing_parents(draft: Draft, step: WriteStep) -> Iterator[str]:
 
 
 def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
+    """Warn of what is wrong with the volume of a claim that comes back.
+
+    The volume may be deleted, bound to another claim, or released and perhaps erased. If the claim replaces one that
+    has another volume, there is also a warning about the pods that keep using that volume.
+    """
     name = volume_of(claim)
     if not name:
         return

@@ -31,18 +31,23 @@ from .volumes import AffectedClaims, ClaimFate, RetainedVolume, named_volumes
 
 
 class _Use(Enum):
-    BOUND = auto()  # its claim stays
+    BOUND = auto()  # the volume's claim stays
     ENDING = auto()  # its claim is being deleted, or is not back
-    MOUNTED = auto()  # the plan has taken its claim, but not its pods
-    UNUSED = auto()
+    MOUNTED = auto()  # the plan has removed its claim, but pods may still use it
+    UNUSED = auto()  # the plan has removed its claim, and no pod uses it
 
 
 def policy_advice(kine: Kine, volumes: Iterable[RetainedVolume]) -> list[str]:
     """Return the sentences and commands for these volumes. Raises Error.
 
-    `planned` is what the plan expected for the claim of a volume, and `fate` is what the table shows now. The claim
-    stays (KEEPS_CLAIM) or is lost (LOSES_CLAIM), or somebody else has deleted it, and it may still be wanted
-    (CLAIM_ENDS). An empty Draft serves to read the present state.
+    `planned` is what the plan expected for the claim of a volume, and `fate` is what the table shows now. An empty
+    Draft serves to read that present state. Both have one of three values:
+
+        KEEPS_CLAIM   the claim stays
+        LOSES_CLAIM   the claim is gone, or goes because of the plan
+        CLAIM_ENDS    somebody else has deleted the claim, and it may still be wanted
+
+    A command that erases data is offered only if the plan expected to lose the claim.
     """
     now = Draft(kine)
     affected = AffectedClaims(now)

@@ -54,8 +54,8 @@ def in_order(steps: Sequence[WriteStep]) -> list[Group]:
 def _groups(steps: list[WriteStep], names_by_uid: Mapping[str, str]) -> list[Group]:
     """Sort these steps into one group for each family, with parents first, and sort the groups by what they use.
 
-    An object is passive if it only holds data or settings, as a Secret does. It is not readable if it is encrypted, for
-    example.
+    An object `is_passive` if it only holds data or settings, as a Secret does. `is_readable` is False if its value
+    cannot be decoded, as when it is encrypted. Its references are then unknown.
     """
     # Where no reference decides, passive objects come first, because an operator may look for them by a name that only
     # it knows. An encrypted object comes last, because anything may be its owner.
@@ -93,6 +93,7 @@ def _parents(step: WriteStep, names_by_uid: Mapping[str, str]) -> list[str]:
 
 
 def _needs(step: WriteStep, parents: list[str]) -> tuple[str, ...]:
+    """Return the keys and claim stems for `OrderedStep.needs`."""
     if step.action in (WriteAction.CHANGE, WriteAction.DELETE):
         return tuple(parents)
     # Without its claims, a StatefulSet would make empty ones.
@@ -121,7 +122,10 @@ def _pairs(steps: Mapping[str, WriteStep]) -> Iterable[tuple[str, str]]:
 
 
 def _connected(links: Mapping[str, list[str]]) -> dict[str, str]:
-    """Return for each name the first of all names that links connect it to, in either direction."""
+    """Map each name to the first name of its connected component. Links count in both directions.
+
+    For example, {"a": [], "b": ["a"], "c": []} gives {"a": "a", "b": "a", "c": "c"}.
+    """
     neighbours = {name: list(linked) for name, linked in links.items()}
     for name, linked in links.items():
         for other in linked:

@@ -1,21 +1,22 @@
 """Keep Kubernetes' garbage collector from deleting restored objects again.
 
 The collector deletes an object whose owners are gone. It remembers the uid of a deleted owner as absent, even after
-`kube undelete` or `kube restore` has brought that owner back. This does no harm until it examines an object of that
-owner, which it does if it sees a reference to the object before the object itself. Each resource has its own watch, so
-the order of our rows does not prevent that. Suppose that these three come back, each owned by the one above it:
+`kube undelete` or `kube restore` has brought that owner back. This does no harm until the collector examines an object
+of that owner. It examines an object if it sees a reference to the object before it has seen the object itself. Each
+resource has its own watch, so the order of our rows does not prevent that. Suppose that these three come back, each
+owned by the one above it:
 
     a custom resource    is remembered as absent
     its Deployment       is examined, and deleted, if the collector sees the ReplicaSet first
     its ReplicaSet       refers to the Deployment
 
 So the Deployment is fragile: nothing may refer to it until the collector has seen it. `defer_owners` leaves out the
-revisions (ReplicaSets, ControllerRevisions) of a fragile object, because its controller makes the current one at once.
-Its other objects, such as claims, must be there from the start. They are written without their owners, and `adoption`
-gives those back some seconds later.
+revisions (ReplicaSets, ControllerRevisions) of a fragile object, because its controller makes the current revision at
+once. The other objects that it owns, such as claims, must be there from the start. They are written without their
+references to owners, and `adoption` adds the references some seconds later.
 
-The same goes for the objects of a custom resource that comes back with its definition. Until the API server serves that
-definition, the collector would not find their owner.
+A custom resource that comes back together with its CustomResourceDefinition is fragile, too. Until the API server
+serves that definition, the collector would take the custom resource for a missing owner.
 """
 
 from __future__ import annotations

@@ -48,7 +48,11 @@ class WritePlan:
 
     @property
     def races_a_deletion(self) -> bool:
-        """Whether a controller goes on deleting objects until it has seen this plan, which cannot know them all."""
+        """Whether the plan cancels the deletion of a namespace or a CustomResourceDefinition.
+
+        A controller then goes on deleting their contents until it has seen that, so this plan cannot know all the
+        objects that must come back.
+        """
         return any(step.action is WriteAction.CANCEL and step.key.path in CONTAINERS for step in self.steps)
 
 
@@ -62,7 +66,10 @@ def plan(draft: Draft, may_erase: bool) -> WritePlan:
 
 
 def remainder(first: WritePlan, draft: Draft) -> WritePlan:
-    """Plan what is left after a plan that has raced a deletion. It only brings back, so it needs no second consent."""
+    """Make the second plan, after a `first` one that `races_a_deletion`.
+
+    It only brings objects back, so the user need not confirm again.
+    """
     bringing_back = (WriteAction.CREATE, WriteAction.CANCEL)
     draft.steps = {name: step for name, step in draft.steps.items() if step.action in bringing_back}
     draft.written = {name: state for name, state in draft.written.items() if name in draft.steps}
@@ -81,7 +88,7 @@ def _wake_controllers(draft: Draft, namespace: str) -> None:
         for workload in states(draft.kine, draft.kine.heads(f"{BUILT_IN[path].prefix}{namespace}/")):
             is_stuck = dig(workload.object, *wanted) and not dig(workload.object, *running)
             if is_stuck and not workload.is_terminating:
-                draft.create(workload, workload)
+                draft.create(workload, workload)  # replaces the workload by itself
                 draft.warnings.append(
                     "some workloads have lost all their pods during the deletion. dqshell recreates these workloads, "
                     "so that Kubernetes starts their pods again. Nothing needs doing"

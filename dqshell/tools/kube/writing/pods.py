@@ -30,7 +30,7 @@ def _pods(draft: Draft, namespace: str) -> Iterator[ObjectState]:
 
 
 def may_be_mounted(draft: Draft, claim: str) -> bool:
-    """Whether a pod names the claim with this key, or cannot be read."""
+    """Whether some pod may use the claim with this key. A pod that cannot be decoded counts as using it."""
     key = split(claim)
     if key is None:
         return False
@@ -44,7 +44,11 @@ def pods_with_other_volume(draft: Draft, claim: ObjectState) -> Iterator[str]:
 
 
 def stuck_pods(draft: Draft, wanted: ObjectState) -> Iterator[str]:
-    """Yield a warning if a StatefulSet that is set back to this state will wait for a pod of another revision."""
+    """Yield a warning if a StatefulSet that is set back to `wanted` will wait for a pod of another revision.
+
+    A revision is here a version of the StatefulSet's pod template. There is no warning for a StatefulSet with rolling
+    updates and the podManagementPolicy Parallel.
+    """
     spec, revision = dig(wanted.object, "spec"), dig(wanted.object, "status", "updateRevision")
     is_rolling = dig(spec, "updateStrategy", "type") != "OnDelete"
     if not revision or (is_rolling and dig(spec, "podManagementPolicy") == "Parallel"):
@@ -58,6 +62,7 @@ def stuck_pods(draft: Draft, wanted: ObjectState) -> Iterator[str]:
 
 
 def _is_stuck(pod: ObjectState, wanted_revision: str) -> bool:
+    """Whether a pod is of another revision and is not ready. A pod that is being deleted does not count."""
     if pod.is_terminating or dig(pod.object, "metadata", "labels", "controller-revision-hash") == wanted_revision:
         return False
     conditions = records(pod.object, "status", "conditions")
@@ -65,9 +70,10 @@ def _is_stuck(pod: ObjectState, wanted_revision: str) -> bool:
 
 
 def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
-    """Say how to delete pods. The user may decline the plan, so the command is given only if it is safe without it.
+    """Return the advice on how to delete these pods.
 
-    It is not safe if a pod is all that keeps a claim which is being deleted, and whose data would then be erased.
+    The user may decline the plan and still run the command, so the command is given only if it is safe without the
+    plan. It is unsafe if a pod is all that keeps a claim which is being deleted, and whose data would then be erased.
     """
     names = [pod.key.name for pod in pods]
     used = {name for pod in pods for name in references_of(pod).uses}

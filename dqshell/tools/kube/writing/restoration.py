@@ -75,7 +75,7 @@ class _Restoration:
         self._draft = Draft(kine)
         self._present_namespaces = _namespaces(kine)
         self._wanted_namespaces = _namespaces(source)
-        self._revisions: list[_Pair] = []  # they come back only with their owner
+        self._revisions: list[_Pair] = []  # those that only the backup has; they come back only with their owner
         self._left: dict[str, list[str]] = {}  # the objects that stay as they are, by the reason
         self._kept_volumes: list[str] = []  # those that are not in the backup, but may hold data
 
@@ -108,6 +108,7 @@ class _Restoration:
         return draft
 
     def _is_in_scope(self, key: ObjectKey) -> bool:
+        """Whether a key is to be compared. All volumes are, because only their values tell their namespace."""
         return self._namespace in (None, _namespace_of(key)) or key.path == VOLUMES.path
 
     def _is_own_volume(self, pair: _Pair) -> bool:
@@ -133,6 +134,7 @@ class _Restoration:
             self._remove(pair.present)
 
     def _restore(self, pair: _Pair, wanted: ObjectState) -> None:
+        """Choose the step, if any, for an object of the backup that is missing or different in the cluster."""
         key, present = pair.key, pair.present
         if is_derived(wanted, self._source) or (present and is_derived(present, self._kine)):
             if key.path in REVISIONS and not present and not wanted.is_terminating:
@@ -147,8 +149,10 @@ class _Restoration:
             self._draft.create(wanted, present, pair.load)
 
     def _remove(self, present: ObjectState) -> None:
+        """Delete an object that only the cluster has, unless there is a reason to leave it."""
         key = present.key
-        # Without its namespace, controllers could not remove what they have derived.
+        # A derived object is left to its controller, unless the restore deletes its namespace. Without the namespace,
+        # the controller could not remove the object.
         loses_namespace = key.namespace in self._present_namespaces and key.namespace not in self._wanted_namespaces
         if is_derived(present, self._kine) and not loses_namespace:
             return
@@ -197,7 +201,10 @@ class _Restoration:
             self._draft.change(present, replace(wanted, value=edit(present.value)), edit, kept)
 
     def _restored_fields(self, present: ObjectState, wanted: ObjectState) -> tuple[Path, ...]:
-        """The fields to restore in a claim, a volume or a node, whose real size and place a backup cannot change."""
+        """Return the fields to restore in a claim, a volume or a node.
+
+        These are only a few, because a backup cannot change the real size and location of storage or of a machine.
+        """
         present_claim, old_claim = (dig(state.object, "spec", "claimRef", "uid", of=str) for state in (present, wanted))
         if old_claim and present_claim != old_claim:  # a volume returns to its old claim
             return _LABELS, ("spec", "claimRef")
@@ -236,9 +243,12 @@ def _namespace_of(key: ObjectKey) -> str:
 
 
 def _is_same_object(present: ObjectState, wanted: ObjectState) -> bool:
-    """Whether both have the same uid, or are one of the default roles, classes and rules of every cluster."""
+    """Whether the present object can be changed into the wanted one, instead of being replaced.
+
+    It can if both have the same uid, or if it is one of the default roles, classes and rules of every cluster.
+    """
     if not (present.object and wanted.object):
-        return True  # nothing tells that it is another one
+        return True  # a value that cannot be decoded shows no uid, so assume that it is the same
     # The defaults of another cluster have other uids. To replace them would take the controllers' rights for a moment.
     return present.uid == wanted.uid or is_default(present.key, present.object)
 

@@ -81,6 +81,7 @@ def _reversal(done: WrittenStep, present: ObjectState | None) -> str:
 
 
 def _remark(kine: Kine, done: WrittenStep, present: ObjectState) -> str:
+    """Say what is notable about an object whose step is still in effect; "" if nothing is."""
     step = done.step
     if step.action is WriteAction.DELETE:
         return "has been created again"

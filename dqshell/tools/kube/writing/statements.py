@@ -102,7 +102,7 @@ def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: C
     total = len(written.done) + sum(step.is_shown for group in groups for step, _ in group)
     _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
     waiting = deque(groups)
-    missing: set[str] = set()  # keys that are not as the plan wants them
+    missing: set[str] = set()  # the keys of the steps that were skipped or held back
     limit = _MIN_STATEMENT_BYTES * 2
     try:
         while waiting:
@@ -139,7 +139,11 @@ def _is_protection(group: Group) -> bool:
 
 
 def _next_batch(waiting: deque[Group], limit: int) -> Group:
-    """Take the steps of the next statement. The protection of volumes shares none with other steps."""
+    """Take the steps of the next statement from `waiting`.
+
+    A group that is too large for one statement is split. Otherwise, further groups are added as long as the batch stays
+    within `limit` bytes. Steps that protect volumes never share a statement with other steps.
+    """
     batch = list(waiting.popleft())
     count = min(len(batch), _MAX_GROUP_STEPS)
     while count > 1 and _size(batch[:count]) > _MAX_GROUP_BYTES:

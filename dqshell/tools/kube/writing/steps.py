@@ -99,8 +99,8 @@ class WriteStep:
     def _rows_for_taken_key(self, present: ObjectState, kine: Kine) -> list[NewRow]:
         """Decide about an object that has appeared since the plan. Often our earlier steps have made it appear.
 
-        It stays if it is derived, or already as we want it. If Kubernetes has made it for something that we have
-        restored, as it does a namespace's default account, it is replaced. Anything else is a conflict.
+        The new object stays if it is derived, or is already as we want it. It is replaced if Kubernetes has made it for
+        something that we have restored, such as the default account of a namespace. Anything else is a conflict.
         """
         wanted = ObjectState(self.name, self.new_value(b""))
         if is_derived(present, kine) or (present.fingerprint() == wanted.fingerprint() and not present.is_terminating):
@@ -113,7 +113,7 @@ class WriteStep:
         raise Conflict
 
     def _is_as_planned(self, present: ObjectState, kine: Kine) -> bool:
-        """Whether the step may still be applied to this object. It `is_terminating` if its deletion has begun."""
+        """Whether the step may still be applied to this object, which `is_terminating` if its deletion has begun."""
         if self.action is WriteAction.CANCEL:  # only the uid counts: controllers remove finalizers in the meantime
             return present.uid == self.seen_uid
         if self.action is WriteAction.CHANGE and present.is_terminating:
@@ -124,6 +124,7 @@ class WriteStep:
 
 
 def policy_of(volume: ObjectState) -> str:
+    """Return the reclaim policy of a volume; Retain if it has none, or cannot be decoded."""
     return str(dig(volume.object, *POLICY, of=str) or RETAIN)
 
 

@@ -90,9 +90,13 @@ def undeletion(
         raise NotInSource(f"no deletion of {key} was found", advice=advice)
     if key.namespace:
         _check_namespace(draft, source, key.namespace)
+    # A raft log may show an object, but lack its tombstone. The key has then `vanished`: it looks alive in the source,
+    # although its newest row has left the table. If compaction has removed that row, the key is also in `compacted`,
+    # and the object must have been deleted.
     vanished = _vanished(source, removals) if removals else {}
     compacted = {other for other, removal in vanished.items() if removal.is_compaction}
-    is_source_after_deletion = bool(former.since) or name in compacted  # if so, it may have lost some of the contents
+    # A source from after the deletion of a container may have lost some of the contents to compaction.
+    is_source_after_deletion = bool(former.since) or name in compacted
     if key.path in CONTAINERS and is_source_after_deletion:
         _check_readable(former.state)
         if former.since <= complete_after() or former.state.is_terminating:  # early rows of the deletion are gone
@@ -105,7 +109,7 @@ def undeletion(
                 raise PartlyInSource(what, advice=advice)
             draft.leave_out(f"{what}. {advice}")
     _bring_back(draft, former.state)
-    earlier = _bring_back_companions(draft, source, former, compacted)
+    earlier = _bring_back_companions(draft, source, former, compacted)  # those that were deleted before the object
     if present and present.is_terminating:
         _cancel_all(draft, present)
     _bring_back_claims_of_sets(draft, source)
@@ -116,6 +120,7 @@ def undeletion(
 
 
 def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
+    """Raise Refused if the object is a pod that is still being deleted, or if there is nothing to undelete."""
     if present is None:
         return
     if present.is_terminating and key.path == PODS.path:
@@ -169,6 +174,7 @@ def _check_namespace(draft: Draft, source: Kine, namespace: str) -> None:
 
 
 def _is_active(row: Row | None) -> bool:
+    """Whether a row has an object that is neither deleted nor being deleted."""
     return row is not None and not row.deleted and not is_being_deleted(peek(row.value))
 
 
@@ -199,8 +205,9 @@ def _vanished(source: Kine, removals: Mapping[int, Removal]) -> dict[str, Remova
 def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
     """Yield warnings about the objects that come back although the source has no tombstone for them.
 
-    If an SQL DELETE has removed the object `name`, that is the deletion to undo, so the objects with the same Removal
-    need no warning. One compaction may cover unrelated deletions, so it excuses no other object.
+    If an SQL DELETE has removed the object `name`, that DELETE is the deletion to undo. So the objects that left the
+    table with it, and thus have the same Removal, need no warning. If compaction has removed the object, the other
+    objects always get the warning, because one compaction may cover unrelated deletions.
     """
     own = vanished.get(name)
     if own and own.is_compaction:
@@ -218,7 +225,11 @@ def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, 
 
 
 def _before_deletion(source: Kine, name: str) -> _Former | None:
-    """The object before its last deletion began. With finalizers or a grace period, that was before its tombstone."""
+    """Return the object as it was before its last deletion began; None if the source shows no deletion.
+
+    With finalizers or a grace period, a deletion takes several rows, of which the tombstone is the last. So this goes
+    back to the `earliest` row of the deletion, whose old value is the wanted state.
+    """
     earliest: Row | None = None
     for row in source.past(name, backwards=True):
         if _is_active(row):
@@ -227,7 +238,7 @@ def _before_deletion(source: Kine, name: str) -> _Former | None:
             break  # compaction has removed the row before `earliest`
         earliest = row
         if not is_being_deleted(peek(row.old_value)):
-            break
+            break  # this row has begun the deletion
     if earliest is None:
         return None
     return _Former(ObjectState(name, earliest.old_value or earliest.value, earliest.lease), earliest.id)
@@ -259,7 +270,7 @@ def _companions(kine: Kine, source: Kine, former: _Former) -> list[ObjectState]:
     """Return what the object contained or owned, apart from what was being deleted already."""
     key = former.state.key
     living = {head.name for head in kine.heads(ROOT) if not head.deleted}
-    contents, others = [], []
+    contents, others = [], []  # what the object contained, and what it or its contents may have owned
     for head, other in lasting(source.heads(ROOT)):
         # What an owner took with it is gone by now, or is a claim that waits for its pods.
         may_be_gone = head.name not in living or other.path == CLAIMS.path
@@ -333,6 +344,11 @@ def _bring_back_declared(draft: Draft, source: Kine, formers: list[ObjectState])
 
 
 def _bring_back(draft: Draft, former: ObjectState) -> None:
+    """Add the step that one object needs, which depends on what the cluster has under its key.
+
+    If the key is free, the object is created. If the same object is being deleted, that deletion is cancelled. An
+    object with another uid stays as it is.
+    """
     present = draft.present(former.name)
     if present is None:
         if former.is_terminating:
@@ -364,14 +380,17 @@ def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
 
 
 def _cancel_all(draft: Draft, present: ObjectState) -> None:
-    """Cancel the deletion of the object, and of its contents, where the source does not know them."""
+    """Cancel the deletion of the object and of its contents, as far as the draft has no step for them yet.
+
+    This covers the objects that the source does not know.
+    """
     ending = [present]
     if present.key.path in CONTAINERS:
         heads = [head for head, key in lasting(draft.kine.heads(ROOT)) if _contains(present.key, key)]
         ending += [state for state in states(draft.kine, heads) if not is_derived(state, draft.kine)]
     begun = dig(present.object, "metadata", "deletionTimestamp", of=str)
     for state in ending:
-        # A deletion that had begun earlier is not cancelled.
+        # Skip what is not being deleted, and what was already being deleted before the object's deletion began.
         if state.name not in draft.steps and dig(state.object, "metadata", "deletionTimestamp", of=str) >= begun:
             _cancel(draft, state, state)
 
@@ -392,6 +411,7 @@ def _bring_back_claims_of_sets(draft: Draft, source: Kine) -> None:
 
 
 def _bring_back_volumes(draft: Draft, source: Kine) -> None:
+    """Bring back the volume of each claim that comes back, or cancel its deletion."""
     claims = [state for state in draft.written.values() if state.key.path == CLAIMS.path]
     for name in map(volume_of, claims):
         if not name or name in draft.steps:

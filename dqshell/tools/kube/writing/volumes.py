@@ -42,7 +42,7 @@ class ClaimFate(Enum):
 
     KEEPS_CLAIM = auto()
     CLAIM_ENDS = auto()  # somebody else has deleted the claim, and it may still be wanted
-    LOSES_CLAIM = auto()
+    LOSES_CLAIM = auto()  # the claim is gone, or goes because of the plan
 
 
 class RetainedVolume(NamedTuple):
@@ -66,7 +66,8 @@ class VolumeProtection:
 def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     """Protect the volumes that the draft concerns. Raises Error.
 
-    With `may_erase`, a volume that does not keep its claim is left unprotected, unless the draft has a step for it.
+    With `may_erase`, a volume that loses its claim, or whose claim ends, is left unprotected. A volume for which the
+    draft has a step of its own is protected even then.
 
     `result.retained` has the volumes whose old policy the user may want to set again. So it leaves out those that the
     plan deletes, and those in `draft.to_retain`, which had Retain in the backup.
@@ -133,7 +134,15 @@ class AffectedClaims:
         self._used = {name for references in returning for name in (*references.uses, *references.claim_stems)}
 
     def concerns(self, volume: ObjectState) -> bool:
-        """Whether the plan may affect the volume or its claim."""
+        """Whether the plan may affect the volume or its claim. That is so in these cases:
+
+        - The plan has a step for the volume.
+        - It creates, replaces or deletes the claim or the claim's namespace, or cancels the deletion of either.
+        - It has a step for the claim's StatefulSet, whose controller deletes claims.
+        - The claim is gone or is being deleted, and a workload that comes back uses it.
+        - The claim is being deleted, and the plan does more than create objects in its namespace.
+        - The plan has a step for an owner of the claim.
+        """
         draft, name = self._draft, claim_of(volume)
         if volume.name in draft.steps or draft.action(name) not in (None, WriteAction.CHANGE):
             return True
