@@ -1,12 +1,12 @@
 """Let Alembic's migrations do on a cluster what they do on SQLite, which enforces no foreign keys by default.
 
 A batch operation copies a table and drops the old one. With foreign keys on, the DROP TABLE deletes the rows that refer
-to the old table. So foreign keys are turned off on a connection that migrates. That is impossible once its transaction
-has written, and the driver then refuses the DROP TABLE. Without foreign keys, a DELETE does not cascade, so each commit
-of such a connection looks for rows without a parent.
+to the old table. So foreign keys are turned off on a connection that migrates. That has three consequences:
 
-So a program must commit its earlier writes before it migrates. The connection is discarded afterwards, because the pool
-must not hand it out with its foreign keys off.
+- A program must commit its earlier writes before it migrates. Foreign keys cannot be turned off in a transaction that
+  has written, and the driver then refuses the DROP TABLE.
+- A DELETE does not cascade. So each commit of such a connection looks for rows without a parent, and warns of them.
+- The connection is discarded afterwards, because the pool must not hand it out with its foreign keys off.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from .sqltext.schema import SchemaReader
 from .sqltext.statement import Statement
 from .wording import counted
 
-_MIGRATED = "dqshell_migrated"
+_MIGRATED = "dqshell_migrated"  # the key in a connection's `info` that tells `_discard` to close it
 _ORPHANS = (
     "after this migration, %s has %s without a parent in %s. Migrations run without foreign keys, so a DELETE does not "
     "cascade. PRAGMA foreign_key_check lists these rows; delete or update them."
@@ -39,7 +39,11 @@ _ForSQLite: Any = DefaultImpl.get_by_dialect(SQLiteDialect())  # Alembic's own c
 
 
 class Migrations(_ForSQLite):  # type: ignore[misc]
-    """Alembic chooses this class by the name of the dialect, which is SQLite's. It changes nothing for SQLite."""
+    """Alembic's operations for SQLite, with foreign keys turned off on connections to dqlite.
+
+    Our dialect has the name "sqlite", by which Alembic chooses this class. So it is also used for real SQLite
+    databases, for which it changes nothing.
+    """
 
     __dialect__ = "sqlite"
 
@@ -91,6 +95,7 @@ class _Orphans:
         schema = SchemaReader(lambda sql, params: cursor.execute(sql, params).fetchall())
         for table in dict.fromkeys(key.table for key in schema.foreign_keys()):
             try:
+                # Each row of the check is one violation, and its third column names the parent table.
                 parents = Counter(row[2] for row in cursor.execute(f"PRAGMA foreign_key_check({quoted(table)})"))
             except ProgrammingError:  # a foreign key does not fit its parent yet
                 continue

@@ -17,7 +17,8 @@ from contextlib import contextmanager
 from shlex import quote
 from typing import Any, NamedTuple
 
-# The other programs that we suggest, by who must run them if dqshell has needed sudo. See also `tool_command`.
+# The other programs that we suggest. If dqshell was started with sudo, the first group is run as root, the second as
+# the account that dqshell runs as, and the third without sudo. See also `tool_command`.
 _NEED_ROOT = ("apt-get", "chown", "journalctl", "sh", "snap", "ss", "systemctl")
 _USE_OUR_FILES = ("chmod", "cp", "find", "mkdir", "mv", "openssl", "rm", "sqlite3", "tar", "truncate")
 _USE_OWN_LOGIN = ("kubectl", "scp", "ssh")  # root lacks the user's credentials
@@ -53,7 +54,7 @@ class UserChoices:
 
 
 class CommandWriter:
-    """Writes commands for a reader about whom nothing is known, so they tell nothing about a cluster or an account."""
+    """The plain writer, which knows nothing about the user. It adds neither the options of a cluster nor sudo."""
 
     @property
     def choices(self) -> UserChoices:
@@ -98,9 +99,11 @@ def shell_command(*words: str) -> str:
     Options come first, then "--", then arguments that may be arbitrary text. "--" is left out unless one of them looks
     like an option.
 
-    A command of dqshell also gets the options that lead it to the user's cluster or files. If we run under
-    sudo, each program that needs it gets sudo. So call this when the message is made, and not for a constant, and
-    once for each part of a pipeline.
+    A command of dqshell also gets the options that lead it to the user's cluster or files. Those are not known at
+    import time, so call this when the message is made, and not for a constant.
+
+    If we run under sudo, a program that needs sudo gets it. Only the first word is looked at, so call this once for
+    each part of a pipeline.
     """
     if words[0] == "dqshell":
         return writer().dqshell_command(words[1:])
@@ -108,7 +111,7 @@ def shell_command(*words: str) -> str:
 
 
 def exact_command(*words: str) -> str:
-    """Like `shell_command`, but for a line that already has all the options that it needs."""
+    """Like `shell_command`, but add only sudo, because the words already have all the options that they need."""
     return _line(_with_sudo(words, writer().sudo))
 
 

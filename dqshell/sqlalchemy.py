@@ -20,6 +20,7 @@ from .driver.pep249.executemany import after_changes, applied_rows
 from .driver.sessions.exactly_once.token import TABLE
 from .errors import Error, Refused
 
+# Maps the quoted texts that may be the default of a Boolean column, such as 'yes', to SQL's true and false.
 _TRUTHS = {
     **{f"'{word}'": "true" for word in ("true", "t", "yes", "y", "on")},
     **{f"'{word}'": "false" for word in ("false", "f", "no", "n", "off")},
@@ -34,7 +35,10 @@ class _Context(SQLiteExecutionContext):
 
 class _DDLCompiler(SQLiteDDLCompiler):
     def get_column_default_string(self, column: Any) -> str | None:
-        """Write a Boolean's default "false" as a value. Servers crash when they send a text from such a column."""
+        """Write the default of a Boolean column as SQL's true or false, and not as a text such as 'false'.
+
+        Servers crash when they send a text from such a column.
+        """
         default = super().get_column_default_string(column)
         is_boolean = isinstance(getattr(column.type, "impl", column.type), Boolean)
         if default and is_boolean:
@@ -45,8 +49,8 @@ class _DDLCompiler(SQLiteDDLCompiler):
 def _keep_what_a_handler_raised(context: Any) -> BaseException | None:
     """Return the exception of a signal handler, so that SQLAlchemy does not wrap it; None for other errors.
 
-    The driver makes such an exception one of our errors, too. It is recognised by its class, whose module is not in
-    dqshell.
+    The driver gives such an exception a class that also inherits from our Error (see driver/node/signals.py). That
+    class keeps the module of the original exception, so it is the only kind of Error whose module is outside dqshell.
     """
     error: BaseException = context.original_exception
     if isinstance(error, Error) and not type(error).__module__.startswith(f"{__package__}."):
@@ -105,7 +109,7 @@ class Dialect(SQLiteDialect):
     def get_table_names(
         self, connection: Any, schema: str | None = None, sqlite_include_internal: bool = False, **options: Any
     ) -> list[str]:
-        """The names of the tables. Like SQLite's own ones, that of `exactly_once` is no part of a program's schema."""
+        """The names of the tables. The table of commit tokens counts as internal, like SQLite's own tables."""
         names = super().get_table_names(connection, schema, sqlite_include_internal, **options)  # type: ignore[no-untyped-call]
         return [name for name in names if name != TABLE or sqlite_include_internal]
 

@@ -15,7 +15,8 @@ from contextlib import suppress
 
 def main() -> None:
     """Run the program."""
-    gc.set_threshold(50_000)  # input and results arrive in pages, which have more objects than the default of 700
+    # Collect garbage less often. One page of input or results has more objects than the default threshold of 700.
+    gc.set_threshold(50_000)
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # shells let background jobs ignore SIGINT
         signal.signal(signal.SIGINT, lambda *_: os._exit(130))
     if sys.argv[1:] == ["--version"]:  # this needs no command and no driver

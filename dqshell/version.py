@@ -25,7 +25,7 @@ def commit_of(root: Path) -> str:
     """The commit of a clone, with ".modified" if files were changed since; "" if it is no clone, or git fails."""
     if not (root / ".git").exists():  # otherwise, git would answer for a repository around it
         return ""
-    # Without the lock, git leaves its index alone, which sudo would give to root.
+    # --no-optional-locks keeps git from rewriting its index. Under sudo, the rewritten index would belong to root.
     git = ["git", "--no-optional-locks", "-C", str(root)]
     try:
         head = subprocess.run([*git, "rev-parse", "--short=10", "HEAD"], capture_output=True, check=True)

@@ -77,7 +77,7 @@ def similar(word: str, known: Iterable[str], most: int = 1, similarity: float = 
 
 
 def mistyped(word: str, known: Iterable[str]) -> list[str]:
-    """Like `similar`, if letters are swapped, or one is wrong, missing or surplus.
+    """A stricter `similar`: a known word counts only if letters are swapped, or one letter is wrong, missing or extra.
 
     A word that differs more may mean the opposite, as --unsafe and --safe do.
     """

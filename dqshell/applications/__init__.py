@@ -63,7 +63,11 @@ def by_tables(tables: Collection[str], assumed: Application | None = None) -> Ap
 
 
 def by_files(files: Folder) -> Application:
-    """The family that keeps a file of its own beside this data directory, or PLAIN."""
+    """Return an application of the family that keeps a file of its own beside this data directory.
+
+    `by_path` can then tell which application of that family it is. Without such a file, the result is PLAIN, which
+    stands for a program that dqshell does not know.
+    """
     return next((application for application in _KNOWN if application.is_beside(files)), PLAIN)
 
 

@@ -51,7 +51,7 @@ class Application:
     tool: str = ""  # the command with which operators manage it
     directories: tuple[str, ...] = ()  # where it may keep its files
     variable: str = ""  # an environment variable that, if set, replaces `directories`
-    own_table: str = ""  # a table that the others of its family lack
+    own_table: str = ""  # a table that the other applications of its family lack
     keeps: str = ""  # if it runs two clusters: what this one stores, such as "its own members"
     home: str = ""  # its directory on this machine, once `here` has found it
     is_below_root: bool = False  # `home` is below DQSHELL_ROOT, so it belongs to a container or a mounted disk
@@ -73,12 +73,12 @@ class Application:
     signs: ClassVar[tuple[frozenset[str], ...]] = ()  # a database is the family's if it has all tables of one set
     noise: ClassVar[tuple[str, ...]] = ()  # TABLE or TABLE.COLUMN that it writes all the time, such as heartbeats
     secrets: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN that is secret, although its name does not say so
-    secret_settings: ClassVar[tuple[str, ...]] = ()  # keys in its tables of settings that are secret in the same way
+    secret_settings: ClassVar[tuple[str, ...]] = ()  # keys of settings that are secret, although their names hide that
     secret_documents: ClassVar[tuple[str, ...]] = ()  # TABLE.COLUMN with JSON, which is secret if one of its fields is
     secret_fields: ClassVar[tuple[str, ...]] = ()  # those fields that are secret, although their names do not say so
 
     member_tables: ClassVar[tuple[str, ...]] = ()  # the tables whose columns `members_sql` needs to know
-    model_tables: ClassVar[tuple[str, ...]] = ()  # the same for `models_sql`
+    model_tables: ClassVar[tuple[str, ...]] = ()  # the tables whose columns `models_sql` needs to know
     identities: ClassVar[IdentityColumns | None] = None  # None if a restore cannot put other members into a backup
     local_list: ClassVar[str] = ""  # the name of the file or folder that `local_members` reads
     manages: ClassVar[bool] = False  # it controls dqlite's members: a change by others is reverted, or breaks it
@@ -185,8 +185,9 @@ class Application:
     def root_for(self, former: str, variables: Mapping[str, str]) -> str:
         """Choose the directory on this machine into which a member's saved `files` belong.
 
-        `former` is the directory from which they were saved. The right one may be another, as when a snap has replaced
-        a package. The environment variable wins, then the first directory that exists, with `former` tried first.
+        `former` is the directory from which they were saved. This machine may need another directory, as when a snap
+        has replaced a package. If the application's environment `variable` is set, it decides. Otherwise, the first
+        directory that exists is taken, and `former` is tried first. If none exists, the result is `former`.
         """
         roots = [self.files.root_of(self.data_directory(place)) for place in self._places(variables)]
         if variables.get(self.variable):
@@ -304,7 +305,7 @@ class Application:
         raise NotImplementedError
 
     def models_sql(self, tables: Tables) -> str:
-        """The query for its other databases, each as owner, name and database; "" if it has none."""
+        """The query for its other databases (Juju's models), each as owner, name and database; "" if it has none."""
         return ""
 
     # Its commands. Each is "" if there is none, or we do not know it.
@@ -328,7 +329,7 @@ class Application:
         return ""
 
     def restore_command(self, name: str) -> str:
-        """The command that ends the evacuation of a member."""
+        """The command that ends the evacuation of a member, whose workloads were moved away or stopped."""
         return ""
 
     def recover_command(self, directory: str) -> str:

@@ -76,7 +76,7 @@ class MemberState:
 
     @property
     def is_evacuated(self) -> bool:
-        """Whether its workloads are away, or on the move. Usually, its machine is about to go down, or just back."""
+        """Whether its workloads are away or being moved, as they usually are just before or after a reboot."""
         return self.phase in (MemberPhase.EVACUATING, MemberPhase.EVACUATED, MemberPhase.RESTORING)
 
     @property
@@ -154,7 +154,7 @@ class TrustTable:
             needed[link.name] = {link.identity_id, link.certificate_id}
             needed[link.certificates] = {"id", "fingerprint", "certificate"}
         else:
-            needed[self.name].add(link)
+            needed[self.name].add(link)  # here, `link` is the name of the column with the certificate
         return needed
 
     def is_in(self, tables: Tables) -> bool:

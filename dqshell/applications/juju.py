@@ -97,6 +97,7 @@ class Juju(Application):
         return database == self.database or _UUID.fullmatch(database) is not None
 
     def data_elsewhere(self, tables: Collection[str]) -> str:
+        """Recognise Juju 3 by its tables: it has `lease`, but neither `controller_node` nor `model`."""
         if "lease" not in tables or "controller_node" in tables or "model" in tables:
             return ""
         return "the database belongs to Juju 3, which keeps only leases in dqlite, and all other data in MongoDB"
@@ -120,7 +121,7 @@ class Juju(Application):
         name = f"{_PREFIX}{controller}"
         address = str(host or "")
         state = MemberState(_PHASES.get(life, MemberPhase.UNKNOWN), stored_phase=life)
-        if not id:
+        if not id:  # dqlite_node_id is not set, as for a controller that has not finished joining
             return ListedMember(name, address, is_pending=life == _ALIVE, state=state)
         return ListedMember(name, address, int(id) % 2**64, state=state)  # older releases wrote the id with a sign
 

@@ -59,7 +59,10 @@ class Kubernetes(Application):
         raise NotImplementedError
 
     def restart_watch_command(self) -> str:
-        """The command that cures a stalled watch on one node. Restarting only the API server is not always enough."""
+        """The command that cures a stalled watch, the stream by which the API server learns of changes, on one node.
+
+        It restarts k8s-dqlite and the API server, because restarting only the API server is not always enough.
+        """
         return " && ".join(Service.snap(name).restart for name in self.control_plane)
 
     def is_secret(self, table: str, column: str, row: Mapping[str, object]) -> bool:

@@ -99,7 +99,7 @@ class _Family(Application):
     noise = ("nodes.heartbeat",)
     secrets = ("secrets.value",)
     secret_settings = ("acme.provider.environment", "acme.eab.hmac")
-    # A pending identity has its trust token there. An operation has its join token, or the secrets of its websockets.
+    # These JSON columns have a pending identity's trust token, or an operation's join token or websocket secrets.
     secret_documents = ("identities.metadata", "operations.metadata", "operations.inputs")
     secret_fields = ("fds", "control", "fs", "criu")
     member_tables = (
@@ -255,10 +255,15 @@ class _Family(Application):
     def how_to_forget(self, member: ListedMember, is_lost: bool) -> str:
         """The advice for removing a pending member, which has begun to join, but has not finished.
 
-        `cluster remove` does not find such a member, so its state is reset first. Deleting its row in `nodes` instead
-        would leave its identity, which is its trusted certificate, and LXD 6 would never let that name join again. But
-        `cluster remove` fails for a member without an identity, so the row is deleted in that case. `member.row` is the
-        id of that row. dqshell makes both changes, because `lxd sql` fails whenever a heartbeat holds the write lock.
+        `cluster remove` does not find a pending member. There are two cases:
+
+        - The member has a trusted certificate, which LXD calls its identity. Its state is reset, so that
+          `cluster remove` finds it. Merely deleting its row in `nodes` would leave the identity, and LXD 6 would
+          never let that name join again.
+        - The member has no certificate. `cluster remove` would fail, so its row is deleted.
+
+        `member.row` is the id of that row. The SQL is run with dqshell, because `lxd sql` fails whenever a heartbeat
+        holds the write lock.
         """
         where = f"WHERE id = {member.row} AND state = {_PENDING_STATE}"
         if not member.certificate:
@@ -309,6 +314,10 @@ class _Family(Application):
             local_db.replace_raft_nodes(path, local_db.raft_nodes(path + suffix))
 
     def steps_before_start(self, recovery: RecoveryFacts, is_corrected: bool) -> Iterator[NextStep]:
+        """Tell the user to put a recovered copy back, and to correct local.db by hand if `correct_files` has not.
+
+        In `raft_nodes`, the role 0 is that of a voter.
+        """
         first = recovery.kept[0]
         homes = sorted(self.directories)
         if not any(f"{home}/" in os.path.realpath(recovery.directory) for home in homes):
@@ -407,6 +416,7 @@ class _Incus(_Family):
 
 
 def _is_unclustered(recovery: RecoveryFacts) -> bool:
+    """Whether the recovered server belongs to no cluster. Such a server has the address "1"."""
     return [member.address for member in recovery.kept] == ["1"]
 
 

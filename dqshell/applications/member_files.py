@@ -29,7 +29,7 @@ class MemberFiles:
     secret: tuple[str, ...] = ()  # patterns of private keys, and of files that contain secrets
     databases: tuple[str, ...] = ()  # the files among them that are SQLite databases, and may be in use
     needed: tuple[str, ...] = ()  # patterns of the files without which the member cannot be brought back
-    needed_in_cluster: tuple[str, ...] = ()  # the same, but a server that is not clustered lacks them
+    needed_in_cluster: tuple[str, ...] = ()  # more such patterns, which apply only to a member of a cluster
     lasting: tuple[str, ...] = ()  # patterns of files that not every member has, but that are never removed on purpose
     member_records: str = ""  # the pattern of the files that each have the address of one member
     elsewhere: str = ""  # what is neither in these files nor in the database, in words

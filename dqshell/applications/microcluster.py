@@ -10,7 +10,8 @@ members, and what to do after a recovery. Each application has a state directory
 
 So there are three lists of members: dqlite's, the table core_cluster_members, and the truststore of each machine. The
 truststore follows the table with each heartbeat, but nothing reconciles the table with dqlite's list. Releases since
-2026 refuse all joins while those two differ. A recovery that changes an address must write it into all these places.
+2026 refuse all joins while the table and dqlite's list differ. A recovery that changes an address must write it into
+all these places.
 """
 
 from __future__ import annotations
@@ -151,7 +152,7 @@ class Microcluster(Application):
 
     def how_to_remove_missing(self, member: ListedMember, nodes: int) -> str:
         remove = self.remove_command(member.name, member.address, is_lost=True)
-        if nodes == 1:  # it would answer "Cannot leave a cluster with 1 members"
+        if nodes == 1:  # the application would answer "Cannot leave a cluster with 1 members"
             spare = self.dqshell("add", "--id", "2", "--force", "--yes", member.address)
             tool = "" if self.name else ", with your application's command in place of APPLICATION"
             return (
@@ -169,6 +170,7 @@ class Microcluster(Application):
         return f"UPDATE {table} SET ({columns}) = {newer} WHERE id = {member.row}"
 
     def recovery_objection(self) -> str:
+        """The advice for a refusal of `dqshell recover`. `name` is "" if we do not know which application this is."""
         if not self.name:
             return "Name the application: -C microcloud, k8sd, microovn or microceph."
         return (

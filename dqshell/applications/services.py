@@ -50,7 +50,7 @@ class Service:
         return _advice(self.stop_effect, lead, self.stop)
 
     def restart_advice(self, lead: str) -> str:
-        """The same for a restart."""
+        """The effect of a restart, and then its command after the words `lead`; "" if the command is unknown."""
         return _advice(self.restart_effect, lead, self.restart)
 
 
@@ -64,7 +64,7 @@ def lxd_service(name: str, directory: str) -> Service:
 
 
 def _lxd_snap(name: str) -> Service:
-    """A plain restart of the snap would shut down the instances. A reload only sends a signal to the daemon."""
+    """The commands for the snap. Its restart only signals the daemon: a plain one would shut down the instances."""
     reload = shell_command("snap", "restart", "--reload", name)
     wait = tool_command(name, "waitready", f"--timeout={_READY_SECONDS}")
     return replace(
@@ -76,10 +76,10 @@ def _lxd_snap(name: str) -> Service:
 
 
 def _lxd_unit(name: str) -> Service:
-    """The plain commands of systemctl fail on these units in four ways.
+    """The commands for a unit of systemd. They work around four problems of the plain systemctl commands.
 
-    - If the daemon exits during its start, the unit waits ten minutes for it to be ready. `start` only joins that
-      wait, whereas `restart` ends it, and also starts a unit that is stopped.
+    - If the daemon exits during its start, the unit waits ten minutes for it. `systemctl start` only joins that
+      wait. So the start uses `systemctl restart`, which ends the wait, and also starts a unit that is stopped.
     - A start returns only when the daemon has found a quorum, for which the user may have to start another machine.
     - Without a quorum, the daemon does not end on SIGTERM, and the unit of Incus gives it 330 seconds. Only the main
       process may be killed, because virtual machines and DHCP servers are in the same unit.

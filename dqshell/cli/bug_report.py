@@ -67,7 +67,7 @@ class BugReports:
         if text not in self._files:
             report = f"{self._heading()}\n{text}"
             self._files[text] = _store(report)
-            for place in traceback.extract_tb(error.__traceback__)[-1:]:
+            for place in traceback.extract_tb(error.__traceback__)[-1:]:  # the innermost frame, if there is one
                 file = os.path.basename(place.filename)
                 _log.info("a bug: %s in %s (%s, line %s)", type(error).__name__, place.name, file, place.lineno)
             self._tell(report, not self._files[text])
@@ -122,7 +122,10 @@ def _chain(error: BaseException | None) -> Iterator[BaseException]:
 
 
 def _is_from_python(error: BaseException) -> bool:
-    """Whether the interpreter has raised it. A `raise` statement can put anything into the text."""
+    """Whether the interpreter has raised the error, and not a `raise` statement, which can put anything into the text.
+
+    The last instruction of the innermost frame tells which it was: a `raise` statement is compiled to RAISE_VARARGS.
+    """
     step = error.__traceback__
     while step is not None and step.tb_next is not None:
         step = step.tb_next

@@ -24,20 +24,24 @@ from ..config import settings
 from ..driver.routing.cluster_cache import Databases
 from ..system.interrupts import wait
 
-# These commands are as old as --directory, so no older script can combine one of these names with that option.
+# These commands came in the same release as the option --directory. A script that uses one of these names for a
+# database is older than that release, so it cannot have the option. With the option, the name is therefore the command.
 _RELEASED_WITH_DIRECTORY_OPTION = ("archive", "compare", "history", "report")
 _INPUT_WAIT_SECONDS = 0.5  # ssh gives each command a pipe, in which nothing may ever arrive
 _PEEK_BYTES = 4096
 
 
 def is_database(name: str, arguments: Sequence[str], stdin: BinaryIO) -> bool:
-    """Whether SQL comes with `name`: in the other words of the command line, or on standard input."""
+    """Whether `name` means a database, because SQL comes with it.
+
+    The SQL may come from the option --execute or --read, from the next word, or from standard input.
+    """
     parsed = peek(options_of(sql_options), arguments)
     options = set(parsed.meta[ORDER])  # the names of the options that were given
     words = parsed.args
     has_unknown_option = "--" not in arguments and any(word.startswith("-") for word in words)
     has_newer_option = "directory" in options and name in _RELEASED_WITH_DIRECTORY_OPTION
-    if has_unknown_option or has_newer_option:  # no script for an earlier release can have these
+    if has_unknown_option or has_newer_option:  # then this is no script from before the command existed
         return False
     if not options.isdisjoint(("execute", "read")):
         return True

@@ -33,7 +33,7 @@ class Reporter:
         self._command = "none"
         self._call: Call | None = None
         self._with_values = False
-        self._switched_on = ExitStack()
+        self._switched_on = ExitStack()  # the debug log and the trace, which end with this context
         self._excepthook = threading.excepthook
 
     def __enter__(self) -> Reporter:
@@ -51,7 +51,7 @@ class Reporter:
         self._command, self._call = command, call
         values = call.values
         self._with_values = bool(values.get("trace_values"))
-        if values[ORDER].count("verbose") > 1:
+        if values[ORDER].count("verbose") > 1:  # -vv; this list has an option's name once for each time it was typed
             from .diagnosis import showing_log
 
             self._switched_on.enter_context(showing_log(command, self._show_record))
@@ -73,7 +73,8 @@ class Reporter:
         error = failure.exc_value
         if not isinstance(error, Exception):
             return
-        with suppress(Exception):  # `unforeseen` says so if bugs cannot be recorded
+        # Warn only once of each bug. If bugs cannot be recorded at all, `unforeseen` below reports that.
+        with suppress(Exception):
             if self._bugs.is_known(error):
                 return
         bug = unforeseen(error)

@@ -12,8 +12,8 @@ that. So main.py installs this handler:
     a result that is being discarded    the program does not stop, and says so
 
 Each session has a `Keeper`, which is the lock on its connection, and can end its reads. The handler may run in the
-middle of anything. So if it has interrupted a use of a connection, it continues when that use has ended. It also writes
-its messages without the console's buffers.
+middle of anything. So if it has interrupted a use of a connection, it returns, and the Keeper calls it again when that
+use has ended (`when_free`). For the same reason, the handler writes its messages without the console's buffers.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class SuspendHandler:
     def __init__(self, notice: Callable[[str], object]) -> None:
         self._notice = notice
         self._asked = 0.0  # the time of the Ctrl-Z that is still to be obeyed; 0.0 for none
-        self._is_explained = False
+        self._is_explained = False  # whether the user was told why this Ctrl-Z is delayed
 
     def install(self) -> None:
         if signal.getsignal(signal.SIGTSTP) == signal.SIG_DFL:  # a signal that is ignored stays ignored
@@ -53,12 +53,16 @@ class SuspendHandler:
     def _on_continue(self, *_: object) -> None:
         """Cancel a Ctrl-Z that is still waiting.
 
-        A script that has started us stops at once. If the user types `fg` before we have stopped, too, nobody would
-        resume us afterwards.
+        If a script has started us, Ctrl-Z stops that script at once, so the user can type `fg` while we are still
+        ending our reads. If we stopped after that, nobody would resume us.
         """
         self._asked = 0.0
 
     def _suspend(self) -> None:
+        """End the open reads, and stop the process.
+
+        `_asked` is tested again and again, because `_on_continue` may reset it at any moment.
+        """
         with ExitStack() as locks:  # so that no other thread begins a read on these sessions
             keepers = readers()
             for keeper in keepers:
@@ -70,7 +74,7 @@ class SuspendHandler:
             obstacle = self._end_reads(keepers)
             if self._asked and obstacle:
                 self._notice(f"dqshell was not suspended, because {obstacle}, and {_HARM}")
-                os.killpg(0, signal.SIGCONT)  # a pager, or the rest of a pipeline, has stopped already
+                os.killpg(0, signal.SIGCONT)  # resume a pager or the rest of a pipeline, which Ctrl-Z has stopped
             elif self._asked:
                 if blocks_writers():
                     self._notice("the open transaction blocks other writers until you type fg, and COMMIT or ROLLBACK")

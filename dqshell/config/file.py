@@ -31,7 +31,8 @@ else:
     import tomli as tomllib
 
 
-Problem = tuple[str, tuple[str, ...] | int]  # what is wrong, and where: the names that lead there, or the line
+# What is wrong, and its place. A place is a line number, or the full name of a key: ("clusters", "prod", "timeout").
+Problem = tuple[str, tuple[str, ...] | int]
 
 # Strings, comments, brackets and line ends in TOML. Up to two more quotes may precede those that end a long string.
 _TOKEN = (
@@ -54,7 +55,7 @@ class ConfigFile:
         self.problems = list(self._parse())
 
     def where(self, *place: str) -> str:
-        """The file's path, and the line of the setting with these names."""
+        """The file's path, and the line of a setting, as in `where("clusters", "prod", "timeout")`."""
         return f"{self.path}, line {self._lines.get(place, 1)}"
 
     def check(self) -> None:
@@ -151,7 +152,7 @@ def read(path: str) -> ConfigFile:
 
 
 def lines(text: str) -> dict[tuple[str, ...], int]:
-    """The line, counted from 1, of everything that a valid TOML document names.
+    """Map the full name of each table and key in a valid TOML document to its line, counted from 1.
 
     tomllib tells no positions. So each header and setting is parsed by itself, which gives its names.
     """

@@ -21,9 +21,12 @@ from .file import ConfigFile
 
 
 class Configuration:
-    """The user's `own` file and the machine's `system` file. `unreadable` is the error if the latter cannot be read.
+    """The configuration files of one run.
 
-    `replaced` is the machine's file if DQSHELL_CONFIG names another in its place. None of its settings apply.
+    own         the user's file
+    system      the machine's file, if its settings apply
+    unreadable  the error, if the machine's file cannot be read
+    replaced    the machine's file, if DQSHELL_CONFIG names another in its place. Only `lifted_read_only` looks at it
     """
 
     def __init__(
@@ -41,7 +44,7 @@ class Configuration:
         self.clusters = list(dict.fromkeys(name for file in self.files for name in file.clusters))
 
     def is_own(self, cluster: str) -> bool:
-        """Whether the user's file alone describes this cluster."""
+        """Whether the user's file names this cluster's servers, also by `via`, and so alone describes the cluster."""
         values = self.own.clusters.get(cluster, {}) if self.own is not None else {}
         return "servers" in values or "via" in values
 
@@ -56,7 +59,10 @@ class Configuration:
             self.system.check()
 
     def lifted_read_only(self, cluster: str) -> str:
-        """A notice if the machine's `read_only` is lost because the user's file replaces that section; else ""."""
+        """A notice that the cluster is writable although the machine's file sets `read_only`; "" if that is not so.
+
+        It happens if the user's file replaces the machine's section, and itself says nothing about `read_only`.
+        """
         own, machine = self.own, self._of_machine
         if own is None or machine is None or machine in self.files_of(cluster):
             return ""

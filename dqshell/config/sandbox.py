@@ -82,7 +82,10 @@ class SandboxRecord:
 
 
 def default_directory() -> str:
-    """The directory of the user's sandbox if none is named."""
+    """The directory of the user's sandbox if none is named.
+
+    Under sudo, both root and the user who ran sudo may have a sandbox. The one with the newer sandbox.json is chosen.
+    """
     return os.path.dirname(directories.newest(os.path.join(directories.state(), "sandbox", STATE_FILE)))
 
 

@@ -27,7 +27,7 @@ _MAX_NUMBER = 1 << 63
 
 @dataclass(eq=False)
 class SettingType:
-    """The type of a value. `words` describes it, as in "expected a path".
+    """The type of a value. `words` describes it for messages, such as "a path" in "expected a path".
 
     of       str, bool, int or float
     choices  the possible texts, if they are few
@@ -45,7 +45,11 @@ class SettingType:
     is_path: bool = False
 
     def check(self, value: object) -> Setting:
-        """Check a value from a TOML file. Raises ValueError with what was expected."""
+        """Check a value from a TOML file, and return it as a Setting. Raises ValueError with what was expected.
+
+        A Setting is never a list or a table. So the four types below that allow those, which are constants of this
+        module, turn them into one text.
+        """
         if self in (SERVERS, NODES) and _is_list_of_texts(value):
             return ",".join(value)
         if self is ROUTES:
@@ -149,6 +153,7 @@ def from_directory(base: str, values: Mapping[str, Setting]) -> dict[str, Settin
     """The settings of a cluster, with relative paths resolved against the directory `base`."""
 
     def absolute(path: str) -> str:
+        # A certificate or key may be given as PEM text in place of a path.
         return path if "-----BEGIN " in path else os.path.join(base, os.path.expanduser(path))
 
     found = dict(values)

@@ -22,7 +22,7 @@ SCHEME = "dqlite://"
 
 _VOTER = 0  # as a Role in cluster.yaml
 
-# A DSN has other places for the servers and the database.
+# The settings that may follow the "?" of a DSN. The servers and the database come before it.
 _PARAMETERS = {name: key for name, key in CLUSTER.items() if name not in ("servers", "database", *ONLY_IN_FILE)}
 
 
@@ -38,7 +38,8 @@ class GivenServers:
 
 def with_file_scheme(text: str, base: str = "") -> str:
     """Put `file://` before a text that is a path, for `read`. A relative path begins at the directory `base`."""
-    # HOST:PORT is a server, even if such a file exists. But a folder may be named so, as that of dqlite-demo is.
+    # HOST:PORT is a server, even if a file of that name exists. Only the part after the last slash is tested, because a
+    # folder may have such a name, as in /tmp/dqlite-demo/127.0.0.1:9001/cluster.yaml.
     has_port = ":" in text.rpartition("/")[2] and not text.endswith(".yaml")
     if has_port or "://" in text or any(part.strip().startswith("unix:") for part in text.split(",")):
         return text
@@ -61,7 +62,8 @@ def read(text: str) -> GivenServers:
         )
     if any(map(_has_other_separator, addresses)):
         meant = text.replace(";", " ").replace("|", " ").replace(",", " ").split()
-        # Without ports, the text may be anything, such as a private key, which no message may repeat.
+        # The error quotes the text, so it is raised only if every word ends in a port. Other text may be anything,
+        # such as a private key, which no message may repeat.
         if all(word.rpartition(":")[2].isdecimal() for word in meant):
             raise ConfigurationError(
                 f"only commas separate servers, not as in {text!r}", advice=f"Did you mean {','.join(meant)}?"
@@ -98,7 +100,7 @@ def _read_cluster_yaml(path: str) -> GivenServers:
 def _read_entries(path: str) -> list[dict[str, Any]]:
     """The entries of a cluster.yaml: mappings with ID, Address and Role.
 
-    The info.yaml beside it is a single mapping, for its own node.
+    An info.yaml is accepted, too. It has a single such mapping, for its own node, which becomes the only entry.
     """
     import yaml  # slow to import
 
@@ -141,7 +143,7 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
     settings: dict[str, Setting] = {"servers": unquote(hosts)}
     if "/" in database:
         name, _, parameters = database.partition("&")
-        if "=" in parameters and "/" not in name:  # they are not shown, because they may hold a private key
+        if "=" in parameters and "/" not in name:  # do not quote the parameters, which may hold a private key
             raise ConfigurationError(
                 f"{origin}: the URL has & after the database's name {name!r}, but its parameters must begin with ?",
                 advice="Replace the first & with ?. If the name itself has a slash, write the slash as %2F.",

@@ -62,10 +62,13 @@ class ChosenSettings:
     ) -> None:
         """Add the settings of another source, which earlier ones override. `origin` describes where a key is set.
 
-        If `servers` is a DSN, which is a URL with servers and settings, each setting in it counts as given by this
-        source, unless `values` has the same key. The settings in _TRUST are never mixed: all come from the first source
-        that has any of them. `is_lasting`: the source is a file or a profile (see `is_configured`). Relative paths in
+        `is_lasting` means that the source is a file or a profile (see `is_configured`).
+
+        The value of `servers` may be a DSN, which is a URL such as dqlite://10.0.0.1:9001/shop?timeout=2. Each setting
+        in it counts as given by this source, but a key of `values` overrides the same key in the DSN. Relative paths in
         `servers` start at the directory `base`.
+
+        The settings in _TRUST are never mixed: all come from the first source that has any of them.
         """
         set_by = {key: key for key in values}  # the key that sets each setting: its own, or "servers" in a DSN
         text = values.get("servers")
@@ -145,11 +148,12 @@ def _system_path(variables: Mapping[str, str]) -> str:
 
 
 def paths(variables: Mapping[str, str]) -> list[str]:
-    """The files to read, the user's first. Only one that DQSHELL_CONFIG names may be missing."""
+    """The files to read, the user's first. A missing file is left out, unless DQSHELL_CONFIG names it."""
     return [path for path in (_own_path(variables), locate_system(variables)) if path is not None]
 
 
 def _own_path(variables: Mapping[str, str]) -> str | None:
+    """Like `locate`, but None if the file at the default path does not exist."""
     path = locate(variables)
     if path is None or (CONFIG not in variables and _is_absent(path)):
         return None
@@ -294,11 +298,16 @@ def _add_named(
     configuration: Configuration | None,
     profiles: Sequence[Profile],
 ) -> None:
-    """Add the settings with this name in the files, and those of the application with this name.
+    """Add the settings of the cluster `name`: first its sections in the files, and then the profile of that name.
 
-    `unreadable` is the error if the machine's file cannot be read. It is raised only if neither a profile nor the
-    user's own settings say where the cluster is. `is_own` means that the user's file has the cluster's servers, and so
-    replaces the machine's section. `lifted_read_only` returns a notice if that replacement loses a `read_only`.
+    If the user's file has the cluster's servers (`is_own`), it replaces the machine's section. The user gets a notice
+    if that loses the machine's `read_only`.
+
+    Without a profile, ConfigurationError is raised in two cases:
+
+    - The machine's file is `unreadable`, and is needed. It is not needed if the user's file has a section for the
+      cluster, and the servers are known.
+    - No file has a section for the cluster.
     """
     clusters: list[str] = []
     files: list[ConfigFile] = []
@@ -441,7 +450,7 @@ class Preferences(ChosenSettings):
         return commands
 
     def colour_at(self, addresses: Sequence[str]) -> str:
-        """The `prompt_color` of the configured cluster that has one of these addresses, or "none"."""
+        """The `prompt_color` of the configured cluster that has one of these addresses; "none" if there is none."""
         return next((self._colours[address] for address in addresses if address in self._colours), "none")
 
     @cached_property

@@ -14,8 +14,8 @@ from ..system.deadline import Deadline
 
 HOST = "127.0.0.1"
 
-# Seconds for one answer of a node, and for all nodes to form a cluster. Limits for a machine in trouble; with
-# libdqlite's own timing, each voter takes about one second.
+# The time for one answer of a node, and for all nodes to form a cluster. Only a machine in trouble reaches these
+# limits: with libdqlite's own timing, each voter takes about one second.
 _ANSWER_LIMIT_SECONDS = 10.0
 _FORM_LIMIT_SECONDS = 30.0
 _POLL_SECONDS = 0.003
@@ -50,8 +50,10 @@ def check_ports(ports: Iterable[int]) -> None:
 
 
 def make_certificate(sandbox: SandboxRecord) -> None:
-    """Make a certificate, self-signed, and its key, which nodes and clients share (cluster.crt and cluster.key in
-    go-dqlite). Raises SandboxError."""
+    """Make the self-signed certificate and its key, which all nodes and clients share. Raises SandboxError.
+
+    They correspond to cluster.crt and cluster.key in go-dqlite.
+    """
     subject = ["-subj", f"/CN={_HOST_NAME}", "-addext", f"subjectAltName=DNS:{_HOST_NAME},IP:{HOST}"]
     usage = ["-addext", "extendedKeyUsage=serverAuth,clientAuth"]
     output = ["-keyout", sandbox.key, "-out", sandbox.cert]
@@ -69,8 +71,9 @@ def make_certificate(sandbox: SandboxRecord) -> None:
 def form(members: Mapping[int, str], network: Network, spares: Collection[int] = ()) -> None:
     """Join the nodes, given by id and address, into one cluster. All become voters, except the `spares`.
 
-    Waits until each voter knows that, and knows a leader. One of them has formed a cluster by itself. On a busy machine
-    it may lose the leadership in the meantime, so each round looks again at what is left to do. Raises SandboxError.
+    At the start, one of the nodes has formed a cluster by itself, and adds the others as its leader. On a busy machine
+    it may lose the leadership in the meantime, so each round looks again at what is left to do. This returns when every
+    voter lists all members with their wanted roles, and names a leader. Raises SandboxError.
     """
     wanted = {id: SPARE if id in spares else VOTER for id in members}
     deadline = Deadline(_FORM_LIMIT_SECONDS)

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
-# Seconds. The kernel accepts connections for a frozen node, which then never answers.
+# Time limits are needed because the kernel accepts connections for a frozen node, which then never answers.
 _CONNECT_SECONDS = 1.0
 _HANDSHAKE_SECONDS = 5.0
 _PIECE_BYTES = 1 << 16
@@ -40,7 +40,7 @@ class Gate:
             context.verify_mode = ssl.CERT_REQUIRED
 
     def open(self, host: str, port: int) -> None:
-        """Accept everyone who connects to this address and has the pair. Raises OSError."""
+        """Listen at this address, and admit each client that has the shared certificate and key. Raises OSError."""
         listener = socket.create_server((host, port))
         _start_thread(self._accept_forever, listener)
 
@@ -71,7 +71,11 @@ def _start_thread(work: Callable[..., None], *arguments: object) -> None:
 
 
 def _relay(wire: socket.socket, shake_hands: Callable[[socket.socket], ssl.SSLSocket], inner: socket.socket) -> None:
-    """Pass bytes between a node and its peer until one of them ends."""
+    """Pass bytes between a node and its peer until one of them ends.
+
+    `wire` is the TCP connection to the peer, on which `shake_hands` starts TLS. `inner` is the plain socket to the
+    node.
+    """
     with inner, wire, suppress(OSError):  # when one side ends, so does the other
         wire.settimeout(_HANDSHAKE_SECONDS)
         wire.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

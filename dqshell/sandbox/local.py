@@ -98,10 +98,11 @@ class Sandbox(SandboxRecord):
         if launcher is None:
             launcher = shlex.split(os.environ.get(LAUNCHER_VARIABLE, ""))
         home = os.path.realpath(directory)
-        if os.path.exists(os.path.join(home, STATE_FILE)):  # first, or we would report its ports as taken
+        # Check this first, or that sandbox's ports would be reported as taken.
+        if os.path.exists(os.path.join(home, STATE_FILE)):
             raise _already_exists(home)
         count = nodes + spares
-        last = 65536 - count
+        last = 65536 - count  # the highest possible port for the first node
         if nodes < 1:
             raise SandboxError(f"a cluster has at least one node, not {nodes}")
         if port is not None and not 0 < port <= last:
@@ -189,6 +190,7 @@ class Sandbox(SandboxRecord):
         pids = processes.find(self.directory)
         states = {node.number: _state_of(node, pids.get(node.home)) for node in self.nodes}
         running = [node.address for node in self.nodes if states[node.number] == "running"]
+        # `once_led` stops the waiting as soon as a majority of the voters has named the leader.
         view = probe_nodes(running, self.network, timeout, wait_rule=once_led())
         roles = {node.id: node.role for node in view.nodes}
         return [

@@ -29,9 +29,9 @@ SQLITE = "libsqlite3.so.0"
 OLDEST_RELEASE = "1.9.0"  # the first with all functions that `load` declares
 WITHOUT_VERSION = "before 1.8.0"  # these releases have no function that reports it
 
-# These releases crash on a snapshot of several databases (see driver/quirks/releases.py), or cannot be started again.
-# So take a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB of memory.
-# 11702 stands for 1.17.2. The release 1.18.1 reports itself as 11800.
+# The following releases crash on a snapshot of several databases (see driver/quirks/releases.py), or cannot be started
+# again. On them, a node takes a snapshot every 32,768 changes instead of every 1,024. The longer log takes up to 300 MB
+# of memory. 11702 stands for 1.17.2. The release 1.18.1 reports itself as 11800.
 FATAL_SNAPSHOTS = 11700, 11701, 11702, 11800, 11801
 ENTRIES_PER_RARE_SNAPSHOT = 1 << 15
 
@@ -66,6 +66,7 @@ def _load_system_sqlite() -> None:
     on internals of the SQLite that it was built for. The loader does not search for a library that is loaded already.
     """
     bundled = os.path.join(sys.base_prefix, "lib")
+    # There is nothing to do if Python brings no SQLite, or brings its own libdqlite, too.
     if not os.path.exists(f"{bundled}/{SQLITE}") or os.path.exists(f"{bundled}/{LIBRARY}"):
         return
     directories = [*os.environ.get("LD_LIBRARY_PATH", "").split(":"), "/usr/local/lib"]
@@ -164,8 +165,9 @@ def enter(directory: str) -> None:
 def undo_truncation() -> None:
     """Repair the log if libraft was killed while it truncated it. Otherwise, the node would not start.
 
-    libraft writes the shorter segment beside the whole one, deletes the whole one, and appends nothing before that is
-    done (uv_truncate.c). So the whole segment still has the old log. It is truncated again when the node has a leader.
+    To truncate a segment, libraft writes a shorter copy beside it, and then deletes the whole segment. It appends
+    nothing until that is done (uv_truncate.c). So if both files exist, the whole segment still has the old log, and the
+    shorter one can be deleted. The log is truncated again when the node has a leader.
     """
     # The name of a closed segment is FIRST-LAST, with 16 digits each.
     segments = sorted(name for name in os.listdir() if len(name) == 33 and name.replace("-", "").isdigit())
@@ -180,7 +182,7 @@ def add_tls_gate(library: ctypes.CDLL, node: ctypes.c_void_p, address: str, pair
     The gate listens at `address`, and passes connections on to the node, which listens at an abstract socket. The
     node's own connections go out through the gate, too. `pair` has the paths of the certificate and the key.
     """
-    # At the end, so that nothing there hides a module of the standard library.
+    # Make the package dqshell importable. Its folder comes last, so that it hides no module of the standard library.
     sys.path.append(os.path.dirname(os.path.dirname(os.path.dirname(__file__))))
     from dqshell.sandbox.gate import Gate
 

@@ -106,7 +106,7 @@ class _Status(NamedTuple):
 
 
 def _status_of(pid: int) -> _Status | None:
-    """None if there is no such process."""
+    """Read the status of a process; None if there is no such process."""
     try:
         with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as file:
             # The name before the state is in parentheses, and may contain some.

@@ -45,8 +45,10 @@ class AtomicFile:
     If it may `replace` a file, it takes over that file's permissions, or gets the usual ones.
 
     As a context manager, it removes the file unless it was published. It overwrites what a killed process has left, but
-    does not disturb a running one. Raises Refused if `path` exists and must not be replaced, or if another process is
-    writing it, and Error if it cannot be written, or if it `needs_lock` on a file system that has no locks.
+    does not disturb a running one.
+
+    Raises Refused if `path` exists and must not be replaced, or if another process is writing it. Raises Error if the
+    file cannot be written. With `needs_lock`, a file system that has no locks is an Error, too.
     """
 
     def __init__(self, path: str, replace: bool = False, needs_lock: bool = True) -> None:
@@ -109,7 +111,7 @@ class AtomicFile:
 
 
 def close(file: BinaryIO) -> None:
-    """Close a file that was flushed or given up. Closing retries failed writes."""
+    """Close a file that was flushed or given up. Errors are ignored, because closing only retries the failed writes."""
     with suppress(OSError):  # flushed data is on disk, and a failure was already reported
         file.close()
 
@@ -163,7 +165,11 @@ def sync_directory(path: str) -> None:
 
 
 def cannot(action: str, path: str, error: OSError, sudo: bool = False) -> Error:
-    """Turn a system error about a file into one of ours. `sudo`: advise it if permission was denied."""
+    """Turn a system error about a file into one of ours, such as "cannot write shop.db: permission denied".
+
+    With `sudo`, a denied permission gets the advice to try sudo. If `path` is a directory, and only a file in it was
+    denied, the message names that file, and always has this advice.
+    """
     is_denied = isinstance(error, PermissionError)
     if is_denied and str(error.filename).startswith(os.path.join(path, "")):  # one file of a directory
         path = error.filename
@@ -188,7 +194,7 @@ def scratch_directory() -> str:
     if "TMPDIR" not in os.environ and os.access(_LARGE_DISK, os.W_OK):
         return _LARGE_DISK
     chosen = os.environ.get("TMPDIR", "")
-    if os.path.isdir(chosen) and os.access(chosen, os.W_OK):  # if it is full, Python would take /tmp instead
+    if os.path.isdir(chosen) and os.access(chosen, os.W_OK):  # `gettempdir` would pass over it if it is full
         return os.path.abspath(chosen)
     return gettempdir()
 

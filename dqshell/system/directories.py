@@ -140,8 +140,10 @@ def _permission_advice(path: str, directory: str) -> str | None:
     """The chown or chmod that gives the user access to `path` in our `directory` again; None if none is safe.
 
     The steps of a path are the directories that lead to it, and the path itself. `ours` are the steps that the user
-    owns. If root owns a step below the topmost of those, the advice is chown. If the deepest step that exists is the
-    user's, and lies in `directory`, the advice is chmod.
+    owns, from the top down. There is advice for two cases:
+
+    - chown, if root owns a step below one of the user's, such as /home/alice/.local below /home/alice.
+    - chmod, if the deepest step that exists belongs to the user, and lies in `directory`.
     """
     user = os.geteuid()
     owners = {step: owner for step in _ancestors(path) if (owner := _owner(step)) is not None}

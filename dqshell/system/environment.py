@@ -60,11 +60,11 @@ class Environment:
         own.environment = self
         self.stderr = stderr or _Output(2)
         self.is_ending = False  # a signal asked the program to end
-        self.has_failed = False  # something failed besides the actual work, and was reported
+        self.has_failed = False  # something besides the actual work has failed, such as the log, and was reported
         self.has_lost_output = False  # an OutputFailed was reported, and need not be reported again
         # Returns the outcome of the running statement if the program ends now.
         self.in_flight: Callable[[], Error] = lambda: Interrupted("interrupted")
-        self.choices = UserChoices()
+        self.choices = UserChoices()  # how the user has chosen the cluster, which suggested commands repeat
         self.variables = os.environ if variables is None else variables
         self.stdin_is_terminal = self.stdin.isatty()
         self.stdout_is_terminal = self.stdout.isatty()
@@ -142,9 +142,9 @@ class OutputStream(FileIO):
         super().__init__(target, mode, closefd=closefd, opener=_open_to_write)
         self._is_pressed = is_pressed
         kind = os.fstat(self.fileno()).st_mode
-        self._may_wait = not stat.S_ISREG(kind)
+        self._may_wait = not stat.S_ISREG(kind)  # a pipe or a terminal can make us wait, and a regular file cannot
         self._is_pipe = stat.S_ISFIFO(kind)
-        self._room = poll()
+        self._room = poll()  # `_room.poll(0)` tells whether something can be written without waiting
         self._room.register(self, POLLOUT)
 
     def write(self, data: Any, /) -> int:
@@ -162,7 +162,7 @@ class OutputStream(FileIO):
         return self._write_some(data)
 
     def flush(self) -> None:
-        """Pass on what is in the temporary file: all of it, or if pressed what the reader takes. Raises Cancelled."""
+        """Write out the backlog. While pressed, write only what the reader takes without a wait. Raises Cancelled."""
         while self._backlog and self._room.poll(0):
             self._backlog.remove(self._write_some(self._backlog.peek(_BUFFER_BYTES)))
         if self._backlog and not self._is_pressed():
@@ -200,7 +200,7 @@ def _room_in_pipe(descriptor: int) -> int:
     import termios
 
     unread = fcntl.ioctl(descriptor, termios.FIONREAD, bytes(4))
-    if any(unread):
+    if any(unread):  # these four bytes hold the number of unread bytes, so the pipe is not empty
         return _PIPE_BUF_BYTES
     return fcntl.fcntl(descriptor, fcntl.F_GETPIPE_SZ)
 
@@ -232,7 +232,7 @@ class _Input(InputFile):
             buffer[: len(waiting)] = waiting
             return len(waiting)
         self.environment.stdout.flush()
-        if not wait(self.fileno(), POLLIN, 0.0):
+        if not wait(self.fileno(), POLLIN, 0.0):  # no input is ready, so even the backlog must go out before we wait
             self.environment.deliver()
         return super().readinto(buffer)
 
@@ -240,8 +240,9 @@ class _Input(InputFile):
 class _Output(TextIOWrapper):
     """A standard stream with its own buffer, regardless of Python's settings.
 
-    Its errors name the stream, so they are not mistaken for those of another file. They are raised here, not where
-    bytes are written: an interrupt between the write and the buffer's update would write the bytes twice.
+    Its errors name the stream, so they are not mistaken for those of another file. The name is added here, above the
+    buffer, and not in OutputStream. There, an interrupt between the write and the buffer's update would write the bytes
+    twice.
     """
 
     def __init__(self, descriptor: int, is_pressed: Callable[[], bool] = bool) -> None:

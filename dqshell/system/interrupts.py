@@ -69,7 +69,9 @@ _signals = _Signals()
 
 
 def listen(end: Callable[[], int] | None = None) -> None:
-    """Let signals wake this thread, which must be the main one. Call it again after another library has changed that.
+    """Let signals wake this thread, which must be the main one.
+
+    Call this again if another library has replaced the descriptor that signals wake (`signal.set_wakeup_fd`).
 
     `end` is called if the program must end immediately. It reports the outcome of the running statement, and returns
     the exit code.
@@ -82,7 +84,7 @@ def listen(end: Callable[[], int] | None = None) -> None:
 
 
 def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
-    """Handle SIGINT: note it."""
+    """Handle SIGINT: note it for the next wait. If an earlier one is still noted, prepare to end the program."""
     now = monotonic()
     if now - _signals.pressed < SAME_SIGNAL_SECONDS:
         return
@@ -135,10 +137,10 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
             left = min(left, grace)
         ready_files = [ready for ready, _ in poll.poll(max(left, 0.0) * 1000)]
         if handles_signals and _signals.woken in ready_files:
-            os.read(_signals.woken, 1024)  # a signal, perhaps an interrupt
+            os.read(_signals.woken, 1024)  # empty the pipe; the next round checks whether the signal was an interrupt
         elif ready_files:
             if not moment:
-                raise_if_interrupted()  # it may have come at the same time
+                raise_if_interrupted()  # an interrupt may have come just as the file became ready
             return True
         elif end is not None and monotonic() >= end:
             return False

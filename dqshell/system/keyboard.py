@@ -43,7 +43,7 @@ _FIRST_LINE = re.compile(rb"[ \t]*(\x04|[^\r\n]*(?:\r\n?|\n))")
 
 
 class Keyboard:
-    """The input of the terminal with this descriptor. Without one, lines are read from `stream`, and none ever waits.
+    """The input of the terminal with this descriptor. If that is None, lines come from `stream`, and none is collected.
 
     waiting       what was collected, and is not used yet
     is_in_paste   whether more text was waiting behind the last line that was used
@@ -79,7 +79,8 @@ class Keyboard:
     def collect(self, patiently: bool = False) -> None:
         """Take all that waits in the terminal, even half a line.
 
-        `patiently`: the rest of a paste would do harm if it came later, so it is given more time.
+        A long paste arrives in pieces, so after input that looks pasted, this waits a moment for more. With
+        `patiently`, it waits longer. That is for callers to whom a late piece would do harm, such as a question.
         """
         if self._descriptor is None:
             return
@@ -137,13 +138,15 @@ class Keyboard:
         if answer is None:
             size, batches = len(self.waiting), self._batches
             self.collect(patiently=True)
-            # That may be the rest of a paste, so it begins no batch, whose first line could be taken for the answer.
+            # What was just collected may be the rest of a paste, whose first line must not be taken for the answer.
+            # So keep only the earlier batches, and drop the one that `collect` may have begun.
             self._batches = [distance + len(self.waiting) - size for distance in batches]
             answer = self._take_first_answer(answers)
         return answer
 
     def _take_first_answer(self, answers: Collection[str]) -> str | None:
         """Take an answer from the beginning of `waiting`, or else from the beginning of the next batch."""
+        # `batches` has the offsets in `waiting` at which the remaining batches begin.
         batches = [len(self.waiting) - distance for distance in self._batches if distance < len(self.waiting)]
         answer = self._take_answer_at(0, answers)
         if answer is None and batches and (answer := self._take_answer_at(batches[0], answers)) is not None:
@@ -163,7 +166,7 @@ class Keyboard:
         return answer
 
     def take_beginning(self, answers: Collection[str]) -> str:
-        """An answer that was begun in advance, and lacks its Enter; or ""."""
+        """Take the beginning of an answer that was typed ahead without Enter, such as "ye"; "" if there is none."""
         begun = _as_answer(self.waiting)
         if _LINE_END.search(self.waiting) or not any(answer.startswith(begun) for answer in answers):
             return ""
@@ -186,6 +189,7 @@ class Keyboard:
 
     @property
     def _pause(self) -> float:
+        """The seconds to wait for more input. Only in the middle of a paste is more expected."""
         return _PATIENT_PAUSE_SECONDS if self.is_in_paste else 0.0
 
     def _is_ready(self, seconds: float) -> bool:
@@ -263,7 +267,7 @@ def _editing_modes(descriptor: int) -> list[Any]:
         modes = termios.tcgetattr(descriptor)
     except termios.error:  # it is no terminal, or not any more
         return []
-    return modes if modes[3] & termios.ICANON else []
+    return modes if modes[3] & termios.ICANON else []  # modes[3] has the local modes, and ICANON is line editing
 
 
 @contextmanager

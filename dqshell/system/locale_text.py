@@ -15,12 +15,15 @@ _BEYOND_ASCII = r"[^\x00-\x7f]+"
 
 
 def from_locale(text: str) -> str:
-    """The text with the characters that its invalid bytes mean in the locale. Those that mean none there stay."""
+    """Decode the bytes in a text that are not valid UTF-8 by the locale's encoding. If that fails, too, they stay."""
     return text if _is_valid(text) else re.sub(_BEYOND_ASCII, _decoded, text)
 
 
 def command_from_locale(line: str) -> str:
-    """The same for a line that may name a file, unless Python would then no longer find that file."""
+    """Like `from_locale`, for a line that may name a file.
+
+    If Python encodes file names as UTF-8, the line stays as it is, because a converted name would not match the file's.
+    """
     return line if sys.getfilesystemencoding() == "utf-8" else from_locale(line)
 
 

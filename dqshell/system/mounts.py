@@ -30,6 +30,8 @@ def mount_of(directory: str) -> Mount | None:
     """The file system of a directory; None if the system does not tell. See proc_pid_mountinfo(5)."""
     with suppress(OSError), open("/proc/self/mountinfo", encoding="utf-8", errors="replace") as lines:
         wanted = _mount_id(directory)
+        # A line looks like "36 35 98:0 / /var rw - ext4 /dev/sda1 rw,errors=continue". It begins with the mount's id,
+        # and its fifth field is the mount point. After the "-" come the type, the device and the file system's options.
         for fields in map(str.split, lines):
             if fields[0] == wanted:
                 options = fields[-1].split(",")  # after an error, newer ext4 has "emergency_ro" beside "rw"

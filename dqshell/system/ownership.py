@@ -42,11 +42,12 @@ def _why_writable(path: Path, status: os.stat_result) -> str:
     """Why another user can write this one file or folder; "" if none can."""
     if status.st_uid not in (0, os.geteuid()):
         return f"{path} belongs to user {status.st_uid}"
-    if stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX:  # only a file's owner can replace it there
+    if stat.S_ISDIR(status.st_mode) and status.st_mode & stat.S_ISVTX:  # sticky: only a file's owner can replace it
         return ""
     if status.st_mode & stat.S_IWOTH:
         return f"everybody may write to {path}"
-    if status.st_mode & stat.S_IWGRP and _has_acl(path):  # the group's bits are then the limit for all whom it names
+    # With an ACL, the group's bits are the most that any user or group named in the ACL may do.
+    if status.st_mode & stat.S_IWGRP and _has_acl(path):
         return f"an ACL may let other users write to {path}"
     # Many systems give each user a group of their own, which may write their files.
     is_own_group = (status.st_uid, status.st_gid) == (os.geteuid(), os.getegid())

@@ -55,7 +55,7 @@ def _new_locked_folder(place: str, prefix: str) -> tuple[str, int]:
         top = mkdtemp(prefix=prefix, dir=place)
         with suppress(FileNotFoundError):
             descriptor = _open_lock(top)
-            if try_to_lock(descriptor) and os.fstat(descriptor).st_nlink:
+            if try_to_lock(descriptor) and os.fstat(descriptor).st_nlink:  # a removed lock file has 0 links
                 return top, descriptor
             os.close(descriptor)
 

@@ -48,8 +48,8 @@ def load(
 def save(path: str | os.PathLike[str], facts: object, private: bool = False) -> None:
     """Replace the file, and return when it is on disk. Raises Error.
 
-    If it is `private`, only its owner can read it, and its directory if that is new. After `sudo -E`, the owner is the
-    user who ran sudo.
+    If the file is `private`, only its owner can read it. The same then holds for its directory, if that has to be
+    created. After `sudo -E`, the owner is the user who ran sudo.
     """
     path = os.fspath(path)
     data = f"{json.dumps(facts, indent=1)}\n".encode()
@@ -69,7 +69,7 @@ def check_writable(folder: str | os.PathLike[str]) -> None:
     """Raise PermissionError if the folder exists, and we may not add or remove files there."""
     if not os.path.isdir(folder) or os.access(folder, os.W_OK, effective_ids=True):
         return
-    if not os.statvfs(folder).f_flag & os.ST_RDONLY:  # which is no matter of permissions
+    if not os.statvfs(folder).f_flag & os.ST_RDONLY:  # a read-only file system is not a problem of permissions
         raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), os.fspath(folder))
 
 
@@ -87,7 +87,8 @@ def locked(directory: str | os.PathLike[str], wait: bool = False) -> Iterator[bo
     """
     with ExitStack() as stack:
         is_ours = True
-        # A link can make both copies one directory, which cannot be locked twice.
+        # Under sudo, the directory may have a second copy, which is locked, too. If a link makes both copies the same
+        # directory, it is locked only once, because a second lock would fail.
         for copy in dict.fromkeys(map(os.path.realpath, directories.copies(directory))):
             descriptor = os.open(copy, os.O_RDONLY | os.O_DIRECTORY)
             stack.callback(os.close, descriptor)

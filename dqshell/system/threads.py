@@ -47,7 +47,7 @@ def start_thread(
 
 
 def start_question(function: Callable[..., object], arguments: tuple[Any, ...]) -> None:
-    """Like `start_thread`, for a question to a node whose answer may turn out to be needless."""
+    """Like `start_thread`, for a question whose answer nobody may wait for. `finish_questions` finds it by its name."""
     start_thread(function, arguments, name=_QUESTION)
 
 

@@ -49,7 +49,7 @@ class UserFile:
             os.fsync(folder)
 
     def link_from(self, path: str) -> None:
-        """Replace a path in a folder of root by a link to the file. The link belongs to the user."""
+        """Replace `path`, which is in a folder of root, by a link to this file. The link belongs to the user."""
         partial = f"{path}.{os.getpid()}.partial"
         os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
         os.symlink(self.path, partial)
