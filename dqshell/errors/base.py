@@ -97,8 +97,8 @@ class Error(Exception):
 
     `survives`: the connection stays usable after this error.
     `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
-    `was_routine`: that request was one of our own, of which no node is known to die.
-    `may_still_arrive`: the request may still take effect, because it may be on its way to a node that leads on.
+    `was_routine`: that request was a harmless one of dqshell's own, such as opening a database.
+    `may_still_arrive`: the request may still take effect, because it may be on its way to a node that still leads.
     `may_still_run`: the statement was interrupted before its answer, and the node may go on running it.
     `asks_for_rollback`: the advice is to end a lost transaction with ROLLBACK. Giving other advice resets this.
 
@@ -108,14 +108,13 @@ class Error(Exception):
 
     outcome = Outcome.NOT_APPLIED
     exit_code = ExitCode.FAILED
-    # The flags below are about different things, which each comment names first.
-    survives = True  # the connection can still be used after this error
-    stays = False  # a part of the work was done, and is not undone, such as the first rows of an INSERT OR FAIL
-    may_have_crashed = False  # the node went away during the request, so the request may have crashed it
-    was_routine = False  # the failed request was a harmless one of dqshell's own, such as opening a database
-    may_still_arrive = False  # the request may be on its way to a node that is still the leader, and take effect later
-    may_still_run = False  # the statement was interrupted, but the node may go on running it
-    asks_for_rollback = False  # the advice tells the user to run ROLLBACK
+    survives = True
+    stays = False
+    may_have_crashed = False
+    was_routine = False
+    may_still_arrive = False
+    may_still_run = False
+    asks_for_rollback = False
     advice = ""
     caution = ""
     meaning = ""

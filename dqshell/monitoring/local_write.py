@@ -11,8 +11,8 @@ The test write changes nothing, so it looks like the test writes of earlier runs
 receiving. So it counts as stored only if, right after the commit, the log has exactly one new transaction. Otherwise a
 second test write decides. That one can be recognized, because it raises the schema version.
 
-One mistake remains: the write of an earlier run may reach a node that lags in that very instant, and then passes for
-ours. That cannot happen to `undrain`, whose write always has a new schema version.
+This check has one limit. If the write of an earlier run reaches a lagging node in the very instant of our commit, it is
+taken for ours. The similar check of `dqshell undrain` has no such limit, because its write always raises the version.
 """
 
 from __future__ import annotations

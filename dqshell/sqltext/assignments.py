@@ -17,6 +17,7 @@ from .quoting import folded_name
 from .tokens import Token, read_tokens
 
 _ENDS_SET = frozenset("FROM WHERE RETURNING ORDER LIMIT ON".split())
+# The ways to write the current time. In place of a time, SQLite takes 'subsec' for 'now' with fractions of a second.
 _NOW = frozenset("""CURRENT_TIMESTAMP CURRENT_DATE CURRENT_TIME 'NOW' "NOW" 'SUBSEC' 'SUBSECOND'""".split())
 # Words in an expression that name no column. Those in double quotes are modifiers of the time functions: SQLite takes
 # a name in double quotes for a text if no column has that name.

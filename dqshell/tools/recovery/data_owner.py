@@ -83,7 +83,7 @@ def application_of(owner: Owner, directory: DataDirectory, shown: str, named: st
         return application
     if owner.kind == BARE and owner.family is PLAIN:
         return PLAIN
-    compresses = not directory.snapshot or directory.snapshot.compressed  # this tells LXD from Incus in a copy
+    compresses = not directory.snapshot or directory.snapshot.compressed  # LXD does, and Incus does not
     return applications.by_path(owner.family, directory.path or shown, compresses)
 
 

@@ -9,7 +9,8 @@ For example:
     a Job comes back unfinished                    it will run again
     a Service comes back                           another Service may have its address or node port by now
 
-A "claim" is a PersistentVolumeClaim, and a "volume" a PersistentVolume. `draft.present(name)` is an object as it is
+A "claim" is a PersistentVolumeClaim, and a "volume" a PersistentVolume. A `name` is an object's whole key in the table,
+such as /registry/pods/shop/web, and a `key` is the same in parsed form. `draft.present(name)` is an object as it is
 now, and `draft.afterwards(name)` as it will be after the plan. `draft.written` has the claims, volumes and Services
 that the plan writes.
 """
