@@ -371,7 +371,7 @@ class Call:
         """The names of known databases: those found earlier, and the configured one.
 
         Merely opening a wrong name can harm some releases of dqlite, so a name is normally checked first. Only the
-        names that applications use, such as "k8s", count as existing. The configured name can be an exception to either
+        names that applications use, such as `k8s`, count as existing. The configured name can be an exception to either
         rule. `is_asked_for` means that the user wants to work in that very database.
 
         vouched  The configured name is opened without a check if it is asked for, and may be created. A name from
