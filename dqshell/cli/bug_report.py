@@ -12,6 +12,7 @@ of the user's state directory.
 
 from __future__ import annotations
 
+import logging
 import os
 import platform
 import tempfile
@@ -25,10 +26,9 @@ from time import gmtime, strftime
 from .. import __version__
 from ..errors import Error
 from ..system import directories
-from ..system.log import Logger
 from ..version import commit
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 MAX_KEPT_FILES = 20  # older ones are removed
 

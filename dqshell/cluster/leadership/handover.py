@@ -17,6 +17,7 @@ second to answer, and another node led by then.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -37,7 +38,6 @@ from ...errors import (
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ..planning.policy import Policy
 from ..status.kept_connections import borrow, reusing_connections
 from ..status.node import Node, View
@@ -48,7 +48,7 @@ from ..status.target import Target
 from .old_leader import HandoverRisk, preparing, report_kept_writes, report_silence
 from .transfer_guards import may_be_lost
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _POLL_SECONDS = 0.002  # seconds between two questions to the same node
 _NODE_ANSWER_SECONDS = 1.0

@@ -14,6 +14,7 @@ because it might harm the leader (see old_leader.py).
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Collection, Sequence
 from math import inf
 
@@ -22,7 +23,6 @@ from ...driver.quirks.releases import MIXES_PAGES, identify
 from ...errors import Abandoned, AdministrationFailed, Error, Interrupted, LeaderElsewhere, NoLeader, TimedOut
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...wording import listed
 from ..planning.approval import ApprovalLapsed
 from ..planning.choice import leader_class
@@ -37,7 +37,7 @@ from . import transfer
 from .handover import TransferPlan
 from .old_leader import TransferWithheld
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # Seconds between two transfers. In the short rest, waiting writers get their turn. The long rest is for clusters whose
 # nodes are being restarted. There, a follower's first answers to a new leader may be lost on an outdated connection. It

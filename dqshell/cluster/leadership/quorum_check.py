@@ -32,12 +32,12 @@ If the user skips the check with --no-proof, and another voter lags behind, writ
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping, Sequence
 from itertools import combinations
 
 from ...driver import VOTER, Listener
 from ...errors import NoLeader, Refused
-from ...system.log import Logger
 from ...wording import joined, listed
 from ..planning.approval import ApprovalLapsed
 from ..planning.choice import leader_class, possible_leaders
@@ -49,7 +49,7 @@ from ..status.target import Target
 from .leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS, LeadershipRound
 from .old_leader import TransferWithheld
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 class QuorumCheckStep(TransferStep):

@@ -12,6 +12,7 @@ leadership on to another voter. The command `transfer`, the steps of a plan and 
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 
 from ...driver import Listener, Network
@@ -30,7 +31,6 @@ from ...errors import (
     partly_done,
 )
 from ...shell_command import shell_command
-from ...system.log import Logger
 from ...wording import listed
 from ..planning.choice import best_leader
 from ..planning.known_databases import known_databases
@@ -45,7 +45,7 @@ from .handover import TransferPlan, hand_over
 from .old_leader import TransferWithheld
 from .transfer_guards import is_stuck, must_not_lead_again, release_of
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_ATTEMPTS = 5
 # Seconds that a new leader may keep all writers waiting, even with a --wait that is meant for a reboot.

@@ -12,13 +12,13 @@ looks for those of others. So at least one finds the other, and stops.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from time import time
 
 from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
 from ...shell_command import shell_command
-from ...system.log import Logger
 from ...wording import ago, listed
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
@@ -30,7 +30,7 @@ from ..status.drain_marker import DrainMarker
 from ..status.kept_connections import forget_connections
 from ..status.quorum import Member, QuorumState, absences
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_SHUTDOWN_SECONDS = 900.0  # seconds that a machine may take to stop its workloads, after it was told to reboot
 

@@ -17,12 +17,12 @@ members have `keeps_role` set, too. `record.changed` has the ids of the members 
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping, Sequence
 
 from ...driver import SPARE, VOTER
 from ...driver.node.restart_marker import set_weight
 from ...errors import NOTHING_CHANGED, DatabaseError, Error, Interrupted
-from ...system.log import Logger
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning import plan as plans
@@ -34,7 +34,7 @@ from ..status.quorum import Member
 from ..status.waiting import wait_until_followed
 from .catch_up_check import CatchUpCheck
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_UNMARKING_ATTEMPTS = 3
 

@@ -13,6 +13,7 @@ is no longer as the user has approved it (see planning/approval.py). Commands ca
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from functools import partial
@@ -20,7 +21,6 @@ from functools import partial
 from ...driver import VOTER, Listener
 from ...errors import Cancelled, Error, LeaderElsewhere, Outcome, Partial, Refused, partly_done
 from ...system import clock
-from ...system.log import Logger
 from ...system.progress import ignore
 from ...wording import joined, listed
 from ..leadership import transfer
@@ -40,7 +40,7 @@ from ..status.quorum_check_result import CHECK_THE_NETWORK, IF_NOT_ELECTED
 from ..status.target import Target
 from .member_change import MemberChange
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _PAST = {"add": "added", "make": "made", "move": "moved", "remove": "removed"}
 _GERUND = {"add": "adding", "check": "checking", "make": "making", "move": "moving", "remove": "removing"}

@@ -14,13 +14,13 @@ ClusterAdmin asks the user nothing: InteractiveAdmin, in commands/framework/, ad
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from ...driver import SPARE, Connection, Listener
 from ...driver.node.restart_marker import set_weight
 from ...errors import Cancelled, DatabaseError, Error, NoLeader, Outcome, Refused
-from ...system.log import Logger
 from ...wording import listed
 from ..planning import drain_records
 from ..planning.approval import Approval
@@ -36,7 +36,7 @@ from ..status.target import Target
 from ..status.waiting import wait_for_confirmed_leader
 from .change import carry_out, with_progress
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 class ClusterAdmin:

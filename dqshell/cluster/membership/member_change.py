@@ -10,6 +10,7 @@ is up. change.py uses this for each step of a plan that adds a member, removes o
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Collection
 
 from ...driver import VOTER, Connection, Listener
@@ -30,7 +31,6 @@ from ...errors import (
     TimedOut,
 )
 from ...shell_command import shell_command
-from ...system.log import Logger
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.plan import AddStep, AssignStep
@@ -40,7 +40,7 @@ from ..status.poller import ClusterPoller
 from ..status.target import Target
 from ..status.waiting import roles_of
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _WAIT = (
     "The other change is probably the promotion of a node that has yet to catch up, which can take a minute. Try "

@@ -15,6 +15,7 @@ release, now or after a downgrade (see releases.MIXES_DATABASES and CANNOT_DELET
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
@@ -40,14 +41,13 @@ from ...errors import (
 )
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...system.progress import FIRST_BYTE_WAIT_SECONDS
 from ...wire.files import FileStart
 from ..status.countdown import Countdown
 from ..status.target import Target
 from .hanging_write import IF_IT_HANGS, noted_if_it_hangs
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # The pause between two copies is this many times as long as a copy took, because the node makes copies in memory.
 _PAUSE_TO_COPY_RATIO = 5

@@ -13,6 +13,8 @@ leaves the decision to its caller.
 
 from __future__ import annotations
 
+import logging
+
 from ...driver import Listener, Session
 from ...driver.quirks.releases import (
     HANGS_ON_CUT_RESULTS,
@@ -28,7 +30,6 @@ from ...driver.routing.database_names import which_databases
 from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, OutcomeUnknown, Refused
 from ...shell_command import shell_command
 from ...system import clock
-from ...system.log import Logger
 from ..planning.known_databases import is_there
 from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node
@@ -36,7 +37,7 @@ from ..status.node import View
 from ..status.target import Target
 from .hanging_write import PendingWrite, noted_if_it_hangs
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 def prove_write(

@@ -25,12 +25,12 @@ A batch that was rolled back is never counted. `_account_for` counts the others,
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import chain
 
 from ...errors import Effect, Error, IntegrityError, OutcomeUnknown, ProgrammingError, ReadCutOff, TransactionLost
-from ...system.log import Logger
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
@@ -39,7 +39,7 @@ from .merge import Merge, MergeStatement
 from .pack import Pack, size_of
 from .self_references import ParentsFirstBatch, SelfReference
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 # Limits of a batch, far below the size at which old servers lose the leadership.

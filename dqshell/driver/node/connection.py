@@ -18,6 +18,7 @@ version of a request's format.
 
 from __future__ import annotations
 
+import logging
 from abc import ABC
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
@@ -44,7 +45,6 @@ from ...errors import (
 from ...errors.short_form import with_mismatch
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
 from ...wire.rows import Page, RowDecoder, Rows
@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from ...wire.files import FileEnd, FileStart
     from ..transport.certificate import Certificate
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 Meanwhile = Callable[[], bool]
 

@@ -17,6 +17,7 @@ rows ends only by itself, or by a restart. A node is "deposed" once another node
 
 from __future__ import annotations
 
+import logging
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
@@ -28,7 +29,6 @@ from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
 from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
 from ...system import clock
 from ...system.interrupts import note
-from ...system.log import Logger
 from ...system.threads import start_thread
 from ...wire.messages import ServerInfo
 from ...wording import readable_size
@@ -38,7 +38,7 @@ from .limits import SILENCE, Limits
 from .listener import Listener
 from .restart_marker import RestartMark, set_mark
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _NOTICE_AFTER_SECONDS = 0.5
 _MARKING_STEP_SECONDS = 1.0

@@ -17,6 +17,7 @@ one, the fixed `timeout` applies.
 
 from __future__ import annotations
 
+import logging
 import os
 from collections import deque
 from collections.abc import Callable
@@ -37,7 +38,6 @@ from ...errors import (
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted
-from ...system.log import Logger
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
 from ...wording import plural
@@ -49,7 +49,7 @@ from .spool import Spool, is_last
 if TYPE_CHECKING:
     from .trace_file import TraceFile
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 TRACE_VARIABLE = "DQSHELL_TRACE"
 

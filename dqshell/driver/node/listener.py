@@ -6,6 +6,7 @@ program may pass its own.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 
 from ...errors import Refused
@@ -22,8 +23,6 @@ class Listener:
 
     def warning(self, message: str) -> None:
         """A node is in danger, and somebody must act. It may be called from another thread."""
-        import logging  # seldom needed
-
         logging.getLogger("dqshell").warning("%s", message)
 
     def idle(self, message: str) -> None:

@@ -9,6 +9,7 @@ A node sends one result at a time. So before the next statement, the unread rows
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from itertools import islice
@@ -21,7 +22,6 @@ from ... import errors
 from ...config.schema import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, statements
-from ...system.log import Logger
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
 from ..node.signals import came_after_commit, verdict_of
@@ -37,7 +37,7 @@ from .fetching import Unfetched, row_maker
 from .overlapping import OVERLAPS
 from .postponed_pragma import PostponedPragma
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 Parameters = Sequence[object] | Mapping[str, object]
 RowFactory = Callable[[Any, Any], Any]

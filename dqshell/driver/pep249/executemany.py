@@ -11,6 +11,7 @@ the program does not repeat all rows.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import chain, islice
@@ -31,7 +32,6 @@ from ...sqltext.counters import counters_called
 from ...sqltext.inserts import ParameterRow, parameter_row
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
-from ...system.log import Logger
 from ...wire.values import MAX_PARAMS, Value
 from ...wording import counted
 from ..bulk.batch import most_rows
@@ -45,7 +45,7 @@ from .adapting import is_sequence, plain_types, sql_parameters, sql_values
 
 _SUBQUERY = frozenset(("SELECT", "IN"))  # a joined INSERT would evaluate a subquery only once for all its rows
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_UNJOINED_ROWS = 4  # sending so few rows one by one is faster than finding out whether they can be joined
 

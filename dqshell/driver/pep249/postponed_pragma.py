@@ -15,13 +15,14 @@ transaction, which has written nothing, is ended first.
 
 from __future__ import annotations
 
+import logging
+
 from ...errors import BusySnapshot
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
-from ...system.log import Logger
 from ..sessions.foreign_keys import turns_on
 from ..sessions.session import Session
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 class PostponedPragma:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from typing import TypeVar
 
 from ...errors import NotApplied, Outcome, ProgrammingError
-from ...system.log import Logger
 from ..sessions.retry_rule import Attempts
 from .connection import Connection
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 

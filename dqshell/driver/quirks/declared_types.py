@@ -25,6 +25,7 @@ wide rows.
 
 from __future__ import annotations
 
+import logging
 import re
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -38,7 +39,6 @@ from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
 from ...sqltext.tokens import tokens
 from ...system import clock
-from ...system.log import Logger
 from ...wire.messages import QuerySql
 from ...wire.rows import Page, Rows, join_rows
 from ...wire.values import Params
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from ...sqltext.side_effects import RowChange, SideEffects
     from .value_triggers import ValueTriggers
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 SCHEMA_VERSION = "PRAGMA schema_version"
 

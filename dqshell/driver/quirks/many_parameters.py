@@ -13,6 +13,7 @@ with 7, 8, ... is sent as `WHERE id IN ((7), (8), ...)`. The statement must keep
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator, Sequence
 from math import copysign, isfinite, isinf, isnan
 
@@ -20,12 +21,11 @@ from ...errors import LocalProtocolError
 from ...sqltext.parameters import parameters
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.tokens import Token, read_tokens
-from ...system.log import Logger
 from ...wire.rows import Page
 from ...wire.values import Value
 from .result_columns import result_columns
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 Edit = tuple[int, int, str]  # replaces the SQL from one offset to another with a text
 

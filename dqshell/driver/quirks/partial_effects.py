@@ -22,6 +22,7 @@ sessions/settling.py calls `with_remains` to add the answer to the error.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
@@ -29,7 +30,6 @@ from ...errors import DatabaseError, Effect, IntegrityError, ProgrammingError
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens
-from ...system.log import Logger
 from ...wire.rows import Page
 from ...wording import counted
 from ..node.connection import Connection
@@ -39,7 +39,7 @@ from .wrong_types import is_wrong_type, with_rows_in_doubt
 if TYPE_CHECKING:
     from ...sqltext.triggers import Trigger
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _ALL_OBJECTS = (
     f"(SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OUR_NAME_PREFIX}*')"

@@ -11,6 +11,7 @@ PRAGMA that newer servers refuse although it asks for what they do anyway (`hold
 
 from __future__ import annotations
 
+import logging
 from itertools import islice
 
 from ...errors import EndangersServer
@@ -19,10 +20,9 @@ from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
-from ...system.log import Logger
 from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSES_RETURNING, LOSES_SYNCHRONOUS, Releases
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # Merely opening a second database is enough to cause this (see MIXES_DATABASES in releases.py).
 MIXING = "dqlite 1.17.0 to 1.18.1 (but not 1.17.3) crashes and mixes data up if there is more than one database"

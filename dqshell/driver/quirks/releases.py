@@ -20,14 +20,15 @@ set the end of the flaw's range: the guard stays on until KINDS has a new kind t
 
 from __future__ import annotations
 
+import logging
+
 from ...errors import DatabaseError, NodeUnreachable
-from ...system.log import Logger
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
 from ..node.connection import Connection
 from ..node.cut_results import Cleanup
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 OUR_NAME_PREFIX = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""

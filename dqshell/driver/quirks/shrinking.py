@@ -24,15 +24,15 @@ LXD 6 drops and creates its triggers at each start, after which the schema versi
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from ...shell_command import shell_command
-from ...system.log import Logger
 from ..node.connection import Connection
 from .write_lock import when_unlocked
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 CHECKPOINT_PAGES = 1000
 _MAX_WAL_PAGES = 8200

@@ -11,15 +11,15 @@ and NULL, and the other three also take texts that are no numbers. But files con
 
 from __future__ import annotations
 
+import logging
 import re
 
 from ...errors import DataError, EndangersServer
 from ...sqltext.quoting import unquoted
 from ...sqltext.tokens import tokens
-from ...system.log import Logger
 from ...wire.values import Value
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _BOOLEANS: dict[str, Value] = {
     **dict.fromkeys(("true", "t", "yes", "y", "on"), 1),

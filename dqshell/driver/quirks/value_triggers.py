@@ -14,19 +14,19 @@ remove them.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from ...errors import Busy, DatabaseError, ProgrammingError
 from ...sqltext.quoting import fold, quoted, text_literal
 from ...sqltext.statement import ROLLBACK, Statement
-from ...system.log import Logger
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, QUEUES_LATER_WRITES, identify
 from .typed_columns import GuardedTable, TypedColumns
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_TABLES_WITH_TRIGGERS = 32  # if more tables have triggers, `_thin_out` drops them all
 # Takes the write lock, and leaves nothing behind. Our DROP TRIGGER IF EXISTS takes no lock if there is no trigger.

@@ -17,12 +17,12 @@ of another cluster. A stranger is never taken as the leader, and the leader that
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
 
 from ...errors import Error, NoLeader, Refused
 from ...system import clock
-from ...system.log import Logger
 from ...system.threads import Inbox, start_question
 from ...wire.messages import VOTER, Cluster, Leader, Request, ServerInfo
 from ..node.connection import Connection
@@ -31,7 +31,7 @@ from .known_cluster import Census, KnownCluster
 from .network import Network
 from .no_leader import Verdict, failed_search
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 ReportSearch = Callable[[float, Sequence[Verdict]], object]
 

@@ -13,6 +13,7 @@ While a statement waits for its answer, the link can also ask the other nodes wh
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
@@ -34,7 +35,6 @@ from ...errors import (
 )
 from ...sqltext.statement import Statement
 from ...system import clock
-from ...system.log import Logger
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from ...wording import joined
 from ..node.advice import how_to_restart
@@ -54,7 +54,7 @@ from .stale_reads import Vote, Voters
 if TYPE_CHECKING:
     from .witness import Witness
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_NETWORK_DELAY_SECONDS = 0.5  # the limit of `delay`; a longer wait is not caused by the distance
 _LEADER_CHECK_SECONDS = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running

@@ -12,12 +12,12 @@ again after it. sessions/sending.py makes that check. A "kind" is the range of r
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 
 from ...errors import EndangersServer, Error
 from ...sqltext.statement import Statement
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...system.threads import Inbox
 from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed
@@ -26,7 +26,7 @@ from ..quirks.refusals import MIXING, SEVERAL_DATABASES
 from ..quirks.releases import CANNOT_DELETE, CANNOT_SHRINK, MIXES_DATABASES, Releases, identify
 from .network import Listener, Network
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 USE_ONLY_ONE = "Use only one database, unless you know that no node runs an affected release"
 _MAX_NAMED_MEMBERS = 3

@@ -11,6 +11,7 @@ arrive, and this node could not have answered while it was still working on our 
 
 from __future__ import annotations
 
+import logging
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -21,14 +22,13 @@ from ...errors import Error, NoAnswer, NodeUnreachable
 from ...sqltext.statement import Statement
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...wire.messages import Open, QuerySql
 from ..node.connection import Connection
 from ..node.silence import Awaited
 from ..quirks.releases import FORGETS_RESULTS, RUNS_ALONE, Releases, identify
 from ..transport.dial import Dial
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _SMALL_QUERY = QuerySql(0, "SELECT 1")
 _LARGE_QUERY = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which is safe to leave unread

@@ -8,11 +8,11 @@ otherwise mean a new cluster at that address.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 
 from ...errors import NoLeader, Refused
 from ...system import clock
-from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wording import plural
 from ..node.connection import Connection
@@ -22,7 +22,7 @@ from .known_cluster import Census, KnownCluster
 from .leader import Search
 from .network import Network
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _SILENCE_SECONDS = 1.0  # how long to wait for the named servers. A machine that is off gives no answer
 

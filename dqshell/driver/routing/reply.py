@@ -12,19 +12,19 @@ connection a `ReplyTimeout` in place of a fixed limit. With the default limits:
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from ...errors import GOES_ON, NoAnswer, TimedOut
 from ...system import clock
-from ...system.log import Logger
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
 from ..quirks.releases import CRASHES_ON_LATE_READERS
 from .link import Link
 from .network import Listener
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _PAUSE_SECONDS = 0.05  # at the start of a silence, the listener is told of a pause at this interval
 _MAX_REPORTED_PAUSES = 22  # together a little longer than the second for which a table holds its first rows back

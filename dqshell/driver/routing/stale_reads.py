@@ -12,12 +12,12 @@ name A. If both name B, the check returns a "doubt", which the user sees as the 
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 
 from ...errors import DatabaseError, Error
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...system.threads import Inbox
 from ...wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
 from ...wording import plural
@@ -26,7 +26,7 @@ from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
 from .leader import Search
 from .network import Network
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 VOTER_TIMEOUT = 2.0  # seconds to wait for the voters, unless the user has given a longer timeout
 VOTE_BEFORE_READ_SECONDS = 0.5  # seconds to wait for the voters while a query is held back, plus time to connect

@@ -17,16 +17,16 @@ which the server reports only at the end of a request. So if there is such a tab
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 
 from ...errors import DatabaseError, IntegrityError, NotSupportedError, ProgrammingError
 from ...sqltext.statement import ROLLBACK, Statement
-from ...system.log import Logger
 from ..node.connection import Connection, Unsent
 from ..quirks.partial_effects import may_be_under_fail
 from ..routing.reply import Result
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # Sends the statement, with more SQL before and after it; see Sender._send.
 Send = Callable[..., Result]

@@ -20,6 +20,7 @@ A "snapshot" here is not that of Raft, but SQLite's: the state of the database t
 from __future__ import annotations
 
 import atexit
+import logging
 import os
 import sys
 import threading
@@ -33,7 +34,6 @@ from ...errors import Cancelled, Error, Interrupted, reason_of
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import note
-from ...system.log import Logger
 from ...system.threads import start_thread
 from ...wire.rows import Page
 from ..node.cut_results import finish_discarding
@@ -42,7 +42,7 @@ if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many n
     from .idle_timeout import IdleTransaction
     from .state import State
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _TICK_SECONDS = 0.05  # seconds between two polls of the sessions
 _HEAD_START_SECONDS = 0.1  # seconds without a wait for rows, after which a program counts as slower than the node

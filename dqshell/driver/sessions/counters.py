@@ -20,6 +20,7 @@ right value then, so nothing is refused: sending.py writes that value into a sta
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from itertools import takewhile
@@ -28,7 +29,6 @@ from typing import TYPE_CHECKING
 from ...errors import Error, IntegrityError, Outcome, Refused
 from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, counters_called
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
-from ...system.log import Logger
 from ...wire.rows import Page
 from ..node.connection import Connection
 from ..node.exchange import Patience
@@ -39,7 +39,7 @@ from .temporary import TemporaryObjects
 if TYPE_CHECKING:
     from .counter_uses import CounterUses
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _INSERTS = ("INSERT", "REPLACE")
 

@@ -15,6 +15,7 @@ statements are handled like this:
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Iterable, Sequence
 from contextlib import closing
@@ -23,7 +24,6 @@ from typing import TYPE_CHECKING, Protocol
 from ...errors import ProgrammingError, Refused
 from ...sqltext.parameters import parameter_names
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
-from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ..node.connection import Connection, Unsent
 from ..quirks.refusals import changes_schema_table
@@ -36,7 +36,7 @@ from .state import State
 if TYPE_CHECKING:
     import sqlite3
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 class Input(Protocol):

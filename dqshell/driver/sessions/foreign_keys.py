@@ -21,6 +21,7 @@ Any other DROP TABLE that reaches other tables gives a notice, unless the user h
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Iterable, Sequence
 from itertools import islice
@@ -31,7 +32,6 @@ from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
 from ...sqltext.target import StatementTarget, tables_read, target_of
 from ...sqltext.tokens import tokens
-from ...system.log import Logger
 from ...wire.values import Params
 from ..node.connection import Connection
 from ..routing.link import Link
@@ -40,7 +40,7 @@ from ..routing.reply import ReplyTimeout
 if TYPE_CHECKING:
     from .cascades import Cascades
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _PRAGMA_ADVICE = "Run `PRAGMA foreign_keys=OFF` before the transaction begins"
 _MAX_SEARCHED_TOKENS = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values

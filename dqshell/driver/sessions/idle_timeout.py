@@ -22,17 +22,18 @@ if there is none, and 0 for "never".
 
 from __future__ import annotations
 
+import logging
+
 from ...errors import BusySnapshot, DatabaseError
 from ...sqltext.statement import COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
-from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from .other_writers import OtherWriters
 from .state import State
 from .transaction import BEGIN_AGAIN, Lock
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 USUAL_IDLE_SECONDS = 30.0
 # Seconds that count as a pause of the program, and the age of a transaction from which other writers are watched. The

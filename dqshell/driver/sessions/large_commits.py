@@ -28,6 +28,7 @@ clients together make the node crash (DIES_OF_READERS).
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -53,7 +54,6 @@ from ...shell_command import shell_command
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...sqltext.tokens import terminated
 from ...system.interrupts import COMMIT_GRACE_SECONDS
-from ...system.log import Logger
 from ...wire.messages import VOTER, ExecSql, Result, ServerInfo
 from ...wire.values import Params
 from ..node.advice import is_only_voter
@@ -63,7 +63,7 @@ from ..quirks.releases import KEEPS_LOST_COMMITS, Releases
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _T = TypeVar("_T")
 

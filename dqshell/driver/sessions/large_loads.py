@@ -14,13 +14,13 @@ A load is work that goes on with the next leader by itself: an import, a restore
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...errors import DatabaseError, Error, ExitCode, NotLeader, TimedOut
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...system.threads import ask_all
 from ...wire.messages import ServerInfo, voters_in
 from ...wording import listed
@@ -29,7 +29,7 @@ from ..quirks.releases import DIES_OF_READERS
 from ..routing.cluster_identity import same_cluster
 from ..routing.link import Link
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 LARGE_LOAD_BYTES = 16 << 20
 """The bytes from which a load is large. Pages may stay half empty, so this much can already crash a node."""

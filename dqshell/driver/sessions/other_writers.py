@@ -12,6 +12,7 @@ counts for itself.
 
 from __future__ import annotations
 
+import logging
 import os
 from collections import deque
 from contextlib import suppress
@@ -21,14 +22,13 @@ from weakref import WeakSet
 
 from ...errors import Busy, Error
 from ...system import clock
-from ...system.log import Logger
 from ...system.threads import start_thread
 from ..node.connection import Connection
 from ..node.limits import SILENCE
 from ..routing.link import Link
 from ..routing.network import Network
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _VERSION_AND_SIZE_QUERY = """SELECT data_version, page_count - freelist_count
     FROM pragma_data_version, pragma_page_count, pragma_freelist_count"""

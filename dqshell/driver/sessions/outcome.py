@@ -14,6 +14,8 @@ Errors that the connection survives, such as those in the SQL, stay as they are.
 
 from __future__ import annotations
 
+import logging
+
 from ...errors import (
     Busy,
     BusySnapshot,
@@ -35,12 +37,11 @@ from ...errors import (
 )
 from ...sqltext.statement import BEGIN, Statement
 from ...system import clock
-from ...system.log import Logger
 from ..node.crashes import may_ask_another
 from ..node.limits import Limits
 from .transaction import RUN_AGAIN, Transaction
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.005, 0.1  # seconds between two attempts
 _LOCKED_PAUSE_SECONDS = 0.01  # short, because among busy writers the lock is free only for moments

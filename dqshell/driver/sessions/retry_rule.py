@@ -25,6 +25,7 @@ is only held back until the cluster can afford another failure (see large_loads.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -33,7 +34,6 @@ from typing import TYPE_CHECKING
 from ...errors import ConnectionDropped, DatabaseError, Error, NoAnswer, NoLeader, NotSent, Refused, TimedOut
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
-from ...system.log import Logger
 from ...wire.rows import Page
 from ...wire.values import Params, Value
 from ..node.connection import Connection
@@ -46,7 +46,7 @@ from .evidence import QUICK_SECONDS, Changes, QuickRuns
 if TYPE_CHECKING:
     from ...sqltext.schema import Query
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 

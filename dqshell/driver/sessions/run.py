@@ -19,6 +19,7 @@ a row that a transaction writes, so that we can find out later whether it was ap
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
@@ -39,7 +40,6 @@ from ...errors import (
 from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT
 from ...system import clock
 from ...system.interrupts import raise_if_interrupted
-from ...system.log import Logger
 from ...wire.rows import Page, Rows
 from ...wire.values import Params, Value
 from ..node.connection import Connection
@@ -54,7 +54,7 @@ from .sending import Phase, Sender
 from .settling import Settlement
 from .state import GIVEN_UP, State
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 _OPENERS = (BEGIN, SAVEPOINT)

@@ -14,6 +14,7 @@ Errors pass through as the connection raises them. What they mean for the statem
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from enum import Enum
 from functools import partial
@@ -34,7 +35,6 @@ from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
 from ...system.interrupts import COMMIT_GRACE_SECONDS
-from ...system.log import Logger
 from ...wire import messages
 from ...wire.rows import Rows
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
@@ -56,7 +56,7 @@ from .state import State
 if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 _CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")

@@ -17,6 +17,7 @@ Opening a database creates it. So if it is missing and must not be created yet, 
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -27,7 +28,6 @@ from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
 from ...sqltext.statement import BEGIN, Statement, parsed
 from ...sqltext.tokens import spans
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from .exactly_once.writes import ExactlyOnce
     from .own_queries import OwnQueries
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 class Session:

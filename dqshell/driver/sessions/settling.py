@@ -18,6 +18,7 @@ tells whether it was committed (exactly_once/token.py). `_once` manages the toke
 
 from __future__ import annotations
 
+import logging
 from typing import TypeVar
 
 from ...errors import (
@@ -43,7 +44,6 @@ from ...errors import (
 from ...errors.classes import ANSWERS_NOTHING
 from ...shell_command import shell_command
 from ...sqltext.statement import ROLLBACK
-from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
@@ -57,7 +57,7 @@ from .sending import Phase, Sender
 from .state import State
 from .transaction import RUN_AGAIN
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _AnyError = TypeVar("_AnyError", bound=Error)
 

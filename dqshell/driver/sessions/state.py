@@ -11,13 +11,13 @@ leader. Asking them is called a "vote" here, although it is no election (see rou
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable
 from functools import partial
 
 from ...errors import Cancelled, DatabaseError, NotSent
 from ...system import clock
 from ...system.interrupts import note, raise_if_interrupted
-from ...system.log import Logger
 from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
 from ..node.connection import Connection
@@ -35,7 +35,7 @@ from .retry_rule import RetryRule
 from .temporary import TemporaryObjects
 from .transaction import Transaction
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 GIVEN_UP = "the rest of a result was given up"
 

@@ -8,13 +8,14 @@ They exist only on one connection, so a failover ends them. A session checks eac
 
 from __future__ import annotations
 
+import logging
+
 from ...errors import DatabaseError, NotApplied
 from ...sqltext.statement import Statement
-from ...system.log import Logger
 from ..node.connection import Connection
 from ..quirks.releases import OUR_NAME_PREFIX
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _OBJECTS = f"""SELECT
     (SELECT count(*) FROM sqlite_temp_master WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '{OUR_NAME_PREFIX}*')

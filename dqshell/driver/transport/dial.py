@@ -7,6 +7,7 @@ An address is `host:port`, `[ipv6]:port` or `unix:/path`. Other transports start
 from __future__ import annotations
 
 import errno
+import logging
 import os
 import socket
 from collections.abc import Callable
@@ -17,11 +18,10 @@ from typing import Any
 from ...errors import ConfigurationError, InterfaceError, NodeUnreachable, reason_of
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...system.threads import Inbox
 from .stream import Stream
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # Takes an address and a deadline (time.monotonic), returns a connected stream.
 Dial = Callable[[str, float], Stream]

@@ -12,6 +12,7 @@ of its own, but as text or from Juju's configuration.
 
 from __future__ import annotations
 
+import logging
 import os
 import ssl
 from collections.abc import Callable
@@ -19,13 +20,12 @@ from contextlib import suppress
 from dataclasses import replace
 
 from ...errors import ConfigurationError, NodeUnreachable
-from ...system.log import Logger
 from .certificate import text_of
 from .dial import Answered, Dial, Tls
 from .stream import Stream
 from .tls import Client
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _Passphrase = Callable[[str], str] | None
 

@@ -14,6 +14,7 @@ parts are the verb in singular and plural, the rest of the sentence, and the rem
 from __future__ import annotations
 
 import errno
+import logging
 import os
 import re
 import socket
@@ -25,14 +26,13 @@ from select import POLLIN, POLLOUT
 from ...errors import ConfigurationError, NodeUnreachable, reason_of
 from ...errors.short_form import Mismatch, with_mismatch
 from ...system import clock, small_files
-from ...system.log import Logger
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
 from .dial import HOW_TO_RENEW, Answered, OtherProgram, Rejected, Tls, connect, split_address
 from .stream import Stream
 from .via import Via
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _NO_TLS = "The server does not seem to speak TLS. If the node does not use TLS, use `--transport tcp`."
 _NO_CERT = "The node may require a certificate: name yours with --cert and --key."

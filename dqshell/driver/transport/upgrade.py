@@ -7,18 +7,18 @@ which changes the member's view of its cluster. Never send a version above 1: LX
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Callable, Mapping, Sequence
 
 from ...errors import NoAnswer, NodeUnreachable, reason_of
 from ...errors.short_form import Mismatch, with_mismatch
 from ...system import clock
-from ...system.log import Logger
 from .certificate import visible
 from .dial import Answered, OtherProgram, Rejected
 from .stream import Stream
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # microcluster compares Host literally with the member's own address (internal/rest/access/handlers.go).
 _REQUEST = (

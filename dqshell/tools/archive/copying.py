@@ -20,6 +20,7 @@ is the older format of the archive's files (see recovery/packed_file.py).
 
 from __future__ import annotations
 
+import logging
 import os
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
@@ -41,7 +42,6 @@ from ...data_directory.start import FIRST_IDS
 from ...errors import Error
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
-from ...system.log import Logger
 from ...system.progress import ByteProgress, ReportProgress, ignore
 from ..history.log import elections, open_log
 from ..history.outline import read_effect
@@ -51,7 +51,7 @@ from ..recovery.packed import END_INDEX
 from ..recovery.packed_file import TimeMark
 from .store import ArchiveStore
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _Entries = dict[int, Fingerprint]  # by index
 

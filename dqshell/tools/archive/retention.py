@@ -6,15 +6,16 @@ The warning allows for twice the present load, so in this case it comes for any 
 
 from __future__ import annotations
 
+import logging
+
 from ...data_directory.damage import entries
 from ...data_directory.files import Folder
-from ...system.log import Logger
 from ...wording import duration
 from ..history.reach import reach_of, shown_time
 from .store import ArchiveStore
 from .summary import summarize_archive
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_TRAILING_ENTRIES = 8192  # entries that a node keeps, unless its program sets fewer
 _MIN_ENTRIES_FOR_RATE = 1024  # fewer entries say too little about how fast the log grows

@@ -14,6 +14,7 @@ manifest.
 from __future__ import annotations
 
 import json
+import logging
 import os
 import sqlite3
 from collections.abc import Callable, Iterator
@@ -36,7 +37,6 @@ from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import AtomicFile, MachineError, close, explained
 from ...system.interrupts import raise_if_interrupted
-from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
 from ..recovery.packed import END_INDEX, PackedFolder
 from ..recovery.page_file import PageFile, is_machine_failure
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from ...data_directory.description import DataDirectory
     from ..recovery.data_places import DataPlace
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 Notice = Callable[[str], object]
 """Tells the user one line about what was not checked."""

@@ -17,19 +17,19 @@ that number tells whether it was applied. So each batch is applied exactly once.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 from functools import partial
 
 from ...driver.sessions.large_loads import LoadStopped
 from ...errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcome
 from ...sqltext.quoting import fold
-from ...system.log import Logger
 from .filling import SharedBatch
 from .loading import BackupLoader
 from .staging import Staging
 from .unfinished import UNFINISHED, how_to_clean_up, restore_command
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_LATE_INDEX_ROWS = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
 _INTERRUPT_CLEANUP_SECONDS = 2.0  # seconds for the cleanup; the user does not want to wait for a leader

@@ -21,6 +21,7 @@ Such a leader gets DUMP if that is known to be safe. Otherwise, a backup copies 
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
@@ -59,14 +60,13 @@ from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import AtomicFile, cannot, explained
 from ...system.deadline import Deadline
-from ...system.log import Logger
 from ...system.progress import FIRST_BYTE_WAIT_SECONDS, ReportProgress, Throttle
 from ...wire.messages import Failure, QuerySql
 from ...wording import readable_size
 from .by_sql import copy_pages, copy_pages_if_idle, copy_rows, sends_pages
 from .followers import Followers, leader_for
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _VOTER_POLL_SECONDS = 0.1
 _SQLITE_BUSY = 5

@@ -10,11 +10,11 @@ Error, and the transaction is rolled back.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable, Sequence
 
 from ...errors import Error, ProgrammingError, Refused
 from ...sqltext.quoting import quoted
-from ...system.log import Logger
 from .contents import FileValues
 from .filling import TableFiller
 from .restoring_session import RestoringSession
@@ -23,7 +23,7 @@ from .staging import Staging
 from .trial import not_made
 from .unfinished import restore_command
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 class BackupLoader:

@@ -19,6 +19,7 @@ answers.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
 from functools import partial
 
@@ -29,7 +30,6 @@ from ...driver.routing.member_releases import risk_of_another_database
 from ...driver.sessions.exactly_once.token import TABLE_EXISTS
 from ...errors import DatabaseError, Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
 from ...shell_command import shell_command
-from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
 from ...wording import counted, listed, plural, readable_size
 from .batches import BatchedRestore
@@ -41,7 +41,7 @@ from .staging import drop_leftovers
 from .trial import try_schema
 from .unfinished import UNFINISHED, is_marker
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 MAX_ONE_TRANSACTION_BYTES = 16 << 20
 """The largest size in bytes that is restored in one transaction."""

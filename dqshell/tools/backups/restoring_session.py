@@ -9,6 +9,7 @@ The other modules of a restore send their statements through this wrapper of a S
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -26,11 +27,10 @@ from ...errors import TransactionLost
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import SchemaObject, SchemaReader
 from ...sqltext.statement import Statement
-from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
 from .unfinished import staged_among
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # The order matters: `atomic` checks only foreign_keys. A connection with that setting has got the later one, too.
 _SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")

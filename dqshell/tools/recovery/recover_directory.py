@@ -24,6 +24,7 @@ from __future__ import annotations
 
 import ctypes
 import errno
+import logging
 import os
 import re
 import shutil
@@ -39,12 +40,11 @@ from ...errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
 from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import cannot, explained, lock, sync_directory
-from ...system.log import Logger
 from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, copy_owner, link, write_new
 from .packed import SUFFIX, is_packed
 from .placing import COPIED, REPLACED, copy_data, folder_for_replaced
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
 NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"

@@ -25,6 +25,7 @@ cluster calls the other.
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
@@ -44,7 +45,6 @@ from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ...errors import Error, InterfaceError
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
-from ...system.log import Logger
 from ...system.progress import ReportProgress, ignore
 from ...wording import listed
 from . import recover_directory
@@ -63,7 +63,7 @@ from .recover_directory import UNREPORTED, suffix_of
 from .saved_member import MEMBER, SavedFolder, SavedMember, UnusableMember, application_in, read_member
 from .spares import why_left_behind
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 @dataclass

@@ -14,6 +14,7 @@ interrupted from restarting the node twice.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping
 from subprocess import Popen
 from time import time
@@ -23,14 +24,13 @@ from ....driver.node.restart_marker import exact_weight, set_weight
 from ....errors import DatabaseError, Error, Refused, TimedOut
 from ....system import clock
 from ....system.deadline import Deadline
-from ....system.log import Logger
 from ...planning.drain_records import DrainRecord
 from ...status.drain_marker import DrainMarker, read_marker
 from .command import may_have_worked, process_identity, running_pid, start_command
 from .state import RunState, Turn, TurnPhase
 from .watch import RestartWatch, Sighting
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _POLL_SECONDS = 0.1  # seconds between two polls of the node
 _FAILURE_GRACE_SECONDS = 10.0  # seconds for which a node may still go down after its command has plainly failed

@@ -16,12 +16,12 @@ three times.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 
 from ....errors import Cancelled, Error, ExitCode, Refused
 from ....system import clock
-from ....system.log import Logger
 from ....wording import counted, joined
 from ...leadership.quorum_check import is_needed, not_proven, why_impossible
 from ...membership.cluster_admin import ClusterAdmin, still_present
@@ -45,7 +45,7 @@ from .returning import wait_for_application, wait_until_reliable
 from .schedule import transfer_to_best
 from .state import Turn, TurnPhase
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 _MAX_REPLANS_PER_NODE = 3
 _MAX_MISSED_PROBES = 3  # the undrain is refused if a node that is back has not answered this many probes

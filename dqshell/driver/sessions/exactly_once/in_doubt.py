@@ -13,6 +13,7 @@ The journal is a folder on this machine (see journal.py). A doubt is stored ther
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from time import localtime, strftime
 from typing import TYPE_CHECKING
@@ -30,7 +31,6 @@ from ....errors import (
 from ....shell_command import shell_command
 from ....system import clock
 from ....system.deadline import Deadline
-from ....system.log import Logger
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
 from ...routing.cluster_identity import another_cluster, keys, same_cluster
@@ -45,7 +45,7 @@ from .token import CommitToken, Fate
 if TYPE_CHECKING:
     from .journal import Doubt, Journal
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 _LOCK_WAIT_SECONDS = 0.5  # seconds to wait for another writer before an earlier doubt is left for later

@@ -17,6 +17,7 @@ session's row exists and the number is not taken. `_session` is the random id of
 
 from __future__ import annotations
 
+import logging
 import os
 import socket
 from collections.abc import Callable, Sequence
@@ -27,7 +28,6 @@ from ....errors import Busy, Cancelled, DatabaseError, Error, NotApplied, Outcom
 from ....sqltext.pragmas import WRITING_PRAGMAS
 from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
 from ....sqltext.tokens import has_open_comment
-from ....system.log import Logger
 from ....wire.values import Params, Value
 from ...node.connection import Connection, Unsent
 from ...quirks.write_lock import write_when_unlocked
@@ -39,7 +39,7 @@ from .in_doubt import Doubts
 from .journal import Doubt, Journal
 from .token import ADVANCE_FAILED_CODE, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 class Send(Protocol):

@@ -32,10 +32,10 @@ the new email stays.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from contextlib import closing
 
-from ....system.log import Logger
 from ..log import Log, open_rest
 from ..selection import application_of
 from .checks import Checks
@@ -53,7 +53,7 @@ from .signature import Signatures
 
 __all__ = ["Span", "UndoneChanges", "read_undone", "undo", "undo_with_advice"]
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 
 def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:

@@ -10,10 +10,10 @@ differs from what was written, as when a controller has created a deleted object
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ....system.log import Logger
 from ..kine import Kine
 from ..values import dig
 from .declared import CLAIMS, ObjectState
@@ -21,7 +21,7 @@ from .references import volume_of
 from .statements import WrittenStep
 from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # k8s-dqlite looks for new rows once a second, and controllers act within another.
 REACTION_WAIT_SECONDS = 3.0

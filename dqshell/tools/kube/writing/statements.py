@@ -17,6 +17,7 @@ In _INSERT, each row of `wanted` has a `kind`: create, change, delete, or recrea
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -25,7 +26,6 @@ from typing import NamedTuple
 from ....driver import Value
 from ....errors import Cancelled, Error, Interrupted, Outcome, Partial, PartlyDone, interrupted
 from ....system import clock
-from ....system.log import Logger
 from ..kine import Kine
 from ..values import stand_in
 from .declared import ObjectState
@@ -34,7 +34,7 @@ from .order import Group
 from .references import stem_of
 from .steps import Conflict, NewRow, WriteAction, WriteStep
 
-_log = Logger(__name__)
+_log = logging.getLogger(__name__)
 
 # Kubernetes' writes fail after 0.6 s without the lock. Statements grow while they are quick, and shrink when slow.
 _QUICK_STATEMENT_SECONDS, _SLOW_STATEMENT_SECONDS = 0.015, 0.04
