@@ -1,4 +1,4 @@
-"""Inspecting a large data directory, with liblz4 and in plain Python:  ./dev bench inspect [MB]
+"""Inspecting a large data directory:  ./dev bench inspect [MB]
 
 The directory has one snapshot and a log, with half of the MB each. The databases hold JSON, as Kubernetes keeps it. The
 rate is that of the snapshot's content, in CPU time, without what the log and the start of Python take.
@@ -16,14 +16,6 @@ from pathlib import Path
 from dqshell.data_directory.segments import COMMAND
 from tests.bench.big import PROGRAM, Run
 from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
-
-PLAIN = """
-import sys
-from dqshell.cli.main import main
-from dqshell.data_directory import lz4
-lz4.LIBRARY = "none"
-sys.exit(main())
-"""
 
 _FILL = """
     WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 27000)
@@ -68,10 +60,9 @@ def main() -> None:
         with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
             content = -pool.submit(build, small, size // 2, data, 1).result()
             content += pool.submit(build, large, size // 2, data, size * 500_000 // len(data)).result()
-        for name, program in ("liblz4", [PROGRAM]), ("plain Python", [sys.executable, "-c", PLAIN]):
-            without, run = (Run([*program, "inspect", str(path)]) for path in (small, large))
-            rate = content / 1e6 / (run.cpu - without.cpu)
-            print(f"{name:13} {run.wall:6.1f} s, {run.memory:4.0f} MiB; the snapshot: {rate:5.0f} MB/s")
+        without, run = (Run([PROGRAM, "inspect", str(path)]) for path in (small, large))
+        rate = content / 1e6 / (run.cpu - without.cpu)
+        print(f"{run.wall:.1f} s, {run.memory:.0f} MiB; the snapshot: {rate:.0f} MB/s")
 
 
 if __name__ == "__main__":

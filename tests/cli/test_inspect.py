@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.data_directory import lz4
 from tests.cli.program import within
 from tests.data_directory.build import Database, Home, flip
 
@@ -40,8 +41,25 @@ def test_a_person_reads_lines_of_80_columns(home: Home) -> None:
     flip(home.path / "snapshot-1-4-77", 50)
     done = within("inspect", str(home))
     assert done.code == 1
-    assert "DAMAGE in snapshot-1-4-77, byte 15\n" in done.stdout
+    assert "DAMAGE in snapshot-1-4-77, byte 0\n" in done.stdout  # the checksum covers the whole file
     assert all(len(line) < 80 or "--directory" in line for line in done.stdout.splitlines()[1:])
+
+
+def test_without_liblz4_a_sound_snapshot_is_not_called_damaged(
+    home: Home, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, no_route_out: None
+) -> None:
+    monkeypatch.setattr(lz4, "LIBRARY", "liblz4-is-missing.so")
+    for words in (
+        ["inspect", str(home)],
+        ["history", "--directory", str(home)],
+        ["backup", "books", str(tmp_path / "copy.db"), "--directory", str(home)],
+        ["archive", str(home), str(tmp_path / "archive")],
+        ["recover", "--dry-run", "--keep", "1", str(home)],
+    ):
+        done = within(*words)
+        assert (done.code, done.stdout) == (1, ""), words
+        assert "liblz4-1" in done.stderr
+        assert "damage" not in done.stderr.lower()
 
 
 def test_a_program_gets_an_object_for_each_directory(home: Home, tmp_path: Path) -> None:

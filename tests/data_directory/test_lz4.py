@@ -1,20 +1,16 @@
-"""Both decoders of LZ4 frames, on what liblz4 makes and on what no library would."""
+"""Reading LZ4 frames, sound and damaged."""
 
 from __future__ import annotations
 
-from contextlib import suppress
-from unittest.mock import patch
+import random
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.data_directory import lz4
 from dqshell.data_directory.damage import Damaged
-from dqshell.data_directory.lz4 import MAGIC, XXH32, decompress, decompress_block, digest
+from dqshell.data_directory.lz4 import MAGIC, decompress
 from tests.data_directory.build import compress, source_of
-
-LIBRARIES = [lz4.LIBRARY, "none"]
 
 # Text that repeats itself, near and far, as databases do.
 CONTENT = st.lists(
@@ -26,52 +22,30 @@ CONTENT = st.lists(
 ).map(b"".join)
 
 
-@pytest.mark.parametrize("library", LIBRARIES)
 @given(data=CONTENT, block_size=st.integers(4, 7), block_checksum=st.integers(0, 1))
-def test_what_was_compressed_comes_back(library: str, data: bytes, block_size: int, block_checksum: int) -> None:
+def test_what_was_compressed_comes_back(data: bytes, block_size: int, block_checksum: int) -> None:
     frame = compress(data, block_size, block_checksum)
-    with patch.object(lz4, "LIBRARY", library):
-        assert b"".join(decompress(source_of(frame))) == data
+    assert b"".join(decompress(source_of(frame))) == data
 
 
-@pytest.mark.parametrize("library", LIBRARIES)
 @given(data=CONTENT, draw=st.data())
-def test_a_changed_or_missing_byte_is_found(library: str, data: bytes, draw: st.DataObject) -> None:
+def test_a_changed_or_missing_byte_is_found(data: bytes, draw: st.DataObject) -> None:
     frame = compress(data)
     at = draw.draw(st.integers(4, len(frame) - 1))
     changed = bytearray(frame)
     changed[at] ^= draw.draw(st.integers(1, 255))
     for damaged in (bytes(changed), frame[:at], frame + b"x"):
-        with patch.object(lz4, "LIBRARY", library), pytest.raises(Damaged):
+        with pytest.raises(Damaged):
             list(decompress(source_of(damaged)))
 
 
 @given(data=st.binary(max_size=300))
-def test_any_bytes_are_decompressed_or_refused(data: bytes) -> None:
-    with patch.object(lz4, "LIBRARY", "none"), suppress(Damaged):
+def test_any_bytes_are_refused(data: bytes) -> None:
+    with pytest.raises(Damaged):
         list(decompress(source_of(MAGIC + data)))
-    window = bytearray(b"before")
-    with suppress(ValueError, IndexError):
-        decompress_block(data, window, 65_536)
-    assert len(window) <= 65_536 + len(data)
 
 
-@pytest.mark.parametrize(
-    ("data", "expected"),
-    [
-        (b"", 0x02CC5D05),
-        (b"a", 0x550D7456),
-        (b"abc", 0x32D153FF),
-        (b"Nobody inspects the spammish repetition", 0xE2293B2F),
-    ],
-)
-def test_known_hashes(data: bytes, expected: int) -> None:
-    assert digest(data) == expected
-
-
-@given(pieces=st.lists(st.binary(max_size=100)))
-def test_the_hash_does_not_depend_on_the_pieces(pieces: list[bytes]) -> None:
-    hasher = XXH32()
-    for piece in pieces:
-        hasher.update(piece)
-    assert hasher.digest() == digest(b"".join(pieces))
+@pytest.mark.parametrize("block_size", [4, 7])
+def test_blocks_larger_than_the_buffer_come_back(block_size: int) -> None:
+    data = random.Random(1).randbytes(5 << 20) + bytes(5 << 20)  # some blocks are stored as they are
+    assert b"".join(decompress(source_of(compress(data, block_size)))) == data
