@@ -34,7 +34,6 @@ from ...tools.history.lines import bulk_changes, masked, step_lines
 from ...tools.history.log import Log, open_rest
 from ...tools.history.reach import reach_of
 from ...tools.history.selection import HiddenEntries, Selection, application_of, tables_at_end
-from ...tools.history.times import MINUTES_OR_MONTHS
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.packed import PackedFolder
 from ...wording import did_you_mean, plural, similar
@@ -148,7 +147,6 @@ def history(
         directory = call.data_directories()[0]
     console = call.console
     hides_secrets = console.on_terminal and not show_secrets
-    since, until = _read_as_minutes(console, since), _read_as_minutes(console, until)
     selection = Selection(
         database, table, key, since, until, last, grep, kinds=tuple(only or ()), without=tuple(without or ())
     )
@@ -210,14 +208,6 @@ def _check_log(log: Log, database: str | None, directory: str) -> None:
     if database is not None and database not in log.databases():
         advice = f"The log has changes of these databases: {', '.join(log.databases()) or 'none'}."
         raise ProgrammingError(f"{directory} has no changes of a database {database!r}", advice=advice)
-
-
-def _read_as_minutes(console: Console, time: str | None) -> str | None:
-    """Read a time like 1M as minutes, and say so."""
-    if time is None or not MINUTES_OR_MONTHS.fullmatch(time.strip()):
-        return time
-    console.warning(f"{time!r} is read as minutes; for a month, write 30d")
-    return time.lower()
 
 
 def _check_table(console: Console, log: Log, database: str | None, table: str) -> None:

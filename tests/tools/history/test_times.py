@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from datetime import datetime, timezone
 from typing import TYPE_CHECKING
@@ -33,7 +34,10 @@ def _in_berlin() -> Iterator[None]:
         ("2026-12-24T02:13:05.25+01:00", "2026-12-24 01:13:05"),
         ("2026-12-24 02:13:05 -0500", "2026-12-24 07:13:05"),
         ("2026-12-24 02:13 UTC", "2026-12-24 02:13:00"),
-        ("2026-07-01 02:13 Europe/Berlin", "2026-07-01 00:13:00"),
+        ("2026-03-04 02:13", "2026-03-04 01:13:00"),
+        ("20260304T021305Z", "2026-03-04 02:13:05"),
+        ("Wed 2026-03-04 02:13:05 CET", "2026-03-04 01:13:05"),
+        ("4 march 2026 2:00pm", "2026-03-04 13:00:00"),
         ("02:13", "2026-12-24 01:13:00"),
         ("23:59", "2026-12-23 22:59:00"),
         ("2:13 pm", "2026-12-23 13:13:00"),
@@ -49,7 +53,6 @@ def _in_berlin() -> Iterator[None]:
         ("24 Oct 02:13", "2026-10-24 01:13:00"),
         ("Thu, 24 Dec 2026 02:13:05 +0100", "2026-12-24 01:13:05"),
         ("Thu Dec 24 02:13:05 2026", "2026-12-24 01:13:05"),
-        ("24/Dec/2026:02:13:05 +0100", "2026-12-24 01:13:05"),
         ("Thu Dec 24 02:13:05 UTC 2026", "2026-12-24 02:13:05"),
         ("Thu Dec 24 02:13:05 AM +04 2026", "2026-12-23 22:13:05"),
         ("2026-12-24 02:13:05.123456789 +0530 IST", "2026-12-23 20:43:05"),
@@ -68,15 +71,55 @@ def test_times_are_understood(typed: str, meant: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "typed", ["", "soon", "25:00", "2026-13-01", "03/04/2026", "02:13 Mars/Base", "12", "next week", "1M"]
+    "typed",
+    [
+        "",
+        "soon",
+        "25:00",
+        "2026-13-01",
+        "02:13 Mars/Base",
+        "12",
+        "Dec 2026",
+        "next week",
+        "1h30m",
+        "today 2026-12-24",
+        "2026-12-24 02-13-05",
+    ],
 )
 def test_what_is_no_time_is_refused(typed: str) -> None:
-    with pytest.raises(ValueError, match=r"."):
+    with pytest.raises(ValueError, match="is not a time"):
         read_time(typed, NOW)
 
 
+@pytest.mark.parametrize(
+    ("typed", "way_on"),
+    [
+        ("03/04/2026", "4 March or 3 April; write the date as YYYY-MM-DD"),
+        ("03.04.2026 02:13:05.123456789", "4 March or 3 April"),
+        ("3/4", "4 March or 3 April"),
+        ("24/12/26", "YYYY-MM-DD"),
+        ("02:13 IST", "offset"),
+        ("02:13 CET+1", "offset"),
+        ("1M", "1m, or 30d"),
+    ],
+)
+def test_a_time_with_two_meanings_is_refused(typed: str, way_on: str) -> None:
+    with pytest.raises(ValueError, match=way_on):
+        read_time(typed, NOW)
+
+
+@pytest.mark.parametrize("typed", ["2026-10-25 02:30", "2026-03-29 02:30"], ids=["repeated", "skipped"])
+def test_an_hour_in_which_the_clocks_change_needs_its_offset(typed: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3")
+    time.tzset()
+    with pytest.raises(ValueError, match="two moments") as refusal:
+        read_time(typed, NOW)
+    offered = {read_time(f"{typed} {offset}", NOW) for offset in re.findall(r"\+\d{4}", str(refusal.value))}
+    assert offered == {read_time(f"{typed} {zone}", NOW) for zone in ("CET", "CEST")}
+
+
 def test_a_minute_and_a_day_are_as_long_as_people_mean() -> None:
-    for typed, seconds in ("02:13", 60), ("2026-12-24", 86400), ("02:13:05", 1):
+    for typed, seconds in ("02:13", 60), ("2026-12-24", 86400), ("02:13:05", 1), ("02:13:05.0", 0):
         begin, end = read_time(typed, NOW)
         assert round(end - begin) == seconds
 
