@@ -9,7 +9,9 @@ import pytest
 
 from dqshell import errors
 from dqshell.commands.framework.writer import ShellWriter
-from dqshell.errors import Effect, Error, Outcome, Partial
+from dqshell.errors import Error, Outcome
+from dqshell.errors.classes import ConnectionLost, LeaderElsewhere, LeadershipLost
+from dqshell.errors.facts import Effect, Partial
 from dqshell.shell_command import UserChoices, using
 from tests.memory import console
 
@@ -22,7 +24,7 @@ def raised(error):
 
 
 def full_error():
-    error = errors.ConnectionLost("why", code=77, node="n", statement="sql", advice="own")
+    error = ConnectionLost("why", code=77, node="n", statement="sql", advice="own")
     return raised(error.amended(Effect.NOT_RUN, context="line 1", detail="more", partial=Partial("2 rows")))
 
 
@@ -65,7 +67,7 @@ def test_a_converted_error_keeps_the_facts_and_takes_the_meaning_of_its_class():
         (errors.IntegrityError, [Effect.APPLIED, Effect.PART_IN_DOUBT], Outcome.UNKNOWN, 5),
         (errors.IntegrityError, [Effect.PART_IN_DOUBT, Effect.APPLIED], Outcome.UNKNOWN, 5),
         (errors.IntegrityError, [Effect.INCOMPLETE_RESULT], Outcome.NOT_APPLIED, 1),
-        (errors.LeadershipLost, [Effect.APPLIED], Outcome.UNKNOWN, 5),
+        (LeadershipLost, [Effect.APPLIED], Outcome.UNKNOWN, 5),
     ],
 )
 def test_the_outcome_follows_from_the_effects_in_any_order(kind, effects, outcome, code):
@@ -104,7 +106,7 @@ def test_codes_have_the_names_that_sqlite_gives_them():
 
 
 def test_the_only_argument_of_an_error_is_its_message():
-    assert errors.LeaderElsewhere("why", "n", 5).args == ("why",)
+    assert LeaderElsewhere("why", "n", 5).args == ("why",)
 
 
 def test_the_log_gets_the_class_and_the_code_but_never_the_message():

@@ -10,7 +10,10 @@ from typing import NamedTuple
 import pytest
 
 from dqshell import errors
-from dqshell.errors import EXIT_CODE_MEANINGS, DatabaseError, Error, ExitCode, Outcome, from_failure
+from dqshell.errors import DatabaseError, Error, Outcome
+from dqshell.errors.classes import Cancelled, LeadershipLost, NoAnswer, NotLeader, partly_done
+from dqshell.errors.facts import EXIT_CODE_MEANINGS, Effect, ExitCode, Partial
+from dqshell.errors.server_codes import failure_class, from_failure
 
 APPLIED, NOT_APPLIED, UNKNOWN = Outcome.APPLIED, Outcome.NOT_APPLIED, Outcome.UNKNOWN
 
@@ -144,7 +147,6 @@ FOUND_OUT_HERE = {
     "NoLeader": (NOT_APPLIED, False, 3),
     "Interrupted": (NOT_APPLIED, False, 130),
     "TimedOut": (NOT_APPLIED, True, 124),
-    "NotHealthy": (NOT_APPLIED, True, 6),
     "PartlyDone": (NOT_APPLIED, True, 1),
     "LeaderElsewhere": (NOT_APPLIED, True, 1),
 }
@@ -152,7 +154,9 @@ FOUND_OUT_HERE = {
 # Classes that exist to be caught, never to be raised.
 FAMILIES = {"DatabaseError", "Unavailable", "NotApplied", "OutcomeUnknown"}
 
-CLASSES = {name: kind for name, kind in vars(errors).items() if inspect.isclass(kind) and issubclass(kind, Error)}
+CLASSES = {
+    name: kind for name, kind in vars(errors.classes).items() if inspect.isclass(kind) and issubclass(kind, Error)
+}
 DATABASE_ERRORS = {name for name, kind in CLASSES.items() if issubclass(kind, DatabaseError)}
 
 
@@ -181,7 +185,7 @@ def test_what_the_driver_finds_out_has_its_facts(name: str) -> None:
 def test_no_code_whatever_makes_a_certain_failure_of_one_that_nobody_knows() -> None:
     known = {row.code & 0xFF for row in FAILURES if row.outcome is NOT_APPLIED}
     for code in {*range(1 << 14), *(1 << shift for shift in range(14, 64)), (1 << 64) - 1}:
-        outcome = errors.failure_class(code, "words", "exec").outcome
+        outcome = failure_class(code, "words", "exec").outcome
         assert outcome is UNKNOWN or (code & 0xFF in known and code < 1 << 16), code
 
 
@@ -262,8 +266,8 @@ def test_no_leader_has_a_line_for_every_node() -> None:
 
 def test_an_amended_error_is_a_copy_that_says_all_its_facts_in_one_order():
     original = errors.Interrupted("interrupted", node="n.invalid:1")
-    amended = original.amended(partial=errors.Partial("3 rows", "2 rows", "9 rows"))
-    amended = amended.amended(errors.Effect.INCOMPLETE_RESULT, context="line 4", detail="twice")
+    amended = original.amended(partial=Partial("3 rows", "2 rows", "9 rows"))
+    amended = amended.amended(Effect.INCOMPLETE_RESULT, context="line 4", detail="twice")
     assert (original.message, original.stays, original.partial) == ("interrupted", False, None)
     assert type(amended) is type(original)
     assert (amended.node, amended.reason, amended.stays) == (original.node, "interrupted", True)
@@ -278,16 +282,16 @@ def test_an_amended_error_is_a_copy_that_says_all_its_facts_in_one_order():
     assert vars(pickle.loads(pickle.dumps(amended))) == vars(amended)
 
 
-@pytest.mark.parametrize("effect", errors.Effect)
+@pytest.mark.parametrize("effect", Effect)
 def test_no_later_fact_makes_an_unknown_outcome_known(effect):
-    amended = errors.LeadershipLost("lost").amended(effect, partial=errors.Partial("1 row"))
+    amended = LeadershipLost("lost").amended(effect, partial=Partial("1 row"))
     assert (amended.outcome, amended.exit_code) == (errors.Outcome.UNKNOWN, 5)
 
 
 @pytest.mark.parametrize(
     ("error", "code"),
-    [(errors.NotLeader("x"), 1), (errors.Refused("x"), 1), (errors.NoAnswer("x"), 5), (errors.Cancelled(), 130)],
+    [(NotLeader("x"), 1), (errors.Refused("x"), 1), (NoAnswer("x"), 5), (Cancelled(), 130)],
 )
 def test_after_some_steps_no_exit_code_says_that_nothing_was_changed(error, code):
-    stopped = errors.partly_done(error, errors.Partial("step 1"))
+    stopped = partly_done(error, Partial("step 1"))
     assert (stopped.exit_code, stopped.stays) == (code, True)

@@ -28,21 +28,24 @@ MAY_IMPORT = {
     "sqlalchemy": {"alembic", "driver"},
     "alembic": {"driver"},
     "start": {"cli"},
-    "cli": {"repl", "commands", "sql", "output", "render", "sandbox", "applications", "driver", "config", "system"},
+    "cli": {
+        *("repl", "commands", "sql", "output", "render", "sandbox", "applications", "driver", "wire", "config"),
+        "system",
+    },
     "repl": {"commands", "sql", "output", "render", "cluster", "applications", "driver", "config", "system"},
     "commands": {
         *("monitoring", "tools", "sql", "output", "render", "sandbox", "cluster", "applications", "driver", "config"),
-        "system",
+        *("wire", "system"),
     },
     "monitoring": {
         *("tools", "output", "render", "sandbox", "cluster", "applications", "driver", "data_directory", "config"),
-        "system",
+        *("wire", "system"),
     },
     "tools": {
         *("sql", "output", "render", "cluster", "applications", "driver", "wire", "data_directory", "config", "system"),
     },
-    "sql": {"output", "render", "driver", "config", "system"},
-    "output": {"render", "cluster", "driver", "config", "system"},
+    "sql": {"output", "render", "driver", "wire", "config", "system"},
+    "output": {"render", "cluster", "driver", "wire", "config", "system"},
     "sandbox": {"cluster", "driver", "config", "system"},
     "render": {"system"},
     "cluster": {"applications", "driver", "wire", "data_directory", "system"},
@@ -67,7 +70,7 @@ OPEN_TO_ALL = ("sqltext", "errors", "shell_command", "manual", "wording", "versi
 # The folders of these rooms, from the top down. Each may import those after it.
 FOLDERS = {
     "tools": ("kube", "import_export", "archive", "compare", "history", "backups", "recovery"),
-    "driver": ("pep249", "bulk", "sessions", "bound", "routing", "quirks", "node", "transport", "old_paths"),
+    "driver": ("pep249", "bulk", "sessions", "bound", "routing", "quirks", "node", "transport"),
     "cluster": ("maintenance", "membership", "leadership", "readiness", "planning", "status"),
 }
 
@@ -307,7 +310,7 @@ def test_no_two_public_classes_have_the_same_name() -> None:
         for node in ast.parse(path.read_bytes()).body
         if isinstance(node, ast.ClassDef) and not is_private(node.name)
     )
-    # The library has released both classes of each of these names, as a name of its own or as the type of a result.
+    # The library's supported names, and the wire's messages, have these three names.
     assert {name for name, count in names.items() if count > 1} == {"Connection", "Result", "Rows"}
 
 

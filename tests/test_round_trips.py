@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from dqshell.driver import Value
     from dqshell.sandbox.local import Sandbox
+    from dqshell.wire.values import Value
 
     Row = tuple[Value, ...]
 

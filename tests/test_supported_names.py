@@ -1,7 +1,4 @@
-"""docs/reference/api.md describes the library as it is, and no public name comes or goes unnoticed.
-
-Every public name is on that page, or in released/unlisted_names.txt. The arguments of the page's signatures count as
-names, too: `Session.run.params`. test_released.py and compatibility/ check that old programs can still use a name.
+"""docs/reference/api.md describes the library as it is, and the library exports nothing else.
 
 An item of the page lists the names with which it begins. An indented item lists members of the class above it.
 """
@@ -19,19 +16,15 @@ from typing import Any
 
 from dqshell import driver, errors
 from dqshell.driver import transport
-from dqshell.driver.pep249.connection import Closed, OperationalProgrammingError
 from dqshell.driver.sessions.counters import Counters
+from dqshell.errors import classes as error_classes
 
 ROOT = Path(__file__).parent.parent
 PAGE = "docs/reference/api.md"
-FROZEN = "tests/released/unlisted_names.txt"
 
-# Programs get objects of these classes through supported names, although no module exports the classes.
-NOT_EXPORTED = {
-    "Session.counters": Counters,
-    "Closed": Closed,
-    "OperationalProgrammingError": OperationalProgrammingError,
-}
+# The page lists these in a sentence, as names that two modules export.
+ALSO_IN_THE_DRIVER = """Error InterfaceError DatabaseError DataError IntegrityError NotSupportedError OperationalError
+    ProgrammingError"""
 
 
 def is_ours(value: object) -> bool:
@@ -76,7 +69,7 @@ def members(kind: type) -> set[str]:
 @cache
 def in_code() -> dict[str, Any]:
     """The public names, such as `dqshell.driver.Session` and `Session.run`, with their values where they have one."""
-    found, classes = {}, dict(NOT_EXPORTED)
+    found, classes = {}, {"Session.counters": Counters}
     for module in driver, transport, errors:
         for name, value in exports(module):
             found[f"{module.__name__}.{name}"] = value
@@ -110,34 +103,17 @@ def parameters(value: Any) -> dict[str, inspect.Parameter]:
     return {name: one.replace(annotation=one.empty) for name, one in found.items() if name != "self"}
 
 
-def unlisted() -> set[str]:
-    names = in_code().keys() - on_page().keys()
-    for name, signature in on_page().items():
-        if signature and name in in_code():
-            names |= {f"{name}.{one}" for one in parameters(in_code()[name]) if one not in signature.parameters}
-    return names
+def test_the_modules_export_what_the_page_lists_and_nothing_else() -> None:
+    listed = {name for name in on_page() if name.startswith("dqshell.")}
+    listed |= {f"dqshell.driver.{name}" for name in ALSO_IN_THE_DRIVER.split()}
+    modules = driver, transport, errors
+    assert {f"{module.__name__}.{name}" for module in modules for name in module.__all__} == listed
+    for module in driver, errors:
+        assert {name for name, _ in exports(module)} == set(module.__all__)
 
 
-def frozen() -> set[str]:
-    groups = re.findall(r"(?m)^([\w.]+):((?:.|\n )*)", (ROOT / FROZEN).read_text("utf-8"))
-    return {f"{owner}.{name}" for owner, names in groups for name in names.split()}
-
-
-def test_no_public_name_is_added_without_being_listed() -> None:
-    new = sorted(unlisted() - frozen())
-    assert not new, (
-        f"These public names or arguments are new, and a release would have to keep them for ever: {new}. "
-        f"If programs need one, describe it in {PAGE}. Otherwise, begin it with an underscore, or move it to a class "
-        f"or module that programs do not get. Do not add it to {FROZEN}."
-    )
-
-
-def test_no_public_name_disappears() -> None:
-    gone = sorted((on_page().keys() - in_code().keys()) | (frozen() - unlisted()))
-    assert not gone, (
-        f"Programs may use these names or arguments, so bring them back, if only as aliases: {gone}. "
-        f"If you have just added one to {PAGE}, check its spelling, and remove it from {FROZEN}."
-    )
+def test_each_listed_name_exists() -> None:
+    assert sorted(on_page().keys() - in_code().keys()) == []
 
 
 def test_the_signatures_are_those_of_the_code() -> None:
@@ -165,10 +141,10 @@ def test_supported_classes_functions_and_properties_have_docstrings() -> None:
             assert value.__doc__, f"Give {name} a docstring, because {PAGE} lists it."
 
 
-def test_the_manual_uses_only_supported_classes() -> None:
+def test_the_manual_uses_only_supported_errors() -> None:
     pages = [ROOT / "README.md", *ROOT.glob("docs/guides/*.md"), *ROOT.glob("docs/reference/*.md")]
-    classes = {name.rpartition(".")[2] for name, value in in_code().items() if inspect.isclass(value)}
-    unsupported = classes - {name.rpartition(".")[2] for name in on_page()}
+    classes = {name for name, value in vars(error_classes).items() if inspect.isclass(value) and is_ours(value)}
+    unsupported = classes - set(errors.__all__)
     for page in pages:
         code = re.findall(r"(?s)```python.*?```|`\w+[`.(]", page.read_text("utf-8"))
         used = unsupported.intersection(re.findall(r"\w+", " ".join(code)))

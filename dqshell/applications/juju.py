@@ -20,7 +20,7 @@ from typing import Any
 from ..config import servers
 from ..config.profiles import AccessDenied, NotInstalled, demand, exists
 from ..config.schema import Setting
-from ..errors import ConfigurationError, reason_of
+from ..errors.classes import ConfigurationError, reason_of
 from ..shell_command import shell_command
 from ..system import small_files
 from ..system.next_step import NextStep

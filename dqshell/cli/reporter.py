@@ -17,7 +17,9 @@ from typing import TYPE_CHECKING
 from ..commands.framework.call import Call
 from ..commands.framework.parsing import ORDER
 from ..driver.node.exchange import TRACE_VARIABLE
-from ..errors import Cancelled, ConfigurationError, bugs, unforeseen
+from ..errors import ConfigurationError, bugs
+from ..errors.bugs import unforeseen
+from ..errors.classes import Cancelled
 from ..output.console import Console
 from ..system.interrupts import note
 

@@ -25,7 +25,7 @@ from contextlib import ExitStack
 
 from ..driver.node.cut_results import is_discarding
 from ..driver.sessions.background import Keeper, blocks_writers, readers
-from ..errors import Cancelled, reason_of
+from ..errors.classes import Cancelled, reason_of
 from ..system import clock, interrupts
 
 _NOTICE_AFTER_SECONDS = 0.5

@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
-from ..errors import ConfigurationError, reason_of
+from ..errors.classes import ConfigurationError, reason_of
 from ..shell_command import shell_command
 from ..system import small_files
 from ..system.interrupts import raise_if_interrupted

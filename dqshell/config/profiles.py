@@ -14,7 +14,7 @@ import stat
 from collections.abc import Mapping
 from typing import Protocol
 
-from ..errors import SandboxError, reason_of
+from ..errors.classes import SandboxError, reason_of
 from . import sandbox as record
 from .schema import Setting
 

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from ..errors import SandboxError, reason_of
+from ..errors.classes import SandboxError, reason_of
 from ..shell_command import shell_command
 from ..system import directories, small_files
 

@@ -13,7 +13,7 @@ import os
 from collections.abc import Iterable
 from typing import Any
 
-from ..errors import ConfigurationError, reason_of
+from ..errors.classes import ConfigurationError, reason_of
 from ..system import small_files
 from ..wording import did_you_mean, similar
 from .schema import CLUSTER, ONLY_IN_FILE, Setting

@@ -34,14 +34,9 @@ from ..errors import (
     OperationalError,
     ProgrammingError,
 )
-from ..wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, Metadata, Server, ServerInfo, role_name
-from ..wire.rows import Rows
-from ..wire.values import Value
+from ..wire.messages import SPARE, STANDBY, VOTER, Server, ServerInfo
 from .node.connection import Connection
-from .old_paths import MOVED as _MOVED
-from .routing.leader import Search
 from .routing.network import Limits, Listener, Network
-from .routing.no_leader import Verdict
 
 _IMPORTED_WHEN_USED = {"Result": ".routing.reply", "Row": "sqlite3", "Session": ".sessions.session"}
 
@@ -74,8 +69,6 @@ else:
 
     def __getattr__(name: str) -> object:
         """Import sessions, and the interface of PEP 249, when they are used. Many commands do without them."""
-        if name in _MOVED:
-            return import_module(f".{name}", __name__)
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return getattr(import_module(_IMPORTED_WHEN_USED.get(name, ".pep249"), __name__), name)
@@ -86,8 +79,8 @@ else:
 
 apilevel, threadsafety, paramstyle = "2.0", 1, "qmark"
 
-__all__ = ["Connection", "Limits", "Listener", "Network", "Result", "Rows", "Search", "Session", "Value", "Verdict"]
-__all__ += ["ROLE_NAMES", "SPARE", "STANDBY", "VOTER", "Metadata", "Server", "ServerInfo", "role_name"]
+__all__ = ["Connection", "Limits", "Listener", "Network", "Result", "Session"]
+__all__ += ["SPARE", "STANDBY", "VOTER", "Server", "ServerInfo"]
 # PEP 249
 __all__ += ["apilevel", "connect", "paramstyle", "run_transaction", "threadsafety"]
 __all__ += ["Cursor", "DatabaseConnection", "Row"]

@@ -209,12 +209,6 @@ class TimedOut(OperationalError):
     exit_code = ExitCode.TIMED_OUT
 
 
-class NotHealthy(OperationalError):
-    """The cluster is not healthy."""
-
-    exit_code = ExitCode.NOT_HEALTHY
-
-
 class PartlyDone(OperationalError):
     """Some steps of a change were done. The next one was refused, or not applied."""
 
@@ -374,9 +368,6 @@ def how_to_find_out(
     return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."
 
 
-MAY_STILL_ARRIVE: str = LateAdvice(lambda: how_to_find_out(shell_command, may_arrive=True))
-
-
 class _HowToFindOut(LateAdvice):
     """The advice after an unknown outcome, which has one more step if the request `may_still_arrive`."""
 
@@ -433,15 +424,6 @@ class Abandoned(OutcomeUnknown):
     """The user stopped waiting for the answer. The server continues with what it has begun."""
 
     may_still_arrive = True
-
-
-def interrupted_too(error: Error) -> Error:
-    """Combine an answer that is an error with an interrupt that came before it. Kept for programs that import it."""
-    kind = Abandoned if error.outcome is Outcome.UNKNOWN else Interrupted
-    both = error.converted(kind, error.advice)
-    return both.amended(
-        detail="interrupted", survives=error.survives, stays=error.stays, may_still_arrive=error.may_still_arrive
-    )
 
 
 class ServerFailed(OutcomeUnknown):

@@ -24,7 +24,7 @@ from ..config import settings
 from ..driver import Connection, Network
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.database_names import names_at, which_databases
-from ..errors import ConfigurationError, DatabaseError, EndangersServer, Interrupted
+from ..errors.classes import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..shell_command import shell_command
 from ..tools.backups import unfinished
 from .context import CommandContext

@@ -22,7 +22,7 @@ from ..cluster.status.node import View
 from ..cluster.status.poller import ClusterPoller
 from ..cluster.status.quorum_check_result import QuorumCheckResult, WithheldCheck
 from ..cluster.status.target import Target
-from ..errors import ExitCode
+from ..errors.facts import ExitCode
 from ..output.console import Console
 from ..output.wrapping import rows_needed
 from .context import CommandContext

@@ -22,7 +22,7 @@ from ..driver.routing.advice.absent import health_elsewhere
 from ..driver.routing.advice.finding import Finding
 from ..driver.transport import certificate
 from ..driver.transport.dial import HOW_TO_RENEW
-from ..errors import ConfigurationError, reason_of
+from ..errors.classes import ConfigurationError, reason_of
 from .context import CommandContext
 
 _FINGERPRINT_DIGITS = 12  # as LXD and Incus show it

@@ -23,7 +23,8 @@ from ..cluster.status.node import View
 from ..data_directory.tail import LogTail
 from ..driver import SPARE
 from ..driver.routing.advice.finding import Finding
-from ..errors import Abandoned, Error, Interrupted, reason_of
+from ..errors import Abandoned, Error, Interrupted
+from ..errors.classes import reason_of
 from ..system import clock
 from ..system.deadline import Deadline
 from ..tools.recovery.running_directory import running_directory

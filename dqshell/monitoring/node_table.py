@@ -16,10 +16,10 @@ from ..cluster.status.agreement import disagreements, outdated
 from ..cluster.status.lookup import connect_to_leader, probe_all_nodes, probe_majority, unconfirmed, why_no_leader
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
-from ..driver import SPARE, role_name
 from ..driver.routing.advice.next_steps import no_leader_error
-from ..errors import ConnectionLost, NoLeader, NotSent
+from ..errors.classes import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
+from ..wire.messages import SPARE, role_name
 from ..wording import listed_by_role, rank_of_role
 
 Row = dict[str, Cell]
@@ -38,16 +38,15 @@ def show_nodes(console: Console, target: Target) -> None:
     `target.listed` has the members according to the user's cluster.yaml, which may be outdated.
     """
     view = _probe_past_a_failover(console, target)
-    is_delimited = console.settings.mode in ("csv", "list", "tabs", "tsv")
-    if console.is_for_a_person:
-        rows = _rows_for_a_person(view, is_delimited)
-        choose = _delimited_columns if is_delimited else _fitting_columns
-        columns = choose(rows, console.environment.width)
+    is_for_a_person = console.is_for_a_person and console.settings.mode not in ("csv", "list", "tabs", "tsv")
+    if is_for_a_person:
+        rows = _rows_for_a_person(view)
+        columns = _fitting_columns(rows, console.environment.width)
     else:
         rows = [_row(node) for node in view.nodes]
         columns = list(rows[0])
     console.show(columns, [[row[column] for column in columns] for row in rows], red=_NEEDS_ATTENTION)
-    if console.is_for_a_person:
+    if is_for_a_person:
         for line in _below_the_table(view, columns):
             console.paragraph(line)
 
@@ -119,7 +118,7 @@ def _row(node: Node) -> Row:
     }
 
 
-def _rows_for_a_person(view: View, is_delimited: bool) -> list[Row]:
+def _rows_for_a_person(view: View) -> list[Row]:
     names = view.names()
     rows = []
     for node in view.nodes:
@@ -130,24 +129,8 @@ def _rows_for_a_person(view: View, is_delimited: bool) -> list[Row]:
         row["state"] = _state(node, view)
         if node.is_drained:
             row["weight"] = None  # a drained node's weight holds the drain marker instead
-            if is_delimited and node.role is not None:
-                row["role"] = f"{node.role_name}, drained"
         rows.append(row)
     return rows
-
-
-def _delimited_columns(rows: Sequence[Row], width: int) -> list[str]:
-    """The columns for CSV and similar formats on a terminal of this width.
-
-    Do not change this choice, because a program may read CSV through a terminal, as with `ssh -t`.
-    """
-    name = ["name"] if any(row["name"] for row in rows) else []
-    columns = [*name, "id", "address", "role", "leader", "latency_ms", "failure_domain", "weight", "error"]
-    if _table_width(columns, rows) > width:
-        columns = [columns[0], "address", "role", "leader", "latency_ms", "error"]
-    if any(row["release"] for row in rows) and _table_width([*columns, "release"], rows) <= width:
-        columns.append("release")
-    return columns
 
 
 def _fitting_columns(rows: Sequence[Row], width: int) -> list[str]:
@@ -196,8 +179,7 @@ def _absence(node: Node, view: View) -> str:
 
 def _below_the_table(view: View, columns: Sequence[str]) -> Iterator[str]:
     """What a person should know about the nodes, and the table has no room for."""
-    if "error" not in columns:
-        yield from _about_errors(view)
+    yield from _about_errors(view)
     answering = [node for node in view.nodes if node.is_online]
     for node in answering:
         if node.drain_marker is not None and node.drain_marker.has_details:

@@ -18,7 +18,7 @@ from time import gmtime, strftime
 
 from ..cluster.status.events import LOST, ClusterEvent, ClusterWatch
 from ..cluster.status.node import View
-from ..errors import Refused, reason_of
+from ..errors.classes import Refused, reason_of
 from ..render.values import sanitize
 from ..system import directories, state_file
 from ..system.atomic_file import try_to_lock

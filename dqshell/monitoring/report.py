@@ -19,8 +19,8 @@ from ..cluster.status.node import Node, View
 from ..cluster.status.probe import once_led, probe_nodes
 from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
-from ..driver import role_name
-from ..errors import ConfigurationError, Error, Interrupted, reason_of
+from ..errors import ConfigurationError, Error, Interrupted
+from ..errors.classes import reason_of
 from ..output.report import without_keys
 from ..render.values import markdown_cell, sanitize
 from ..sandbox.node import WITHOUT_VERSION, NodeError, library_version
@@ -32,6 +32,7 @@ from ..tools.history.log import open_log
 from ..tools.recovery.data_places import DataPlace, find_data
 from ..tools.recovery.inspect import inspect
 from ..version import commit
+from ..wire.messages import role_name
 from ..wording import readable_size
 from .anonymous import anonymized
 from .context import CommandContext

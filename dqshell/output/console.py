@@ -26,7 +26,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ..config.settings import Preferences
 from ..driver import Listener, ServerInfo
-from ..errors import Cancelled, ConfigurationError, Error, Refused, reason_of
+from ..errors import ConfigurationError, Error, Refused
+from ..errors.classes import Cancelled, reason_of
 from ..render.renderer import Renderer, open_renderer
 from ..render.settings import Settings
 from ..render.values import sanitize

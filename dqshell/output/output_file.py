@@ -18,7 +18,8 @@ from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
 from typing import IO, TYPE_CHECKING
 
-from ..errors import Error, InterfaceError, reason_of
+from ..errors import Error, InterfaceError
+from ..errors.classes import reason_of
 from ..render.settings import Settings
 from ..system import compression
 from ..system.environment import OutputStream

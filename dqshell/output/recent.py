@@ -16,11 +16,11 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from time import time
 
-from ..driver import Value
 from ..driver.sessions.transaction import Transaction
 from ..errors import Error, Outcome
 from ..sqltext.statement import COMMIT, RELEASE, ROLLBACK_TO, SAVEPOINT, Statement
 from ..system import clock
+from ..wire.values import Value
 
 MAX_KEPT_STATEMENTS = 50
 _SLOW_RESULT_SECONDS = 0.1  # a result is slow if its end comes this much later than its first rows

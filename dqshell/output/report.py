@@ -19,18 +19,9 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ..errors import (
-    Effect,
-    Error,
-    Interrupted,
-    NoLeader,
-    Outcome,
-    ProgrammingError,
-    TimedOut,
-    TransactionLost,
-    Unavailable,
-)
-from ..errors.facts import describe
+from ..errors import Error, Interrupted, NoLeader, Outcome, ProgrammingError, TimedOut, TransactionLost
+from ..errors.classes import Unavailable
+from ..errors.facts import Effect, describe
 from ..errors.short_form import NodeAnswer, answers_of, mismatch_of
 from ..wording import MAX_LISTED_NODES, listed_by_role, plural, rank_of_role
 from .wrapping import wrapped

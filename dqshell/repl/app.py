@@ -28,7 +28,8 @@ from ..commands.prompt.catalog import ClusterCommand
 from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
 from ..driver.routing.database_names import which_databases
-from ..errors import Cancelled, ExitCode, InterfaceError
+from ..errors.classes import Cancelled, InterfaceError
+from ..errors.facts import ExitCode
 from ..shell_command import using
 from ..system.deadline import Deadline
 from ..system.interrupts import note

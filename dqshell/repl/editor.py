@@ -28,7 +28,7 @@ from prompt_toolkit.output.defaults import create_output
 
 from ..cluster.status.naming import SELF
 from ..commands.prompt import queries
-from ..errors import Cancelled, ConfigurationError
+from ..errors.classes import Cancelled, ConfigurationError
 from ..system import clock
 from ..system.interrupts import forget, listen, raise_if_interrupted
 from ..system.keyboard import CTRL_C, Keyboard

@@ -15,7 +15,7 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.history import History
 from prompt_toolkit.search import SearchState
 
-from ..errors import reason_of
+from ..errors.classes import reason_of
 from ..output.report import without_keys
 from ..system import directories, small_files
 from ..system.locale_text import from_locale

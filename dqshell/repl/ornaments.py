@@ -18,7 +18,7 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.formatted_text import StyleAndTextTuples
 from prompt_toolkit.lexers import Lexer, SimpleLexer
 
-from ..errors import unforeseen
+from ..errors.bugs import unforeseen
 
 Arguments = ParamSpec("Arguments")
 Result = TypeVar("Result")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from ..errors import Cancelled
+from ..errors.classes import Cancelled
 from ..output.colours import without_colours
 from ..output.console import SeenEnough
 from ..output.output_file import start_command

@@ -18,7 +18,9 @@ from typing import TYPE_CHECKING
 from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
 from ..commands.prompt.other_shells import from_mysql, is_of_mysql
-from ..errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted
+from ..errors import Error, InterfaceError, Interrupted
+from ..errors.classes import Cancelled
+from ..errors.facts import ExitCode
 from ..sql.habits import instead_of_show
 from ..sql.script import DotCommand, Item
 from ..sqltext.tokens import tokens

@@ -9,7 +9,8 @@ from collections.abc import Collection, Iterable, Mapping
 from ..cluster.status.probe import probe_nodes
 from ..config.sandbox import SandboxRecord
 from ..driver import SPARE, VOTER, Network
-from ..errors import Error, SandboxError
+from ..errors import Error
+from ..errors.classes import SandboxError
 from ..system.deadline import Deadline
 
 HOST = "127.0.0.1"

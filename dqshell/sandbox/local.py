@@ -32,7 +32,7 @@ from ..cluster.status.probe import once_led, probe_nodes
 from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandbox_command
 from ..driver import Network
 from ..driver.transport import Tls, dialer
-from ..errors import SandboxError, reason_of
+from ..errors.classes import SandboxError, reason_of
 from ..shell_command import writer
 from ..system import clock
 from ..system.directories import how_to_mend

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 
 from ..config.sandbox import SandboxNode, SandboxRecord
-from ..errors import SandboxError
+from ..errors.classes import SandboxError
 from ..system.deadline import Deadline
 from . import node as node_script
 from . import processes

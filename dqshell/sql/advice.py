@@ -21,18 +21,9 @@ from ..driver import Session
 from ..driver.quirks.refusals import instead_of_attach
 from ..driver.quirks.releases import CANNOT_DELETE
 from ..driver.sessions.transaction import RUN_AGAIN
-from ..errors import (
-    Cancelled,
-    DatabaseError,
-    Error,
-    ExitCode,
-    IntegrityError,
-    InterfaceError,
-    Interrupted,
-    NoValue,
-    ProgrammingError,
-    Refused,
-)
+from ..errors import DatabaseError, Error, IntegrityError, InterfaceError, Interrupted, ProgrammingError, Refused
+from ..errors.classes import Cancelled, NoValue
+from ..errors.facts import ExitCode
 from ..output.console import Console
 from ..sqltext.quoting import fold, folded_name
 from ..sqltext.statement import Statement

@@ -28,7 +28,8 @@ from ..driver.bulk.joining import can_join, schema_of
 from ..driver.bulk.pack import OneRequest
 from ..driver.sessions.counters import Counters
 from ..driver.sessions.transaction import Transaction
-from ..errors import Effect, Error, Interrupted, TransactionLost
+from ..errors import Error, Interrupted, TransactionLost
+from ..errors.facts import Effect
 from ..sqltext.counters import COUNTERS, counters_called
 from ..sqltext.definition import conflict_actions
 from ..sqltext.forms import form_of

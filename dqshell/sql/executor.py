@@ -18,10 +18,12 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
-from ..driver import Result, Session, Value
+from ..driver import Result, Session
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..driver.sessions.ignored_pragmas import without_effect
-from ..errors import Cancelled, Effect, Error, InterfaceError, Interrupted, Outdated, interrupted
+from ..errors import Error, InterfaceError, Interrupted, Outdated
+from ..errors.classes import Cancelled, interrupted
+from ..errors.facts import Effect
 from ..output.console import Console, SeenEnough
 from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
 from ..output.report import InputPlace
@@ -31,6 +33,7 @@ from ..sqltext.statement import Statement, parsed
 from ..system import clock
 from ..system.environment import OutputFailed
 from ..system.interrupts import note
+from ..wire.values import Value
 from .pipeline import Pipeline
 from .script import FAILED_DUMP, Item
 from .switches import RunOptions

@@ -20,7 +20,9 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
 from ..driver.sessions.large_loads import LoadStopped
-from ..errors import Abandoned, Effect, Error, ExitCode, Interrupted, Outcome, Partial, reason_of
+from ..errors import Abandoned, Error, Interrupted, Outcome
+from ..errors.classes import reason_of
+from ..errors.facts import Effect, ExitCode, Partial
 from ..output.console import Console
 from ..output.report import InputPlace
 from ..system.environment import OutputFailed

@@ -10,10 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..driver import Session, Value
+from ..driver import Session
 from ..errors import Error, Interrupted, NoLeader
 from ..output.console import Console
 from ..sqltext.statement import Statement
+from ..wire.values import Value
 from ..wording import counted, listed, millions
 from .cost.estimate import Estimate, huge_work, may_be_huge
 

@@ -14,16 +14,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ..driver import Result, Session, Value
+from ..driver import Result, Session
 from ..driver.bulk.pack import OneRequest
 from ..driver.sessions.foreign_keys import turns_on
 from ..driver.sessions.retry_rule import Attempts
-from ..errors import Effect, Error, InterfaceError, TransactionLost
-from ..errors.facts import describe
+from ..errors import Error, InterfaceError, TransactionLost
+from ..errors.facts import Effect, describe
 from ..output.console import Console
 from ..output.report import InputPlace
 from ..sqltext.pragmas import WRITING_PRAGMAS
 from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
+from ..wire.values import Value
 
 Run = tuple[Statement, Sequence[Value] | OneRequest, InputPlace | None]
 

@@ -16,8 +16,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from math import isinf
 
-from ..driver import Session, Value
-from ..errors import InterfaceError, NoValue, ProgrammingError
+from ..driver import Session
+from ..errors.classes import InterfaceError, NoValue, ProgrammingError
 from ..render.values import real_text
 from ..sqltext.expressions import is_subquery
 from ..sqltext.masking import VALUE_COLUMN
@@ -28,6 +28,7 @@ from ..sqltext.splitter import IncompleteStatement
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.locale_text import from_locale
+from ..wire.values import Value
 from ..wording import listed, plural
 from .script import DotCommand, Script
 from .unquoted_values import unquoted_value

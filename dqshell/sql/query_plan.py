@@ -12,9 +12,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from ..driver import Session, Value
+from ..driver import Session
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import MAIN_AND_TEMP, SchemaReader
+from ..wire.values import Value
 from .reading import ask
 
 _LARGE_TABLE_ROWS = 100_000  # while an old server scans them, it answers nobody, and may lose the leadership

@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ..driver import Session, Value
+from ..driver import Session
 from ..errors import DatabaseError, Error, Interrupted
 from ..system.interrupts import note
+from ..wire.values import Value
 
 
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> Sequence[Sequence[Value]] | None:

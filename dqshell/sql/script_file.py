@@ -20,7 +20,7 @@ from itertools import chain
 from select import POLLRDHUP, poll, select
 from typing import BinaryIO
 
-from ..errors import InterfaceError, reason_of
+from ..errors.classes import InterfaceError, reason_of
 from ..sqltext.patterns import BLOCK_COMMENT, OPEN_RUN
 from ..system.environment import InputFile
 

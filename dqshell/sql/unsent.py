@@ -10,8 +10,9 @@ statement was not run, and keeps the other effects, such as a lost transaction.
 
 from __future__ import annotations
 
-from ..errors import GOES_ON, Effect, Error, Interrupted
-from ..errors.classes import ANSWERS_NOTHING, advice_without
+from ..errors import Error, Interrupted
+from ..errors.classes import ANSWERS_NOTHING, GOES_ON, advice_without
+from ..errors.facts import Effect
 from ..output.console import Declined
 
 

@@ -19,7 +19,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import BinaryIO
 
-from ..errors import Error, Refused, reason_of
+from ..errors import Error, Refused
+from ..errors.classes import reason_of
 
 _LARGE_DISK = "/var/tmp"  # /tmp may be in memory
 _LIMITS = {

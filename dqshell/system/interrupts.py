@@ -40,7 +40,7 @@ from time import monotonic, sleep
 from types import FrameType
 from typing import TYPE_CHECKING
 
-from ..errors import Cancelled
+from ..errors.classes import Cancelled
 
 if TYPE_CHECKING:
     from subprocess import Popen

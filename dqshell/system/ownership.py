@@ -11,7 +11,7 @@ import os
 import stat
 from pathlib import Path
 
-from ..errors import reason_of
+from ..errors.classes import reason_of
 
 
 def why_others_can_change(path: str) -> str:

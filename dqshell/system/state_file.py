@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any, TypeVar
 
-from ..errors import ConfigurationError, reason_of
+from ..errors.classes import ConfigurationError, reason_of
 from . import clock, directories, small_files
 from .atomic_file import AtomicFile, cannot, try_to_lock
 

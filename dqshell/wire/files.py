@@ -14,7 +14,7 @@ from collections.abc import Generator, Iterator
 from dataclasses import dataclass
 from functools import partial
 
-from ..errors import RemoteProtocolError
+from ..errors.classes import RemoteProtocolError
 
 MAX_NAME_BYTES = 4096
 """The longest file name, in bytes. Database names have at most about 500."""

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from struct import Struct
 
-from ..errors import LocalProtocolError, RemoteProtocolError
+from ..errors.classes import LocalProtocolError, RemoteProtocolError
 
 HANDSHAKE = (1).to_bytes(8, "little")
 """The protocol's version, the first thing that a client sends (dqlite src/protocol.h)."""

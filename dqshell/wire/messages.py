@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from struct import Struct
 from typing import TypeVar
 
-from ..errors import RemoteProtocolError
+from ..errors.classes import RemoteProtocolError
 from . import framing
 from .framing import Frame
 from .records import I64, U32, U64, Blob, Record, Rest, Text

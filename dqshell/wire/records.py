@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from ..errors import LocalProtocolError, RemoteProtocolError
+from ..errors.classes import LocalProtocolError, RemoteProtocolError
 from .values import decode_blob, decode_params, decode_text, encode_blob, encode_params, encode_text
 
 # Raises LocalProtocolError for a value that the protocol cannot express.
@@ -107,12 +107,10 @@ class Record:
     """
 
     names: ClassVar[tuple[str, ...]] = ()
-    required: ClassVar[int] = 0  # how many fields have no default; kept for programs of earlier releases
     layout: ClassVar[list[tuple[Encoder, Decoder]]] = []
 
     def __init_subclass__(cls) -> None:
         cls.names = tuple(cls.__annotations__)
-        cls.required = sum(not hasattr(cls, name) for name in cls.names)
         cls.layout = [_coders_of(kind) for kind in cls.__annotations__.values()]
         _KINDS[cls.__name__] = (cls.encode_fields, cls.decode_fields)  # so that a field can have this class as its type
 

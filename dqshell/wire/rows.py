@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Any
 
-from ..errors import LocalProtocolError, RemoteProtocolError
+from ..errors.classes import LocalProtocolError, RemoteProtocolError
 from .values import BOOLEAN, ISO8601, UNIXTIME, Value, decode_text, decode_values
 
 Row = tuple[Value, ...]

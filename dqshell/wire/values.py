@@ -22,7 +22,7 @@ from struct import Struct
 from struct import error as struct_error
 from typing import TypeAlias
 
-from ..errors import LocalProtocolError, RemoteProtocolError
+from ..errors.classes import LocalProtocolError, RemoteProtocolError
 
 Value = int | float | str | bytes | None
 

@@ -19,7 +19,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from tests.cli.program import command, surroundings
 
 from . import check

@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from dqshell.driver.node.restart_marker import split_weight
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes
 from tests.cli.program import command, surroundings
 from tests.conftest import server_version

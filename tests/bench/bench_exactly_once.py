@@ -11,8 +11,9 @@ import os
 import statistics
 import time
 
-from dqshell.driver import Session, Value
+from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
+from dqshell.wire.values import Value
 
 SQL = "INSERT INTO t(n, data) VALUES (1, ?)"
 TURN, SETTLING = 20, 3  # writes, and how many of them are not counted

@@ -15,8 +15,9 @@ from random import Random
 from time import monotonic, sleep
 from typing import TYPE_CHECKING
 
-from dqshell.driver import ROLE_NAMES, SPARE, VOTER, Connection, Session
+from dqshell.driver import SPARE, VOTER, Connection, Session
 from dqshell.errors import Error
+from dqshell.wire.messages import ROLE_NAMES
 from tests.cli.program import dqshell
 from tests.driver.nodes import wait_until
 

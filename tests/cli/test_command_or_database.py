@@ -1,11 +1,11 @@
-"""Scripts for a database go on working although a later release has a command of its name."""
+"""A command's name is always the command, and `dqshell sql NAME` opens a database of that name."""
 
 import shlex
 import subprocess
 
 import pytest
 
-from tests.cli.program import Running, command, surroundings
+from tests.cli.program import Running, command, dqshell, surroundings
 from tests.limits import LIMIT
 
 
@@ -35,29 +35,19 @@ def sh(fresh_cluster, tmp_path):
     return run
 
 
-@pytest.mark.sampled(1)
-@pytest.mark.parametrize("name", ["archive", "compare", "history", "report"])
-def test_sql_reaches_the_database(sh, name):
+@pytest.mark.parametrize("name", ["history", "nodes"])
+def test_sql_opens_a_database_with_the_name_of_a_command(sh, name):
     script = f"""
-        echo 'CREATE TABLE t(a);' | dqshell {name}
-        dqshell {name} 'INSERT INTO t VALUES (1)'
-        dqshell -e 'INSERT INTO t VALUES (2)' {name}
-        printf '%s\\n' '-- a comment' 'INSERT INTO t VALUES (3);' > script.sql
-        dqshell {name} --read script.sql
-        dqshell {name} --transaction < script.sql
-        (sleep 2; echo 'BEGIN;'; sleep 0.1; echo 'INSERT INTO t VALUES (4); COMMIT;') | dqshell {name}
-        dqshell {name} .tables 'SELECT a FROM t'
+        echo 'CREATE TABLE t(a);' | dqshell sql {name}
+        dqshell sql {name} 'INSERT INTO t VALUES (1)'
+        dqshell sql {name} .tables 'SELECT a FROM t'
     """
-    assert sh(script).split() == ["t", "1", "2", "3", "3", "4"]
+    assert sh(script).split() == ["t", "1"]
 
 
-@pytest.mark.slow
-def test_the_command_leaves_other_input_to_the_shell(sh):
-    loop = "while read -r host; do dqshell report; done"
-    said = sh(f"printf 'one\\ntwo\\n' > hosts; {loop} < hosts; cat hosts | {loop}")
-    assert said.count("## Versions") == 4
-
-
-def test_the_command_does_not_wait_for_a_silent_pipe(cluster, tmp_path):
-    with Running("-s", cluster.addresses[0], "report", XDG_STATE_HOME=str(tmp_path)) as run:
+def test_a_command_does_not_wait_for_an_open_pipe_although_a_database_has_its_name(cluster, tmp_path):
+    variables = {"DQSHELL_SERVERS": cluster.addresses[0], "XDG_STATE_HOME": str(tmp_path)}
+    for sql in "CREATE TABLE IF NOT EXISTS t (a)", "SELECT * FROM t":
+        assert dqshell("sql", "report", sql, **variables).code == 0
+    with Running("report", **variables) as run:
         assert run.stdout.readline().startswith(b"# dqshell report")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.config.schema import CLUSTER, SHELL
-from dqshell.errors import ExitCode
+from dqshell.errors.facts import ExitCode
 from tests.cli.program import command, dqshell, surroundings, within
 from tests.config.machines import MICROK8S, closed, cluster_yaml, go_dqlite, juju, lxd, public, write
 from tests.conftest import LATENCY_MS

@@ -17,7 +17,8 @@ from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import MIXES_DATABASES, identify
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.routing.member_releases import USE_ONLY_ONE
-from dqshell.errors import ExitCode, NotApplied, ProgrammingError, TransactionLost
+from dqshell.errors import NotApplied, ProgrammingError, TransactionLost
+from dqshell.errors.facts import ExitCode
 from tests.cli import program
 from tests.driver.nodes import leader_of, transfer
 from tests.facts import Facts

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
-from dqshell.errors import EXIT_CODE_MEANINGS, ExitCode
+from dqshell.errors.facts import EXIT_CODE_MEANINGS, ExitCode
 from tests.cli.frozen import TABLE, frozen_with
 from tests.cli.program import Running, dqshell
 from tests.driver.nodes import leader_of, mend, named_leader, wait_until

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from dqshell.sandbox.local import Sandbox
 from dqshell.sandbox.starting import log_of
 from tests.cli.program import within

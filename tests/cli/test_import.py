@@ -12,7 +12,9 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
-from dqshell.errors import Cancelled, Error, Interrupted, NoLeader, Partial
+from dqshell.errors import Error, Interrupted, NoLeader
+from dqshell.errors.classes import Cancelled
+from dqshell.errors.facts import Partial
 from dqshell.system import interrupts
 from dqshell.tools.import_export.importing.loading import FileLoader
 from dqshell.tools.import_export.importing.plan import ImportPlan

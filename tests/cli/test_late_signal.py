@@ -11,7 +11,8 @@ from itertools import count
 import pytest
 
 from dqshell.cli import main
-from dqshell.errors import Cancelled, ExitCode, OutcomeUnknown
+from dqshell.errors.classes import Cancelled, OutcomeUnknown
+from dqshell.errors.facts import ExitCode
 from dqshell.system import interrupts
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.driver import Connection, Session
-from dqshell.errors import ConnectionLost
+from dqshell.errors.classes import ConnectionLost
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups import by_sql, dump, locked_copy

@@ -19,7 +19,7 @@ from dqshell.cluster.status.target import Target
 from dqshell.commands.cluster.membership import identity
 from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.driver.quirks.write_lock import take_write_lock
-from dqshell.errors import MAY_STILL_ARRIVE, Abandoned, InterfaceError, NoAnswer
+from dqshell.errors.classes import Abandoned, InterfaceError, NoAnswer
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS, server_version
@@ -207,7 +207,7 @@ def test_no_transfer_is_advised_on_the_release_that_it_may_crash(
     assert "--wait 90" in promoted.stderr
     early = run(cluster, "remove", "--yes", "--wait", "0.5", NOBODY)
     assert "transfer" not in promoted.stderr + early.stderr
-    assert str(MAY_STILL_ARRIVE) == Facts("1.18.2", "restart the leader")
+    assert NoAnswer("").advice == Facts("1.18.2", "restart the leader")
 
 
 @pytest.mark.timing

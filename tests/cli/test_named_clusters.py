@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.errors import ExitCode
+from dqshell.errors.facts import ExitCode
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.facts import Facts

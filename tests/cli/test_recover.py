@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import STANDBY, VOTER, Connection
-from dqshell.errors import LeadershipLost
+from dqshell.errors.classes import LeadershipLost
 from tests.cli.program import dqshell, within
 from tests.conftest import UNHURRIED_MS
 from tests.facts import Facts

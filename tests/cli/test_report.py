@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cli.main import run
-from dqshell.errors import ExitCode, Interrupted
+from dqshell.errors import Interrupted
+from dqshell.errors.facts import ExitCode
 from dqshell.monitoring.report import Report
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY

@@ -17,7 +17,8 @@ import pytest
 from dqshell.driver import VOTER, Connection, Session
 from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.quirks.shrinking import GROW
-from dqshell.errors import Cancelled, from_failure
+from dqshell.errors.classes import Cancelled
+from dqshell.errors.server_codes import from_failure
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups import dump, followers, restore
 from dqshell.wire import messages

@@ -18,26 +18,13 @@ from dqshell.cluster.status.countdown import Countdown
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
 from dqshell.cluster.status.waiting import wait_for_confirmed_leader, wait_until_followed
-from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER, Connection, Network
+from dqshell.driver import SPARE, STANDBY, VOTER, Connection, Network
 from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
-from dqshell.errors import (
-    Abandoned,
-    AdministrationFailed,
-    Cancelled,
-    Error,
-    ExitCode,
-    LeadershipLost,
-    NoAnswer,
-    NoLeader,
-    NotLeader,
-    OperationalError,
-    Outcome,
-    OutcomeUnknown,
-    PartlyDone,
-    Refused,
-    TimedOut,
-)
+from dqshell.errors import Abandoned, Error, NoLeader, OperationalError, Outcome, OutcomeUnknown, Refused, TimedOut
+from dqshell.errors.classes import AdministrationFailed, Cancelled, LeadershipLost, NoAnswer, NotLeader, PartlyDone
+from dqshell.errors.facts import ExitCode
 from dqshell.sandbox import processes
+from dqshell.wire.messages import ROLE_NAMES
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import Notices, leader_of, leads, named_leader, transfer, wait_until
 from tests.facts import Facts

@@ -12,7 +12,7 @@ from dqshell.cluster.planning.plan import AddStep
 from dqshell.cluster.status.countdown import Countdown
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.target import Target
-from dqshell.errors import (
+from dqshell.errors.classes import (
     Abandoned,
     AdministrationFailed,
     Cancelled,

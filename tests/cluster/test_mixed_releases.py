@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.driver import SPARE, Connection, Session
-from dqshell.errors import EndangersServer
+from dqshell.errors.classes import EndangersServer
 from tests.cli.program import within
 from tests.driver.nodes import leader_of
 from tests.facts import Facts

@@ -16,20 +16,9 @@ from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases
-from dqshell.errors import (
-    Abandoned,
-    AdministrationFailed,
-    Cancelled,
-    Error,
-    ExitCode,
-    InterfaceError,
-    LeaderElsewhere,
-    NodeUnreachable,
-    NoLeader,
-    NotLeader,
-    Outcome,
-    Refused,
-)
+from dqshell.errors import Abandoned, Error, InterfaceError, NodeUnreachable, NoLeader, Outcome, Refused
+from dqshell.errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, NotLeader
+from dqshell.errors.facts import ExitCode
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.addresses import NOBODY
 from tests.conftest import UNHURRIED_MS

@@ -6,7 +6,7 @@ import pytest
 
 from dqshell.cluster.leadership import transfer
 from dqshell.driver.node.restart_marker import RestartMark
-from dqshell.errors import PartlyDone, Refused
+from dqshell.errors.classes import PartlyDone, Refused
 from tests.cluster.verdicts.voters import Voters, address
 from tests.driver.simulated import sim
 from tests.facts import Facts

@@ -11,7 +11,7 @@ import pytest
 from dqshell.commands.framework.call import Quit
 from dqshell.commands.framework.dot_command import DotCommandSpec, find
 from dqshell.commands.prompt.catalog import COMMANDS
-from dqshell.errors import ExitCode
+from dqshell.errors.facts import ExitCode
 from tests.render.oracle import needs_sqlite3
 
 if TYPE_CHECKING:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.errors import EXIT_CODE_MEANINGS, known_codes
+from dqshell.errors.facts import EXIT_CODE_MEANINGS
+from dqshell.errors.server_codes import known_codes
 from tests.cli.program import dqshell, within
 
 

@@ -15,7 +15,8 @@ from dqshell.commands.framework.call import Quit
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.transport.stream import Stream
-from dqshell.errors import Cancelled, ExitCode
+from dqshell.errors.classes import Cancelled
+from dqshell.errors.facts import ExitCode
 from dqshell.sql.executor import RunOptions
 from dqshell.system.interrupts import note
 from tests.cli.program import within

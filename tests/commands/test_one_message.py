@@ -10,7 +10,7 @@ import pytest
 from dqshell.cluster.status import probe
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
-from dqshell.errors import ConnectionLost, NoLeader, how_to_find_out
+from dqshell.errors.classes import ConnectionLost, NoLeader, how_to_find_out
 from dqshell.repl.background import SessionKeeper
 from dqshell.repl.console import PromptConsole
 from dqshell.repl.writer import PromptWriter

@@ -23,7 +23,8 @@ from dqshell.commands.framework.catalog import COMMANDS, Action
 from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
 from dqshell.config import settings
 from dqshell.config.schema import CLUSTER, Setting
-from dqshell.driver import Search, Session, connect
+from dqshell.driver import Session, connect
+from dqshell.driver.routing.leader import Search
 from dqshell.errors import NoLeader, Refused
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.kube.writing import second_look

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.config.file import ConfigFile, lines, read
-from dqshell.errors import ConfigurationError, ExitCode
+from dqshell.errors import ConfigurationError
+from dqshell.errors.facts import ExitCode
 from tests.limits import AT_ONCE
 
 if TYPE_CHECKING:

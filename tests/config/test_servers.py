@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.config.servers import read
-from dqshell.errors import ConfigurationError, ExitCode
+from dqshell.errors import ConfigurationError
+from dqshell.errors.facts import ExitCode
 from tests.facts import Facts
 
 if TYPE_CHECKING:

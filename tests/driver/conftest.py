@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Protocol
 
 import pytest
 
-from dqshell.driver import Connection, Search
+from dqshell.driver import Connection
 from dqshell.driver.quirks.declared_types import DeclaredTypes
+from dqshell.driver.routing.leader import Search
 from dqshell.driver.sessions import state
 from dqshell.driver.sessions.counters import Counters
 from tests.certificates import Pair, make

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from random import Random
 
-    from dqshell.driver import Value
+    from dqshell.wire.values import Value
 
 SCHEMA = """
 CREATE TABLE t (id INTEGER PRIMARY KEY, i INTEGER, t TEXT, r REAL NOT NULL, n NUMERIC, b BLOB, x);

@@ -19,7 +19,7 @@ import pytest
 from dqshell.driver import VOTER, Limits, Listener, Network, ServerInfo, Session
 from dqshell.driver.quirks.releases import Releases
 from dqshell.driver.transport.stream import WaitExpired
-from dqshell.errors import Cancelled, NodeUnreachable
+from dqshell.errors.classes import Cancelled, NodeUnreachable
 from dqshell.wire import messages
 from dqshell.wire.framing import HANDSHAKE, Frame, encode_frame
 from dqshell.wire.messages import Failure

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.driver import Session
-from dqshell.errors import EndangersServer
+from dqshell.errors.classes import EndangersServer
 from tests.driver.nodes import Notices
 from tests.facts import Facts
 

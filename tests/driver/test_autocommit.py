@@ -10,18 +10,9 @@ import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.releases import KEEPS_LOCK_AFTER_FAIL, KEEPS_TRANSACTIONS, identify
-from dqshell.errors import (
-    Busy,
-    EndangersServer,
-    Error,
-    ExitCode,
-    IntegrityError,
-    NotSupportedError,
-    Outcome,
-    ProgrammingError,
-    ReadCutOff,
-    Refused,
-)
+from dqshell.errors import Busy, Error, IntegrityError, NotSupportedError, Outcome, ProgrammingError, Refused
+from dqshell.errors.classes import EndangersServer, ReadCutOff
+from dqshell.errors.facts import ExitCode
 from tests.facts import Facts
 
 from .nodes import leader_of, transfer

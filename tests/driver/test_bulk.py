@@ -16,12 +16,12 @@ from dqshell.errors import (
     Error,
     IntegrityError,
     Interrupted,
-    LeadershipLost,
     Outcome,
     OutcomeUnknown,
     ProgrammingError,
     TransactionLost,
 )
+from dqshell.errors.classes import LeadershipLost
 from dqshell.system import interrupts
 from tests.driver.proxy import Cut, through
 from tests.facts import Facts

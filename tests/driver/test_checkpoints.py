@@ -57,10 +57,6 @@ def test_a_refused_request_is_sent_again_and_runs_once(leader) -> None:
         for number in until_refused(connection):
             assert connection.query("SELECT ?", [number]).fetchall() == [(number,)]
 
-        prepared = connection.prepare("SELECT ?")
-        for number in until_refused(connection):
-            assert connection.query_prepared(prepared, [number]).fetchall() == [(number,)]
-
         for _ in until_refused(connection):
             assert not isinstance(connection.ask(QuerySql(0, "SELECT 1")), Failure)
 

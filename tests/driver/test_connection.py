@@ -20,20 +20,22 @@ from hypothesis import strategies as st
 from dqshell.driver import Connection
 from dqshell.driver.transport.stream import Stream
 from dqshell.errors import (
-    ConnectionLost,
-    DatabaseClosed,
     DatabaseError,
     DataError,
     Error,
     IntegrityError,
     InterfaceError,
-    LocalProtocolError,
-    NoAnswer,
     NodeUnreachable,
-    NotLeader,
-    NotSent,
     Outcome,
     ProgrammingError,
+)
+from dqshell.errors.classes import (
+    ConnectionLost,
+    DatabaseClosed,
+    LocalProtocolError,
+    NoAnswer,
+    NotLeader,
+    NotSent,
     RemoteProtocolError,
     RowsExpected,
     RowsYielded,
@@ -50,8 +52,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
-    from dqshell.driver import Rows
     from dqshell.sandbox.local import Sandbox
+    from dqshell.wire.rows import Rows
     from dqshell.wire.values import Value
 
     from .conftest import Connector
@@ -370,23 +372,20 @@ def test_too_many_parameters_are_an_error(connection: Connection) -> None:
 
 def test_a_prepared_statement_runs_as_often_as_one_likes(connection: Connection) -> None:
     insert = connection.prepare("INSERT INTO t (b) VALUES (?)")
-    select = connection.prepare("SELECT b FROM t WHERE a >= ? AND a < ?")
-    assert (insert.params, select.params) == (1, 2)
-    assert insert.id != select.id
+    assert insert.params == 1
     for number in range(300):
         assert connection.exec_prepared(insert, [f"row {number}"]).last_insert_id == number + 1
-    assert all_of(connection.query_prepared(select, [1, 4])) == [("row 0",), ("row 1",), ("row 2",)]
-    assert len(all_of(connection.query_prepared(select, [1, 301]))) == 300
+    assert all_of(connection.query("SELECT b FROM t ORDER BY a")) == [(f"row {number}",) for number in range(300)]
 
 
 def test_a_finalized_statement_is_gone_and_the_others_are_not(connection: Connection) -> None:
-    first, second = connection.prepare("SELECT 1"), connection.prepare("SELECT 2")
+    first, second = connection.prepare("SELECT 1"), connection.prepare("INSERT INTO t (b) VALUES (2)")
     connection.finalize(first)
     # Servers crash when they are asked for it, so it is not sent.
-    for use in (connection.query_prepared, connection.exec_prepared, connection.finalize):
+    for use in (connection.exec_prepared, connection.finalize):
         with pytest.raises(InterfaceError, match="no such prepared statement"):
             use(first)
-    assert all_of(connection.query_prepared(second)) == [(2,)]
+    assert connection.exec_prepared(second).rows_affected == 1
 
 
 @pytest.mark.parametrize(

@@ -9,18 +9,9 @@ import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Connection, Session
-from dqshell.errors import (
-    Cancelled,
-    ConnectionLost,
-    Error,
-    ExitCode,
-    IntegrityError,
-    NotLeader,
-    Outcome,
-    OutcomeUnknown,
-    ProgrammingError,
-    Refused,
-)
+from dqshell.errors import Error, IntegrityError, Outcome, OutcomeUnknown, ProgrammingError, Refused
+from dqshell.errors.classes import Cancelled, ConnectionLost, NotLeader
+from dqshell.errors.facts import ExitCode
 from dqshell.sqltext.statement import Statement
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, transfer

@@ -13,7 +13,7 @@ import pytest
 from dqshell import driver
 from dqshell.driver import Limits, Session
 from dqshell.driver.node.cut_results import _Rest
-from dqshell.errors import Cancelled, Interrupted, TransactionLost
+from dqshell.errors.classes import Cancelled, Interrupted, TransactionLost
 from tests.facts import Facts
 
 from .nodes import Notices

@@ -16,7 +16,8 @@ import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.transport.stream import Stream
-from dqshell.errors import Abandoned, Error, ExitCode, Outcome
+from dqshell.errors import Abandoned, Error, Outcome
+from dqshell.errors.facts import ExitCode
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -13,8 +13,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.driver import Connection, Search, Session
+from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
+from dqshell.driver.routing.leader import Search
 from dqshell.errors import Busy, DatabaseError, IntegrityError
 from dqshell.sqltext.statement import Statement
 from tests.cli.program import within

@@ -12,9 +12,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
-from dqshell.driver import Connection, Limits, Search, Session
+from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.declared_types import DeclaredTypes
-from dqshell.errors import Error, Outcome, OutcomeUnknown, ReadCutOff, TimedOut, TransactionLost
+from dqshell.driver.routing.leader import Search
+from dqshell.errors import Error, Outcome, OutcomeUnknown, TimedOut, TransactionLost
+from dqshell.errors.classes import ReadCutOff
 from tests.conftest import LATENCY_MS, running_sandbox
 from tests.limits import LIMIT
 

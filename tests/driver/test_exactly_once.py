@@ -18,17 +18,9 @@ from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions.exactly_once.in_doubt import Doubts, settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
 from dqshell.driver.sessions.exactly_once.token import CREATE, TABLE, CommitToken, Fate, begin_session
-from dqshell.errors import (
-    EndangersServer,
-    Error,
-    ExitCode,
-    IntegrityError,
-    LocalProtocolError,
-    Outcome,
-    ProgrammingError,
-    Refused,
-    TransactionLost,
-)
+from dqshell.errors import Error, IntegrityError, Outcome, ProgrammingError, Refused, TransactionLost
+from dqshell.errors.classes import EndangersServer, LocalProtocolError
+from dqshell.errors.facts import ExitCode
 from tests.addresses import NOBODY
 from tests.conftest import UNHURRIED_MS, running_sandbox
 
@@ -38,9 +30,10 @@ from .test_leadership_lost import survive, vanish
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from dqshell.driver import Result, Value
+    from dqshell.driver import Result
     from dqshell.sandbox.local import Sandbox
     from dqshell.wire import messages
+    from dqshell.wire.values import Value
 
 WAIT = 20.0
 

@@ -14,7 +14,9 @@ import pytest
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.refusals import check_database
 from dqshell.driver.quirks.releases import KINDS, Releases, identify
-from dqshell.errors import EndangersServer, Error, ExitCode, NodeUnreachable, Outcome, SandboxError
+from dqshell.errors import Error, NodeUnreachable, Outcome
+from dqshell.errors.classes import EndangersServer, SandboxError
+from dqshell.errors.facts import ExitCode
 from tests.conftest import running_sandbox
 from tests.driver.kinds import kind_of
 

@@ -11,9 +11,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell.driver import Connection, Limits, Network, Search, ServerInfo, Session
+from dqshell.driver import Connection, Limits, Network, ServerInfo, Session
+from dqshell.driver.routing.leader import Search
 from dqshell.driver.routing.no_leader import believed
-from dqshell.errors import ExitCode, NodeUnreachable, NoLeader
+from dqshell.errors import NodeUnreachable, NoLeader
+from dqshell.errors.facts import ExitCode
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.conftest import LATENCY_MS, running_sandbox
 from tests.limits import AT_ONCE, LIMIT

@@ -13,7 +13,8 @@ import pytest
 
 from dqshell.driver import Limits, Session
 from dqshell.driver.sessions.transaction import TransactionState
-from dqshell.errors import ExitCode, LeadershipLost, Outcome
+from dqshell.errors.classes import LeadershipLost
+from dqshell.errors.facts import ExitCode, Outcome
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.twin.application import in_background
 

@@ -12,15 +12,8 @@ from enum import IntEnum
 import pytest
 
 from dqshell import driver
-from dqshell.errors import (
-    BusySnapshot,
-    ConfigurationError,
-    ConnectionLost,
-    NotApplied,
-    Outcome,
-    OutcomeUnknown,
-    TransactionLost,
-)
+from dqshell.errors import BusySnapshot, ConfigurationError, NotApplied, Outcome, OutcomeUnknown, TransactionLost
+from dqshell.errors.classes import ConnectionLost
 
 
 @pytest.fixture

@@ -18,7 +18,8 @@ import pytest
 from dqshell.driver import Limits, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS
 from dqshell.driver.sessions.transaction import TransactionState
-from dqshell.errors import Error, LeadershipLost, Outcome, OutcomeUnknown, SandboxError, TransactionLost
+from dqshell.errors import Error, Outcome, OutcomeUnknown, TransactionLost
+from dqshell.errors.classes import LeadershipLost, SandboxError
 from tests.conftest import LATENCY_MS, running_sandbox
 from tests.facts import Facts
 

@@ -8,17 +8,15 @@ import pytest
 
 from dqshell.driver.sessions import outcome
 from dqshell.driver.sessions.transaction import Transaction
-from dqshell.errors import (
+from dqshell.errors.classes import (
     ConnectionLost,
     DatabaseError,
-    ExitCode,
     LeadershipLost,
     NoAnswer,
     NotApplied,
     NotLeader,
     NotSent,
     OperationalError,
-    Outcome,
     ProgrammingError,
     ReadCutOff,
     RemoteProtocolError,
@@ -27,6 +25,7 @@ from dqshell.errors import (
     TimedOut,
     TransactionLost,
 )
+from dqshell.errors.facts import ExitCode, Outcome
 from dqshell.sqltext.statement import Statement
 from tests.test_errors import CLASSES, FAILURES
 

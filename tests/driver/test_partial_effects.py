@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Session
-from dqshell.errors import ConnectionLost, DatabaseError, ExitCode, IntegrityError, Outcome
+from dqshell.errors.classes import ConnectionLost, DatabaseError, IntegrityError
+from dqshell.errors.facts import ExitCode, Outcome
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,7 +10,8 @@ import pytest
 from dqshell.driver import DatabaseConnection, Limits, Session, connect, run_transaction
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
 from dqshell.driver.sessions.exactly_once.token import CommitToken
-from dqshell.errors import ExitCode, Refused
+from dqshell.errors import Refused
+from dqshell.errors.facts import ExitCode
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,7 +9,9 @@ import pytest
 
 from dqshell.driver import Limits, Session
 from dqshell.driver.routing import reply
-from dqshell.errors import Error, ExitCode, NoAnswer, Outcome, TimedOut
+from dqshell.errors import Error, Outcome, TimedOut
+from dqshell.errors.classes import NoAnswer
+from dqshell.errors.facts import ExitCode
 from tests.driver.nodes import Notices, leader_of, transfer
 
 if TYPE_CHECKING:

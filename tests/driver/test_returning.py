@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Limits, Session
-from dqshell.errors import ConnectionLost, ExitCode, Outcome
+from dqshell.errors.classes import ConnectionLost
+from dqshell.errors.facts import ExitCode, Outcome
 from tests.limits import LIMIT
 from tests.wire.naive import encode_pages
 

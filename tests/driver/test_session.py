@@ -14,7 +14,6 @@ from dqshell.errors import (
     Abandoned,
     Busy,
     Error,
-    ExitCode,
     Interrupted,
     NodeUnreachable,
     NoLeader,
@@ -22,11 +21,12 @@ from dqshell.errors import (
     OperationalError,
     Outcome,
     ProgrammingError,
-    ReadCutOff,
     Refused,
     TimedOut,
     TransactionLost,
 )
+from dqshell.errors.classes import ReadCutOff
+from dqshell.errors.facts import ExitCode
 from tests.limits import LIMIT
 
 from .nodes import Notices, leader_of, transfer

@@ -16,7 +16,8 @@ from dqshell.driver.node.signals import with_outcome
 from dqshell.driver.sessions.ignored_pragmas import without_effect
 from dqshell.driver.sessions.state import State
 from dqshell.driver.transport import stream
-from dqshell.errors import Abandoned, Interrupted, Outcome, ReadCutOff
+from dqshell.errors import Abandoned, Interrupted, Outcome
+from dqshell.errors.classes import ReadCutOff
 from dqshell.sqltext.statement import Statement
 from dqshell.system.threads import start_thread
 

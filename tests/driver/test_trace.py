@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Listener, Session, connect
-from dqshell.errors import DatabaseError, Error, NodeUnreachable, Outcome, RemoteProtocolError
+from dqshell.errors import DatabaseError, Error, NodeUnreachable, Outcome
+from dqshell.errors.classes import RemoteProtocolError
 from dqshell.wire import messages
 from dqshell.wire.framing import Frame, FrameReader, encode_frame
 from dqshell.wire.values import ManyParams

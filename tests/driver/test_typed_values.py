@@ -11,10 +11,10 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from dqshell.driver.quirks.typed_values import Fitted, check_default, needs_fitting
-from dqshell.errors import DataError, EndangersServer
+from dqshell.errors.classes import DataError, EndangersServer
 
 if TYPE_CHECKING:
-    from dqshell.driver import Value
+    from dqshell.wire.values import Value
 
 
 @pytest.mark.parametrize(

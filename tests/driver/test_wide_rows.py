@@ -12,7 +12,7 @@ import pytest
 from dqshell.driver import Connection, Session, connect
 from dqshell.driver.node import wide_rows
 from dqshell.driver.quirks.declared_types import FIRST_LOOK
-from dqshell.errors import ConnectionLost
+from dqshell.errors.classes import ConnectionLost
 from dqshell.tools.backups.by_sql import copy_rows
 from dqshell.wire.messages import Open, QuerySql
 from tests.cli.program import within
@@ -75,7 +75,7 @@ def test_returning_has_room_too(node):
 
 def test_each_way_to_send_a_query_makes_room(node):
     sql = "SELECT * FROM t"
-    for way in "plain", "prepared", "behind", "foreseen", "foreseen with Open":
+    for way in "plain", "behind", "foreseen", "foreseen with Open":
         with Connection.connect(node) as connection:
             if way == "foreseen with Open":
                 connection.foresee((Open("wide"), 0), (QuerySql(0, sql), 0))
@@ -84,7 +84,7 @@ def test_each_way_to_send_a_query_makes_room(node):
                 connection.query("SELECT 1", behind=[sql])
             if way == "foreseen":
                 connection.foresee((QuerySql(0, sql), 0))
-            rows = connection.query_prepared(connection.prepare(sql)) if way == "prepared" else connection.query(sql)
+            rows = connection.query(sql)
             assert rows.fetchall() == ROWS, way
             before = connection.requests
             connection.query(sql).fetchall()

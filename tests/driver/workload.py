@@ -26,7 +26,8 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
 from dqshell.driver import Limits, Session
-from dqshell.errors import Error, ExitCode, Outcome
+from dqshell.errors import Error, Outcome
+from dqshell.errors.facts import ExitCode
 from tests.cli.program import command, surroundings
 from tests.conftest import LATENCY_MS, running_sandbox
 

@@ -27,7 +27,7 @@ import dqshell
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.parsing import PathKind
 from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
-from dqshell.driver import Search
+from dqshell.driver.routing.leader import Search
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, surroundings, within
 from tests.config.machines import as_another_user, public

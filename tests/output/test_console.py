@@ -8,7 +8,9 @@ from io import BytesIO, StringIO
 
 import pytest
 
-from dqshell.errors import ConnectionLost, Error, ExitCode, Refused
+from dqshell.errors import Error, Refused
+from dqshell.errors.classes import ConnectionLost
+from dqshell.errors.facts import ExitCode
 from dqshell.output.colours import PLAIN, RED, without_colours
 from dqshell.output.console import Console
 from dqshell.output.progress import ProgressLine

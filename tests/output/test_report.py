@@ -7,16 +7,8 @@ import re
 
 import pytest
 
-from dqshell.errors import (
-    Busy,
-    ConnectionLost,
-    Error,
-    InterfaceError,
-    NoLeader,
-    NotLeader,
-    ProgrammingError,
-    TransactionLost,
-)
+from dqshell.errors import Busy, Error, InterfaceError, NoLeader, ProgrammingError, TransactionLost
+from dqshell.errors.classes import ConnectionLost, NotLeader
 from dqshell.output.report import InputPlace, explain, explain_as_json, shortened
 
 

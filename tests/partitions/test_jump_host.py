@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.errors import ExitCode
+from dqshell.errors.facts import ExitCode
 from tests.cli.program import dqshell
 from tests.facts import Facts
 from tests.partitions.sites import REFEREE, Site, until

@@ -15,7 +15,8 @@ from dqshell.driver import Limits, Network, Session, connect
 from dqshell.driver.quirks.declared_types import DeclaredTypes
 from dqshell.driver.sessions import state
 from dqshell.driver.sessions.counters import Counters
-from dqshell.errors import Busy, ConnectionDropped, ExitCode, NotApplied, Outcome, ReadCutOff, TimedOut, TransactionLost
+from dqshell.errors.classes import Busy, ConnectionDropped, NotApplied, ReadCutOff, TimedOut, TransactionLost
+from dqshell.errors.facts import ExitCode, Outcome
 from tests.cli.program import COUNTING, Running, dqshell
 from tests.driver.nodes import Notices
 from tests.facts import Facts

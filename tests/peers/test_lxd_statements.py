@@ -12,8 +12,8 @@ from random import Random
 
 import pytest
 
-from dqshell.driver import Search
 from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
+from dqshell.driver.routing.leader import Search
 from tests.cli.program import within
 from tests.limits import LIMIT
 from tests.peers.test_lxd_restore import members

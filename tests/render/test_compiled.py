@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dqshell.errors import RemoteProtocolError
+from dqshell.errors.classes import RemoteProtocolError
 from dqshell.render.renderer import open_renderer
 from dqshell.render.settings import Settings
 from dqshell.wire import rows

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.render.settings import Settings
 from dqshell.render.table import SAMPLE_BYTES, BoxRenderer, ColumnRenderer, MarkdownRenderer, TableRenderer
 from tests.clock import Clock

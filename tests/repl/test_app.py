@@ -17,7 +17,7 @@ from prompt_toolkit.output import DummyOutput
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
 from dqshell.driver.sessions.transaction import TransactionState
-from dqshell.errors import ExitCode
+from dqshell.errors.facts import ExitCode
 from dqshell.repl.app import Prompt
 from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.background import Background

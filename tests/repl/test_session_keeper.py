@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.repl.background import SessionKeeper
 from dqshell.system import interrupts
 from tests.interrupt import Interrupt, listening

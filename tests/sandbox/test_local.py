@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver.node.connection import Connection
-from dqshell.errors import Error, NoAnswer, NodeUnreachable, SandboxError
+from dqshell.errors import Error, NodeUnreachable
+from dqshell.errors.classes import NoAnswer, SandboxError
 from dqshell.sandbox import local
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import dqshell

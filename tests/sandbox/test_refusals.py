@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.config import sandbox as record
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import local, node
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within

@@ -9,7 +9,7 @@ import pytest
 
 from dqshell.driver import Limits, Network, Session
 from dqshell.driver.transport import Tls, dialer
-from dqshell.errors import NodeUnreachable, SandboxError
+from dqshell.errors.classes import NodeUnreachable, SandboxError
 from dqshell.sandbox.local import Sandbox
 from tests.certificates import make
 from tests.conftest import LATENCY_MS, UNHURRIED_MS

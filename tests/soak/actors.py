@@ -11,8 +11,8 @@ from itertools import combinations, count
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from dqshell.driver import ROLE_NAMES
-from dqshell.errors import ExitCode, Outcome
+from dqshell.errors.facts import ExitCode, Outcome
+from dqshell.wire.messages import ROLE_NAMES
 from tests.driver.workload import DATABASE
 
 from .bare import Deadlock, move_leadership, settled

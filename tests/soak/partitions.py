@@ -31,7 +31,8 @@ from tempfile import TemporaryDirectory
 
 from dqshell.config.sandbox import SandboxNode
 from dqshell.driver import VOTER, Limits, Network, Session
-from dqshell.errors import Busy, Error, ExitCode, Outcome
+from dqshell.errors import Busy, Error, Outcome
+from dqshell.errors.facts import ExitCode
 from tests.cli.campaign import Seen
 from tests.cli.program import Finished, Running
 from tests.driver.workload import DATABASE

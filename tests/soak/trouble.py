@@ -9,7 +9,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from dqshell.driver import VOTER, Connection
-from dqshell.errors import Error, SandboxError
+from dqshell.errors import Error
+from dqshell.errors.classes import SandboxError
 from tests.cli.campaign import Seen
 from tests.cli.program import dqshell
 from tests.limits import LIMIT

@@ -13,7 +13,8 @@ from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.bulk.pack import OneRequest
 from dqshell.driver.quirks.typed_columns import TypedColumns
-from dqshell.errors import Cancelled, ExitCode, Outcome
+from dqshell.errors.classes import Cancelled
+from dqshell.errors.facts import ExitCode, Outcome
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.facts import Facts
 from tests.memory import Shell, console, said

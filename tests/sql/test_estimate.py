@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.driver import Connection
-from dqshell.errors import ConnectionLost, ProgrammingError
+from dqshell.errors.classes import ConnectionLost, ProgrammingError
 from dqshell.sql.cost.catalog import one_by_one
 from dqshell.sql.cost.estimate import huge_work, may_be_huge
 from dqshell.sql.cost.table_sizes import table_rows

@@ -16,7 +16,8 @@ from dqshell.commands.framework.call import Quit
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.bulk.insert import MAX_BATCH_ROWS
-from dqshell.errors import Cancelled, ExitCode, Interrupted
+from dqshell.errors.classes import Cancelled, Interrupted
+from dqshell.errors.facts import ExitCode
 from dqshell.output.progress import ProgressLine
 from dqshell.system import interrupts
 from tests.facts import Facts

@@ -12,7 +12,7 @@ import pytest
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Connection, Session
 from dqshell.driver.sessions import state
-from dqshell.errors import Cancelled, Interrupted, ProgrammingError, ReadCutOff, Refused
+from dqshell.errors.classes import Cancelled, Interrupted, ProgrammingError, ReadCutOff, Refused
 from dqshell.sql import long_statements
 from dqshell.sqltext.statement import Statement
 from tests.cli.program import within

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.errors import NoValue
+from dqshell.errors.classes import NoValue
 from dqshell.sql.parameters import Parameters, argument
 
 if TYPE_CHECKING:
-    from dqshell.driver import Value
+    from dqshell.wire.values import Value
     from tests.memory import Shell
 
 

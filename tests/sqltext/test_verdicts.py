@@ -14,7 +14,7 @@ from dqshell.driver.quirks.refusals import check_statement, holds_anyway, spills
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.sessions import creation
 from dqshell.driver.sessions.foreign_keys import ForeignKeys
-from dqshell.errors import EndangersServer, NoValue, Refused
+from dqshell.errors.classes import EndangersServer, NoValue, Refused
 from dqshell.sql.parameters import Parameters
 from dqshell.sqltext.definition import Definition, conflict_actions
 from dqshell.sqltext.extent import affected

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.system import clock, interrupts
 from dqshell.system.threads import Inbox
 from tests.cli.program import surroundings

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from itertools import count
 from typing import TYPE_CHECKING
 
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from dqshell.sandbox.starting import start_nodes
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, Client, Failure

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, Client, Failure
 

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from tests.aftermath import check
 from tests.aftermath.client import TRANSFER, Client, Failure
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile, mkdtemp
 from typing import TYPE_CHECKING, NamedTuple
 
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from tests.aftermath.check import Damage, place_in_memory
 from tests.cli.program import ROOT, surroundings
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.errors import RemoteProtocolError
+from dqshell.errors.classes import RemoteProtocolError
 from dqshell.wire.files import MAX_NAME_BYTES, FileEnd, FilesDecoder, FileStart
 from dqshell.wire.framing import FilesStart, FrameReader
 from dqshell.wire.messages import File, Files, encode

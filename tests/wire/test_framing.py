@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.errors import LocalProtocolError, RemoteProtocolError
+from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
 from dqshell.wire.framing import (
     EMPTY,
     FAILURE,

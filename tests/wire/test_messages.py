@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dqshell.errors import LocalProtocolError, RemoteProtocolError
+from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
 from dqshell.wire import messages as m
 from dqshell.wire.framing import FAILURE, METADATA, SERVERS, Frame, FrameReader
 from tests.wire import naive

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.errors import LocalProtocolError, RemoteProtocolError
+from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
 from dqshell.wire import rows as module
 from dqshell.wire.rows import RowDecoder
 from dqshell.wire.values import BOOLEAN, ISO8601, UNIXTIME

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.errors import LocalProtocolError, RemoteProtocolError
+from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
 from dqshell.wire import values
 from tests.wire.strategies import TEXT, VALUE
 

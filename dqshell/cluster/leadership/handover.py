@@ -24,17 +24,8 @@ from dataclasses import dataclass
 
 from ...driver import Connection, Listener, ServerInfo
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, identify, is_harmed_by_transfers
-from ...errors import (
-    Abandoned,
-    AdministrationFailed,
-    Cancelled,
-    Error,
-    LeaderElsewhere,
-    NoAnswer,
-    OutcomeUnknown,
-    Refused,
-    TimedOut,
-)
+from ...errors import Abandoned, Error, OutcomeUnknown, Refused, TimedOut
+from ...errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, NoAnswer
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline

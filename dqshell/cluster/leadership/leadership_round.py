@@ -20,7 +20,8 @@ from math import inf
 
 from ...driver import Connection, Listener
 from ...driver.quirks.releases import MIXES_PAGES, identify
-from ...errors import Abandoned, AdministrationFailed, Error, Interrupted, LeaderElsewhere, NoLeader, TimedOut
+from ...errors import Abandoned, Error, Interrupted, NoLeader, TimedOut
+from ...errors.classes import AdministrationFailed, LeaderElsewhere
 from ...system import clock
 from ...system.deadline import Deadline
 from ...wording import listed

@@ -25,7 +25,7 @@ from ...driver import Connection, Listener, Network
 from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, set_mark
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, Releases, is_harmed_by_transfers
-from ...errors import DatabaseError, NotLeader, Refused
+from ...errors.classes import DatabaseError, NotLeader, Refused
 from ...system.deadline import Deadline
 from ...wire import messages
 from ...wording import listed

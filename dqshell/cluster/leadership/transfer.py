@@ -17,19 +17,16 @@ from collections.abc import Sequence
 
 from ...driver import Listener, Network
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS
-from ...errors import (
+from ...errors import Error, InterfaceError, NoLeader, Refused
+from ...errors.classes import (
     AdministrationFailed,
-    Error,
-    InterfaceError,
     LeaderElsewhere,
     MembershipChanging,
-    NoLeader,
     NotLeader,
-    Partial,
-    Refused,
     Unavailable,
     partly_done,
 )
+from ...errors.facts import Partial
 from ...shell_command import shell_command
 from ...wording import listed
 from ..planning.choice import best_leader

@@ -28,7 +28,7 @@ from ...driver.quirks.releases import (
     is_harmed_by_transfers,
 )
 from ...driver.quirks.write_lock import take_write_lock, when_unlocked
-from ...errors import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
+from ...errors.classes import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
 from ...system import clock
 from ...system.deadline import Deadline
 from ...wording import listed

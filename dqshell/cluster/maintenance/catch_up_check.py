@@ -18,7 +18,8 @@ from dataclasses import dataclass
 
 from ...driver import VOTER, Listener
 from ...driver.routing.advice.absent import health_elsewhere
-from ...errors import Abandoned, Error, Interrupted, reason_of
+from ...errors import Abandoned, Error, Interrupted
+from ...errors.classes import reason_of
 from ...shell_command import shell_command
 from ...wording import listed, plural
 from ..readiness.catch_up import (

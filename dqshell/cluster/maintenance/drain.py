@@ -17,7 +17,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from time import time
 
-from ...errors import NOTHING_CHANGED, Cancelled, Error, NoLeader, Refused
+from ...errors import Error, NoLeader, Refused
+from ...errors.classes import Cancelled
+from ...errors.facts import NOTHING_CHANGED
 from ...shell_command import shell_command
 from ...wording import ago, listed
 from ..membership.cluster_admin import ClusterAdmin

@@ -22,7 +22,8 @@ from collections.abc import Mapping, Sequence
 
 from ...driver import SPARE, VOTER
 from ...driver.node.restart_marker import set_weight
-from ...errors import NOTHING_CHANGED, DatabaseError, Error, Interrupted
+from ...errors import DatabaseError, Error, Interrupted
+from ...errors.facts import NOTHING_CHANGED
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning import plan as plans

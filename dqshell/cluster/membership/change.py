@@ -19,7 +19,9 @@ from copy import copy
 from functools import partial
 
 from ...driver import VOTER, Listener
-from ...errors import Cancelled, Error, LeaderElsewhere, Outcome, Partial, Refused, partly_done
+from ...errors import Error, Outcome, Refused
+from ...errors.classes import Cancelled, LeaderElsewhere, partly_done
+from ...errors.facts import Partial
 from ...system import clock
 from ...system.progress import ignore
 from ...wording import joined, listed

@@ -20,7 +20,8 @@ from contextlib import contextmanager
 
 from ...driver import SPARE, Connection, Listener
 from ...driver.node.restart_marker import set_weight
-from ...errors import Cancelled, DatabaseError, Error, NoLeader, Outcome, Refused
+from ...errors import DatabaseError, Error, NoLeader, Outcome, Refused
+from ...errors.classes import Cancelled
 from ...wording import listed
 from ..planning import drain_records
 from ..planning.approval import Approval

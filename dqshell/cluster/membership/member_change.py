@@ -17,19 +17,16 @@ from ...driver import VOTER, Connection, Listener
 from ...driver.quirks.releases import REFUSES_LARGE_MESSAGES, identify
 from ...errors import (
     Abandoned,
-    AdministrationFailed,
-    Cancelled,
     DatabaseError,
     Error,
     Interrupted,
-    MembershipChanging,
-    NoAnswer,
     NoLeader,
     OperationalError,
     OutcomeUnknown,
     Refused,
     TimedOut,
 )
+from ...errors.classes import AdministrationFailed, Cancelled, MembershipChanging, NoAnswer
 from ...shell_command import shell_command
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again

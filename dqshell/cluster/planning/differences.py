@@ -16,8 +16,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from ...driver import VOTER, role_name
 from ...driver.routing.cluster_identity import same_cluster
+from ...wire.messages import VOTER, role_name
 from ..status.quorum import Member
 
 

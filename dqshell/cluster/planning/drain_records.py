@@ -23,10 +23,10 @@ from math import isfinite
 from time import time
 from typing import TYPE_CHECKING, Any
 
-from ...driver import ROLE_NAMES, VOTER, ServerInfo
 from ...driver.routing.cluster_identity import same_cluster
 from ...errors import ConfigurationError, Error
 from ...system import directories, state_file
+from ...wire.messages import ROLE_NAMES, VOTER, ServerInfo
 from ..status.quorum import Member
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from ...driver.quirks.refusals import check_database
 from ...driver.quirks.releases import CRASHES_ON_DUMP, MIXES_DATABASES, identify
 from ...driver.routing.databases import found_by
 from ...driver.routing.member_releases import members_that_may
-from ...errors import DatabaseError, EndangersServer, Interrupted
+from ...errors.classes import DatabaseError, EndangersServer, Interrupted
 from ..status.kept_connections import borrow
 from ..status.node import View
 from .policy import Policy

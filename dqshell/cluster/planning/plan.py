@@ -23,7 +23,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
-from ...driver import ROLE_NAMES, SPARE, VOTER
+from ...wire.messages import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
 from ..status.quorum import Member, QuorumState, absences, without_drained
 from .choice import best_leader, leader_class, substitute

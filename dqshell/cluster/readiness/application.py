@@ -14,7 +14,8 @@ from collections.abc import Collection
 
 from ...applications.facts import ListedMember
 from ...driver import Listener
-from ...errors import Cancelled, Error, TimedOut
+from ...errors import Error, TimedOut
+from ...errors.classes import Cancelled
 from ...shell_command import shell_command
 from ...system import clock
 from ...wording import listed

@@ -19,12 +19,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...applications import PLAIN
-from ...driver import SPARE, VOTER, ServerInfo, role_name
 from ...driver.routing.advice.conflicts import conflict
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
+from ...wire.messages import SPARE, VOTER, ServerInfo, role_name
 from .node import Node, View, has_own_majority
 
 _OUTDATED_FILE = "The file may be outdated, so dqshell goes by the cluster's own list"

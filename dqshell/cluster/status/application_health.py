@@ -25,7 +25,7 @@ from dataclasses import dataclass, field, replace
 from ...applications import Application
 from ...applications.facts import Heartbeat, ListedMember, MemberPhase
 from ...driver.routing.advice.finding import Fact, Finding
-from ...errors import ConfigurationError, reason_of
+from ...errors.classes import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
 from .absences import how_to_end_evacuation
 from .application_members import Membership, is_same, on_this_machine

@@ -23,7 +23,7 @@ from copy import copy
 from typing import TypeVar
 
 from ...driver import Connection, Network
-from ...errors import ConnectionLost, NodeUnreachable, NotSent
+from ...errors.classes import ConnectionLost, NodeUnreachable, NotSent
 from ...system.deadline import Deadline
 from ...system.threads import Inbox
 from .target import Target

@@ -24,9 +24,10 @@ voter.
 
 from __future__ import annotations
 
-from ...driver import Connection, Listener, Search, ServerInfo
+from ...driver import Connection, Listener, ServerInfo
 from ...driver.routing.advice.next_steps import no_leader_error
 from ...driver.routing.known_cluster import KnownCluster
+from ...driver.routing.leader import Search
 from ...driver.routing.remembered_members import remembered_cluster, search_with_others
 from ...errors import ConfigurationError, InterfaceError, NoLeader
 from ...shell_command import shell_command

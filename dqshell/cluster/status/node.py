@@ -20,7 +20,6 @@ from dataclasses import dataclass, field
 from errno import ECONNREFUSED
 from typing import TYPE_CHECKING
 
-from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...driver.node.restart_marker import KEEPS_A_QUERY, RestartMark
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
 from ...driver.routing.advice.absent import Absent, answer_in
@@ -30,6 +29,7 @@ from ...driver.transport.dial import Rejected
 from ...driver.transport.via import Via
 from ...errors import Error, InterfaceError, NoLeader
 from ...errors.short_form import NodeAnswer
+from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...wording import listed
 from .naming import SELF, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, majority

@@ -19,7 +19,8 @@ from itertools import permutations
 
 from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.advice.finding import Finding
-from ...errors import AdministrationFailed, Error, LeaderElsewhere, TimedOut
+from ...errors import Error, TimedOut
+from ...errors.classes import AdministrationFailed, LeaderElsewhere
 
 CHECK_THE_NETWORK = "Check the network: the voters must reach each other, in both directions."
 UNLESS_RESTARTED = "If a node has just been restarted, it may still be catching up, so try again in a minute."

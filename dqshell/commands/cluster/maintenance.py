@@ -54,10 +54,10 @@ from ...cluster.readiness.catch_up import about_test_write
 from ...cluster.readiness.upgrade import MemberVersions
 from ...cluster.status.drain_marker import DrainMarker
 from ...cluster.status.quorum import Member, QuorumState
-from ...driver import ROLE_NAMES, SPARE, VOTER
 from ...driver.routing.database_names import names_at, which_databases
 from ...errors import ConfigurationError, Error, Refused
 from ...shell_command import shell_command
+from ...wire.messages import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
 from ..framework.call import Call
 from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option
@@ -186,7 +186,7 @@ def _drain_result(
     is_proven: bool,
 ) -> CommandResult:
     fields = {"node": node.address, "proven": is_proven, **QuorumState(after).numbers}
-    return admin.result(*text, steps=steps, before=before, after=after, **fields).with_columns(*fields).wrapped()
+    return admin.result(*text, steps=steps, before=before, after=after, **fields).wrapped()
 
 
 def _show_drain(admin: InteractiveAdmin, plan: Plan, node: Member, no_proof: bool) -> Plan:

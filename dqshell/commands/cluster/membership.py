@@ -23,11 +23,11 @@ from ...cluster.status.node import Node, View
 from ...cluster.status.probe import probe_nodes
 from ...cluster.status.quorum import DRAINED_WEIGHT, Member
 from ...cluster.status.waiting import must_be_replaced
-from ...driver import ROLE_NAMES, SPARE
 from ...driver.routing.cluster_identity import keys
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError, Refused
 from ...shell_command import shell_command
+from ...wire.messages import ROLE_NAMES, SPARE
 from ..framework.call import Call
 from ..framework.catalog import plannable
 from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option

@@ -10,7 +10,9 @@ import click
 
 from ...cluster.status.lookup import Leadership, connect_to_leader, probe_majority, unconfirmed
 from ...config.schema import MILLISECONDS, number
-from ...errors import Cancelled, ConfigurationError, Error, ExitCode, NoLeader, Refused
+from ...errors import ConfigurationError, Error, NoLeader, Refused
+from ...errors.classes import Cancelled
+from ...errors.facts import ExitCode
 from ...output.colours import BAD_VERDICT
 from ...shell_command import shell_command
 from ..framework.call import Call
@@ -304,7 +306,6 @@ def health(
         text = [checked.examination.line(on_terminal=False)]
     else:
         text = health_check.in_words(checked, console, bool(verbose))
-    columns = list(row)  # the next two fields are only for formats that name each field, such as JSON
     row["write_succeeded"] = checked.write_time is not None if write else None
     row["local_write"] = checked.local_write.as_json() if checked.local_write else None
-    return CommandResult([row], columns, text, wraps=not quiet, exit_code=exit_code, red=BAD_VERDICT)
+    return CommandResult([row], list(row), text, wraps=not quiet, exit_code=exit_code, red=BAD_VERDICT)

@@ -36,9 +36,10 @@ from ...cluster.planning.plan import Members, Plan, drain
 from ...cluster.planning.summary import others_may_fail
 from ...cluster.readiness.catch_up import about_test_write
 from ...config.schema import SECONDS
-from ...driver import ROLE_NAMES, SPARE
-from ...errors import Cancelled, Error
+from ...errors import Error
+from ...errors.classes import Cancelled
 from ...output.wrapping import wrapped
+from ...wire.messages import ROLE_NAMES, SPARE
 from ...wording import counted, listed, plural
 from ..framework.call import Call
 from ..framework.interactive_admin import CHECK_SUCCEEDS, InteractiveAdmin, member, no_proof_option

@@ -22,7 +22,8 @@ from time import gmtime, strftime
 from typing import NamedTuple
 
 from ...cluster.status.lookup import find_node
-from ...errors import Error, ExitCode, InterfaceError
+from ...errors import Error, InterfaceError
+from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...shell_command import shell_command
 from ...system.atomic_file import explained

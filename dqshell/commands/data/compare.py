@@ -15,7 +15,8 @@ from itertools import chain
 import click
 
 from ...cluster.status.lookup import connect_to_leader
-from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
+from ...errors import Error, InterfaceError, ProgrammingError
+from ...errors.facts import ExitCode
 from ...shell_command import shell_command
 from ...tools.backups.compressed import is_sqlite_file
 from ...tools.backups.dump import CopyOptions

@@ -12,7 +12,8 @@ from collections.abc import Sequence
 import click
 
 from ...cluster.status.lookup import find_node
-from ...errors import ExitCode, InterfaceError
+from ...errors import InterfaceError
+from ...errors.facts import ExitCode
 from ...shell_command import shell_command
 from ...tools.backups.dump import CopyOptions
 from ..framework.call import Call

@@ -15,7 +15,7 @@ from ...cluster.status.lookup import connect_to_leader
 from ...cluster.status.target import Target
 from ...driver import Connection
 from ...driver.node.crashes import died_in_routine
-from ...errors import ConnectionDropped, NodeUnreachable, NotLeader, NotSent, ReadCutOff
+from ...errors.classes import ConnectionDropped, NodeUnreachable, NotLeader, NotSent, ReadCutOff
 from ...output.console import Console
 from ...shell_command import shell_command
 from ...tools.backups.dump import CopyOptions, dump

@@ -12,7 +12,8 @@ import click
 
 from ... import applications
 from ...driver import Session
-from ...errors import Error, ExitCode, InterfaceError, ProgrammingError, Refused
+from ...errors import Error, InterfaceError, ProgrammingError, Refused
+from ...errors.facts import ExitCode
 from ...render.renderer import Renderer
 from ...sqltext.statement import Statement
 from ...wording import counted

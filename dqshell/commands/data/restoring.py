@@ -23,7 +23,8 @@ from ...cluster.readiness.application import wait_after_restore
 from ...driver import Session
 from ...driver.node.crashes import with_one_more_leader
 from ...driver.routing.member_releases import risk_of_another_database
-from ...errors import Error, ExitCode, InterfaceError, Interrupted, Refused
+from ...errors import Error, InterfaceError, Interrupted, Refused
+from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...output.question import confirm_for_database
 from ...sqltext.quoting import unquoted

@@ -19,7 +19,8 @@ from ...config.schema import number
 from ...driver.sessions.exactly_once.in_doubt import describe, settle_later
 from ...driver.sessions.exactly_once.journal import Doubt
 from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate
-from ...errors import ConfigurationError, Error, ExitCode, InterfaceError, Interrupted
+from ...errors import ConfigurationError, Error, InterfaceError, Interrupted
+from ...errors.facts import ExitCode
 from ...output.console import Cell
 from ...output.question import confirm_for_database
 from ...shell_command import exact_command
@@ -86,7 +87,7 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
     steps = [f"remove {counted(removed, 'session')}"] if removed else []
     before, after = {"selected": len(rows)}, {"selected": max(len(rows) - removed, 0)}
     text = f"{counted(removed, 'session') if console.is_for_a_person else removed} removed"
-    return CommandResult.change(text, steps=steps, dry_run=False, before=before, after=after).with_columns()
+    return CommandResult.change(text, steps=steps, dry_run=False, before=before, after=after)
 
 
 def _where_clause(expire: float | None, remove: str | None) -> str:

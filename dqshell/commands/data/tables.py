@@ -24,7 +24,8 @@ import click
 
 from ...config.schema import number
 from ...driver import Session
-from ...errors import ExitCode, InterfaceError
+from ...errors import InterfaceError
+from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...output.output_file import kind_of
 from ...output.progress import FileProgress, with_progress
@@ -504,22 +505,13 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
         books -               yes
         shop x.csv            no: it is a table of shop
         books x.csv           yes
-        library x.csv         if library is a known database: yes only if shop has a table "library"
     """
     if not words or not (words[-1] == "-" or exporting.is_file_name(words[-1])):
         return False
     without_database = 1 if has_source else 2  # the number of words in FILE or TABLE FILE, if no database is named
     if len(words) != without_database:
         return len(words) > without_database
-    if words[-1] == "-":
-        return True
-    if not call.database or words[0] == call.database:
-        return False
-    if has_source or not is_database(call, words[0]):
-        return True
-    # The first word is a known database. It is read as a table only if the configured database has such a table.
-    with call.session(call.database) as session:
-        return not session.is_missing() and TargetTable(session, words[0]).ordinary_columns() is not None
+    return words[-1] == "-" or (bool(call.database) and words[0] != call.database)
 
 
 def _check_last_word(

@@ -29,7 +29,8 @@ from ...driver.routing.cluster_cache import Databases, Remembered
 from ...driver.routing.from_settings import application_of, credentials, idle_limit, network_of, select, usable
 from ...driver.routing.lost_locks import LostLocks
 from ...driver.routing.network import SILENCE
-from ...errors import Cancelled, ConfigurationError, Error, InterfaceError, Refused
+from ...errors import ConfigurationError, Error, InterfaceError, Refused
+from ...errors.classes import Cancelled
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
 from ...shell_command import shell_command

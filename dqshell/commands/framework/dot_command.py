@@ -24,7 +24,7 @@ from click import Option
 
 from ...config.schema import FLAG
 from ...config.settings import ChosenSettings
-from ...driver import Session, Value
+from ...driver import Session
 from ...errors import InterfaceError, Refused
 from ...output.console import Console
 from ...output.recent import RecentStatements
@@ -33,6 +33,7 @@ from ...sql.failures import Failures, InputPosition
 from ...sql.parameters import Parameters
 from ...sql.switches import RunOptions
 from ...system.progress import ignore
+from ...wire.values import Value
 from ...wording import mistyped
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import VERBS, dot_option

@@ -13,7 +13,7 @@ from textwrap import indent
 
 import click
 
-from ...errors import EXIT_CODE_MEANINGS
+from ...errors.facts import EXIT_CODE_MEANINGS
 from ...manual import man_command
 from ...output.wrapping import wrapped
 from ...wording import listed

@@ -54,11 +54,11 @@ from ...cluster.status.quorum import Member, QuorumState, absences
 from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
-from ...driver import SPARE, VOTER, role_name
 from ...driver.routing.cluster_cache import Databases
-from ...errors import NoLeader, Refused, Unavailable
+from ...errors.classes import NoLeader, Refused, Unavailable
 from ...output.console import Console
 from ...output.question import confirm_plan
+from ...wire.messages import SPARE, VOTER, role_name
 from ...wording import joined, listed
 from .result import CommandResult, Row
 

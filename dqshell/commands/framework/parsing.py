@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from ...errors import Cancelled, Error, InterfaceError
+from ...errors import Error, InterfaceError
+from ...errors.classes import Cancelled
 from ...shell_command import shell_command
 from ...wording import did_you_mean, mistyped
 from .result import CommandResult

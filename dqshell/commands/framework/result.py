@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ...errors import ExitCode
+from ...errors.facts import ExitCode
 
 if TYPE_CHECKING:
     from ...output.console import Console
@@ -81,9 +81,6 @@ class CommandResult(NamedTuple):
 
     def with_exit_code(self, code: ExitCode) -> CommandResult:
         return self._replace(exit_code=code)
-
-    def with_columns(self, *columns: str) -> CommandResult:
-        return self._replace(columns=columns)
 
     def wrapped(self) -> CommandResult:
         return self._replace(wraps=True)

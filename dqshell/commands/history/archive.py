@@ -27,7 +27,8 @@ import click
 
 from ...applications import PLAIN, Application, by_name
 from ...config.schema import number
-from ...errors import ConfigurationError, Error, ExitCode, InterfaceError
+from ...errors import ConfigurationError, Error, InterfaceError
+from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...render.values import sanitize
 from ...shell_command import shell_command

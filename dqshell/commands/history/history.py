@@ -22,7 +22,8 @@ import click
 
 from ...applications import Application, by_name
 from ...config.schema import number
-from ...errors import Error, ExitCode, InterfaceError, ProgrammingError
+from ...errors import Error, InterfaceError, ProgrammingError
+from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...render.json_text import json_of
 from ...shell_command import shell_command

@@ -20,7 +20,9 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 
-from ...errors import Cancelled, Error, ExitCode, Interrupted, Partial, PartlyDone, Refused, partly_done
+from ...errors import Error, Interrupted, Refused
+from ...errors.classes import Cancelled, PartlyDone, partly_done
+from ...errors.facts import ExitCode, Partial
 from ...output.console import Console
 from ...output.question import confirm_for_database
 from ...sql.executor import check_reads

@@ -13,7 +13,8 @@ from itertools import groupby
 
 import click
 
-from ...errors import Error, ExitCode, InterfaceError
+from ...errors import Error, InterfaceError
+from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...output.steps import step_lines
 from ...shell_command import shell_command, writer

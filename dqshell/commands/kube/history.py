@@ -21,7 +21,8 @@ from typing import Any
 import click
 
 from ...config.schema import number
-from ...errors import ExitCode, InterfaceError
+from ...errors import InterfaceError
+from ...errors.facts import ExitCode
 from ...output.console import Console, safe
 from ...output.wrapping import wrapped
 from ...shell_command import shell_command

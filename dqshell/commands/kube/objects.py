@@ -14,7 +14,8 @@ from time import time
 
 import click
 
-from ...errors import DataError, Error, ExitCode, InterfaceError
+from ...errors import DataError, Error, InterfaceError
+from ...errors.facts import ExitCode
 from ...output.console import Cell, Console
 from ...shell_command import shell_command
 from ...tools.kube import printing

@@ -22,7 +22,8 @@ from typing import Any
 import click
 
 from ...config.schema import number
-from ...errors import ExitCode, InterfaceError
+from ...errors import InterfaceError
+from ...errors.facts import ExitCode
 from ...output.console import Cell, Console
 from ...output.wrapping import wrapped
 from ...tools.kube import printing
@@ -30,9 +31,8 @@ from ...tools.kube.contents import ValueFindings, read_contents
 from ...tools.kube.kine import NewestRow
 from ...tools.kube.resources import split
 from ...tools.kube.usage import MAX_SHOWN_KEYS, SpaceUsed, Usage, measure_usage
-from ...tools.kube.values import short_size
 from ...tools.kube.verdict import MAX_SINGLE_FINDINGS, KubeVerdict, judge
-from ...wording import counted, listed, on_one_line
+from ...wording import counted, listed, on_one_line, readable_size
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, ValueKind
@@ -177,8 +177,8 @@ def _summary(usage: Usage) -> list[str]:
         rate = f"{usage.rate:,.1f} writes a second"
     lines = [
         f"{counted(total.objects, 'object')} in {counted(total.rows, 'row')}, {counted(usage.gap_rows, 'gap row')}",
-        f"{short_size(usage.size)}: {short_size(usage.current)} current values, "
-        f"{short_size(total.bytes - usage.current)} earlier ones, {short_size(usage.free)} free pages",
+        f"{readable_size(usage.size)}: {readable_size(usage.current)} current values, "
+        f"{readable_size(total.bytes - usage.current)} earlier ones, {readable_size(usage.free)} free pages",
     ]
     if compaction.revision:
         lines += [f"revision {compaction.revision}; {compaction}", rate]
@@ -240,11 +240,11 @@ def _tables(usage: Usage, most: int) -> list[list[tuple[str, str, str, str]]]:
             busiest = max(shares, key=lambda name: shares[name].rows)
             shown[busiest] = shares[busiest]
         rows = [
-            (name, f"{share.objects:,}", f"{share.rows:,}", short_size(share.bytes)) for name, share in shown.items()
+            (name, f"{share.objects:,}", f"{share.rows:,}", readable_size(share.bytes)) for name, share in shown.items()
         ]
         tables.append([(title, "objects", "rows", "size"), *rows])
     for title, heads in (("key, by rows", usage.busiest), ("key, by size", usage.largest)):
-        rows = [(str(split(head.name)), "", f"{head.rows:,}", short_size(head.bytes)) for head in heads[:most]]
+        rows = [(str(split(head.name)), "", f"{head.rows:,}", readable_size(head.bytes)) for head in heads[:most]]
         tables.append([(title, "", "rows", "size"), *rows])
     writers = usage.activity.writers
     rows = [(name, "", f"{count:,}", f"{count / writers.total():.0%}") for name, count in writers.most_common(most)]

@@ -11,8 +11,8 @@ from inspect import getdoc
 
 import click
 
-from ...errors import InterfaceError, known_codes, meanings_of
-from ...errors.server_codes import about_condition, name_of
+from ...errors import InterfaceError
+from ...errors.server_codes import about_condition, known_codes, meanings_of, name_of
 from ...output.wrapping import wrapped
 from ..framework import parsing
 from ..framework.call import Call

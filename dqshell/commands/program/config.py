@@ -15,7 +15,8 @@ from ...config.profiles import AccessDenied, NotInstalled, Profile
 from ...config.schema import CLUSTER, SHELL, Setting, SettingKey
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import described
-from ...errors import ConfigurationError, ExitCode
+from ...errors import ConfigurationError
+from ...errors.facts import ExitCode
 from ...output.fitting import aligned
 from ...shell_command import shell_command
 from ..framework.call import Call

@@ -17,7 +17,8 @@ from ...cluster.status.health import GREEN
 from ...cluster.status.lookup import probe_all_nodes
 from ...config import settings
 from ...driver.routing.reply import are_compiled
-from ...errors import ConfigurationError, Error, ExitCode, Interrupted
+from ...errors import ConfigurationError, Error, Interrupted
+from ...errors.facts import ExitCode
 from ...monitoring.examination import Examination, gather
 from ...monitoring.scope import CheckScope
 from ...output.fitting import aligned

@@ -14,11 +14,11 @@ import click
 from ...cluster.status.target import Target
 from ...config.sandbox import default_directory, sandbox_command
 from ...config.schema import number
-from ...driver import role_name
 from ...errors import InterfaceError, Refused
 from ...sandbox.local import Sandbox
 from ...shell_command import exact_command, shell_command
 from ...system import directories
+from ...wire.messages import role_name
 from ...wording import counted
 from ..framework.call import Call
 from ..framework.catalog import COMMANDS as PROGRAM_COMMANDS

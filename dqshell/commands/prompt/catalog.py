@@ -11,7 +11,8 @@ from collections.abc import Sequence
 
 from click import Option
 
-from ...errors import EXIT_CODE_MEANINGS, Error, ExitCode
+from ...errors import Error
+from ...errors.facts import EXIT_CODE_MEANINGS, ExitCode
 from ..framework.call import run_at_prompt
 from ..framework.catalog import COMMANDS as PROGRAM_COMMANDS
 from ..framework.catalog import CommandEntry, split

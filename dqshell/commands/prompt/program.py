@@ -10,7 +10,8 @@ from __future__ import annotations
 from functools import partial
 from io import BufferedReader
 
-from ...errors import Cancelled, Error, InterfaceError
+from ...errors import Error, InterfaceError
+from ...errors.classes import Cancelled
 from ...sql.script import is_complete
 from ...sql.script_file import open_script
 from ...system import clock

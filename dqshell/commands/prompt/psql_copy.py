@@ -16,7 +16,8 @@ import re
 from contextlib import nullcontext
 
 from ...driver.bulk.insert import MAX_BATCH_BYTES
-from ...errors import Cancelled, Error, InterfaceError, Interrupted, Refused, interrupted_behind
+from ...errors import Error, InterfaceError, Interrupted, Refused
+from ...errors.classes import Cancelled, interrupted_behind
 from ...output.console import Console
 from ...output.output_file import OutputFile
 from ...render.literals import identifier

@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 
 from ...config.settings import Preferences
-from ...errors import InterfaceError, reason_of
+from ...errors.classes import InterfaceError, reason_of
 from ...output.recent import RecentStatement
 from ...render.literals import expression
 from ...sqltext.parameters import parameters

@@ -16,10 +16,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from time import strftime
 
-from ...driver import Value
 from ...driver.sessions.retry_rule import Attempts
-from ...errors import Cancelled, Error, ExitCode, InterfaceError, Interrupted, NoLeader, Refused
+from ...errors import Error, InterfaceError, Interrupted, NoLeader, Refused
+from ...errors.classes import Cancelled
+from ...errors.facts import ExitCode
 from ...system import clock
+from ...wire.values import Value
 from ..framework.dot_command import Shell
 
 

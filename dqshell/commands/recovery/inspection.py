@@ -15,11 +15,10 @@ from collections.abc import Iterator, Sequence
 
 import click
 
-from ...driver import ROLE_NAMES
 from ...driver.routing.advice.conflicts import HOW_TO_CHOOSE
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
-from ...errors import ExitCode
+from ...errors.facts import ExitCode
 from ...output.console import Cell, Fields
 from ...output.wrapping import between_words, wrapped
 from ...sandbox.node import installed_version
@@ -31,6 +30,7 @@ from ...tools.recovery.data_places import find_data
 from ...tools.recovery.diagnosis import Diagnosis
 from ...tools.recovery.inspect import Inspection, compare, has_several_voters, newest_of
 from ...tools.recovery.inspect import inspect as read
+from ...wire.messages import ROLE_NAMES
 from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import data_options, output_options

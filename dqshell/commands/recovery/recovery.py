@@ -42,7 +42,7 @@ from ...applications import PLAIN
 from ...driver import ServerInfo
 from ...driver.routing.advice.absent import run_health_on
 from ...driver.transport.dial import check_address
-from ...errors import InterfaceError, Refused, reason_of
+from ...errors.classes import InterfaceError, Refused, reason_of
 from ...output.console import Console
 from ...output.steps import step_lines
 from ...sandbox.node import installed_version

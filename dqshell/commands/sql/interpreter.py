@@ -21,23 +21,12 @@ from typing import TYPE_CHECKING, BinaryIO
 
 from ...config.schema import CLUSTER
 from ...config.settings import ChosenSettings
-from ...driver import Session, Value
+from ...driver import Session
 from ...driver.sessions.transaction import Stage
-from ...errors import (
-    Cancelled,
-    Effect,
-    Error,
-    ExitCode,
-    InterfaceError,
-    Interrupted,
-    Outcome,
-    ProgrammingError,
-    Refused,
-    interrupted,
-    interrupted_behind,
-    unforeseen,
-)
-from ...errors.facts import CUT_SHORT
+from ...errors import Error, InterfaceError, Interrupted, Outcome, ProgrammingError, Refused
+from ...errors.bugs import unforeseen
+from ...errors.classes import Cancelled, interrupted, interrupted_behind
+from ...errors.facts import CUT_SHORT, Effect, ExitCode
 from ...output.console import Console, Declined, SeenEnough
 from ...output.report import InputPlace
 from ...sql.executor import Executor, check_reads
@@ -50,6 +39,7 @@ from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import COMMIT, Statement
 from ...system.environment import OutputFailed
 from ...system.interrupts import forget, times_interrupted
+from ...wire.values import Value
 from ..framework.call import Quit
 from .kubernetes import KubernetesGuard, Page, labels
 from .resuming import ResumeTracker

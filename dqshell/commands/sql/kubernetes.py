@@ -17,13 +17,15 @@ from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from ...driver import Session, Value
-from ...errors import Error, ReadCutOff
+from ...driver import Session
+from ...errors import Error
+from ...errors.classes import ReadCutOff
 from ...output.console import Console
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import BEGIN, Statement
 from ...sqltext.target import DEFINING_VERBS
 from ...sqltext.tokens import tokens
+from ...wire.values import Value
 
 if TYPE_CHECKING:
     from ...tools.kube.guards import Danger

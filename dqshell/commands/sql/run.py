@@ -38,9 +38,12 @@ from typing import TYPE_CHECKING
 
 import click
 
-from ...driver import Search, Session
+from ...driver import Session
 from ...driver.routing.databases import look_up
-from ...errors import Cancelled, ConfigurationError, Error, ExitCode
+from ...driver.routing.leader import Search
+from ...errors import ConfigurationError, Error
+from ...errors.classes import Cancelled
+from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...output.report import shortened
 from ...shell_command import shell_command

@@ -19,7 +19,8 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Any
 
-from ...errors import DataError, Error, IntegrityError, LocalProtocolError, ProgrammingError
+from ...errors import DataError, Error, IntegrityError, ProgrammingError
+from ...errors.classes import LocalProtocolError
 from ...sqltext.statement import Statement
 from ...wire.messages import Result
 from ...wire.values import Value

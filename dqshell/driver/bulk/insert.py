@@ -30,7 +30,9 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import chain
 
-from ...errors import Effect, Error, IntegrityError, OutcomeUnknown, ProgrammingError, ReadCutOff, TransactionLost
+from ...errors import Error, IntegrityError, OutcomeUnknown, ProgrammingError, TransactionLost
+from ...errors.classes import ReadCutOff
+from ...errors.facts import Effect
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session

@@ -26,10 +26,9 @@ from contextlib import contextmanager, suppress
 from functools import partial, wraps
 from typing import TYPE_CHECKING, Concatenate, ParamSpec, TypeVar
 
-from ...errors import (
+from ...errors.classes import (
     Busy,
     ConnectionLost,
-    Effect,
     InterfaceError,
     LocalProtocolError,
     NoAnswer,
@@ -40,15 +39,16 @@ from ...errors import (
     ProgrammingError,
     RemoteProtocolError,
     TimedOut,
-    from_failure,
 )
+from ...errors.facts import Effect
+from ...errors.server_codes import from_failure
 from ...errors.short_form import with_mismatch
 from ...system import clock
 from ...system.deadline import Deadline
 from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
 from ...wire.rows import Page, RowDecoder, Rows
-from ...wire.values import Params, Value
+from ...wire.values import Params
 from ..transport.dial import Dial, dial
 from ..transport.stream import Stream
 from .exchange import Exchange, Patience, current_trace
@@ -107,16 +107,8 @@ class Connection(Exchange, ABC):
     known to lead.
 
     The methods that run SQL take a `reply_timeout`, which decides how long to wait for each part of the answer; without
-    one, each may take `timeout` seconds. The attribute of that name applies where none is given; `patience` is its old
-    name.
+    one, each may take `timeout` seconds. The attribute of that name applies where none is given.
     """
-
-    # Programs of earlier releases may use these. They have no effect, because `cleanup` handles unread results.
-    linger = 0.0
-    was_cut = False
-
-    def waiting(self, message: str) -> None:
-        """Do nothing."""
 
     def __init__(self, stream: Stream, address: str, timeout: float = 5.0) -> None:
         super().__init__(stream, address, timeout)
@@ -125,7 +117,7 @@ class Connection(Exchange, ABC):
         self.release: object = None  # the range of dqlite releases that the node may run, cached by quirks/releases.py
         self.dial: Dial = dial
         self.find_loss: Callable[[str, Awaited], str] | None = None  # see `_inquiry`
-        self._prepared: dict[int, str] = {}  # the SQL of statements that are not finalized, by their ids
+        self._prepared: set[int] = set()  # the ids of the statements that are not finalized
         self._room = 0  # the size of the largest answer that `make_room` has asked for
         self._kept: dict[str, messages.Stmt] = {}  # the prepared statements of `exec_again`, by their SQL
         self._decoder = RowDecoder()
@@ -156,24 +148,6 @@ class Connection(Exchange, ABC):
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    @property
-    def patience(self) -> Patience | None:
-        """The old name of `reply_timeout`."""
-        return self.reply_timeout
-
-    @patience.setter
-    def patience(self, timeout: Patience | None) -> None:
-        self.reply_timeout = timeout
-
-    @property
-    def witness(self) -> Callable[[str, Awaited], str] | None:
-        """The old name of `find_loss`."""
-        return self.find_loss
-
-    @witness.setter
-    def witness(self, find_loss: Callable[[str, Awaited], str] | None) -> None:
-        self.find_loss = find_loss
 
     @property
     def database(self) -> str | None:
@@ -307,13 +281,6 @@ class Connection(Exchange, ABC):
             self._ahead.extend(behind)
         return self._rows(sql, reply_timeout)
 
-    def _queries_among(self, requests: Iterable[messages.Request]) -> Iterator[str]:
-        for request in requests:
-            if isinstance(request, messages.QuerySql):
-                yield request.sql
-            elif isinstance(request, messages.Query):
-                yield self._prepared.get(request.stmt, "")
-
     def arrived(self, queries: Iterable[str]) -> Iterator[tuple[list[str], Page]]:
         """The columns and rows of these queries, which were sent in advance, as far as they are here already.
 
@@ -350,7 +317,7 @@ class Connection(Exchange, ABC):
         reply_timeout = reply_timeout or self.reply_timeout
         request = messages.Prepare(0, sql)
         prepared = self._expect(messages.Stmt, request, kind="prepare", statement=sql, reply_timeout=reply_timeout)
-        self._prepared[prepared.id] = sql
+        self._prepared.add(prepared.id)
         return prepared
 
     def exec_prepared(
@@ -375,19 +342,10 @@ class Connection(Exchange, ABC):
             prepared = self._kept[sql] = self.prepare(sql, reply_timeout)
         return self.exec_prepared(prepared, params, sql, meanwhile, reply_timeout)
 
-    @_waits_for_checkpoint
-    def query_prepared(self, prepared: messages.Stmt, params: Sequence[Value] = (), sql: str = "") -> Rows:
-        """Run a prepared statement that returns rows."""
-        self._check_prepared(prepared)
-        request = messages.encode_prepared(messages.Query, prepared.db, prepared.id, params)
-        make_room(self, [self._prepared[prepared.id]])
-        self._send(request, self.reply_timeout, has_queries=True)
-        return self._rows(sql, self.reply_timeout)
-
     def finalize(self, prepared: messages.Stmt) -> None:
         """Forget a prepared statement."""
         self._check_prepared(prepared)
-        del self._prepared[prepared.id]
+        self._prepared.remove(prepared.id)
         self._expect(messages.Empty, messages.Finalize(prepared.db, prepared.id))
 
     def _check_prepared(self, prepared: messages.Stmt) -> None:
@@ -435,7 +393,7 @@ class Connection(Exchange, ABC):
     def ask(self, request: messages.Request, schema: int = 0) -> messages.Response:
         """Send any request with any schema byte, and return the response unchanged, even a Failure. Used for
         probing. The files of a dump are discarded."""
-        make_room(self, self._queries_among([request]))
+        make_room(self, _queries_among([request]))
         self._send(messages.encode(request, schema), None, only_asks=self._only_asks(request))
         frame = self._only_frame(None)
         if isinstance(frame, FilesStart):
@@ -455,7 +413,7 @@ class Connection(Exchange, ABC):
         encoded = [messages.encode(request, schema) for request, schema in requests]
         if [*self._ahead][: len(encoded)] == encoded:
             return  # they were foreseen before
-        queries = list(self._queries_among(request for request, _ in requests))
+        queries = _queries_among(request for request, _ in requests)
         if self._database is None and any(map(room_for, queries)):
             return  # room can be made only after the database is opened
         make_room(self, queries)
@@ -633,3 +591,7 @@ def make_room(
         with suppress(ProgrammingError):
             connection.query(long_syntax_error(room), reply_timeout=reply_timeout)
         connection._room = room
+
+
+def _queries_among(requests: Iterable[messages.Request]) -> list[str]:
+    return [request.sql for request in requests if isinstance(request, messages.QuerySql)]

@@ -19,7 +19,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
 
-from ...errors import ConnectionDropped, ConnectionLost, Error, NoAnswer, NodeUnreachable, NotSent, ReadCutOff
+from ...errors import Error, NodeUnreachable
+from ...errors.classes import ConnectionDropped, ConnectionLost, NoAnswer, NotSent, ReadCutOff
 from ...shell_command import shell_command
 
 _Answer = TypeVar("_Answer")

@@ -25,7 +25,8 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from threading import Event, Lock
 
-from ...errors import Cancelled, ConnectionLost, Error, Interrupted, NoAnswer
+from ...errors import Error, Interrupted
+from ...errors.classes import Cancelled, ConnectionLost, NoAnswer
 from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
 from ...system import clock
 from ...system.interrupts import note

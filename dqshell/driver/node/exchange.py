@@ -25,16 +25,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 from weakref import WeakSet
 
-from ...errors import (
-    ConnectionDropped,
-    ConnectionLost,
-    Error,
-    InterfaceError,
-    NoAnswer,
-    NotSent,
-    RemoteProtocolError,
-    reason_of,
-)
+from ...errors import Error, InterfaceError
+from ...errors.classes import ConnectionDropped, ConnectionLost, NoAnswer, NotSent, RemoteProtocolError, reason_of
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted

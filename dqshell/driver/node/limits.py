@@ -17,7 +17,7 @@ def patience(wait: float, step: float) -> float:
     return wait if wait >= _MIN_LIMIT_SECONDS else max(wait, step)
 
 
-@dataclass(eq=False)  # without slots, so that an older pickle gets the defaults of newer fields
+@dataclass(eq=False)
 class Limits:
     """Time limits in seconds.
 

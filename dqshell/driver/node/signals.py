@@ -21,7 +21,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from ...errors import Cancelled, Error, Interrupted, Outcome, bugs
+from ...errors import Error, Interrupted, Outcome, bugs
+from ...errors.classes import Cancelled
 
 
 def is_from_program(error: BaseException) -> bool:

@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ...errors import ConnectionDropped
+from ...errors.classes import ConnectionDropped
 from ...system import clock
 from ...system.threads import Inbox
 from ..transport.tcp import Tcp

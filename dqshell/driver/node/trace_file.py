@@ -15,7 +15,7 @@ from functools import cache
 from itertools import count
 
 from ... import __version__
-from ...errors import reason_of
+from ...errors.classes import reason_of
 from .listener import Listener
 
 

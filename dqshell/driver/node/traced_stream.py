@@ -17,7 +17,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from ...errors import RemoteProtocolError, reason_of
+from ...errors.classes import RemoteProtocolError, reason_of
 from ...system import clock
 from ...wire.framing import HANDSHAKE, HEADER, FilesStart, Frame, FrameReader
 from ..transport.stream import Stream

@@ -283,10 +283,6 @@ class Connection:
         finally:
             lock.release()
 
-    def discard(self, rows: Unfetched) -> None:
-        """Give up rows that `run` has returned."""
-        rows.discard()
-
     def run(self, statement: Statement, values: Any = (), may_begin: bool = True) -> tuple[Result, Unfetched | None]:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
         lock = self._take_turn()  # as in `prepared`, whose generator would slow each statement down

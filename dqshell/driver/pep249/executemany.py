@@ -17,17 +17,9 @@ from contextlib import suppress
 from itertools import chain, islice
 from typing import Any
 
-from ...errors import (
-    Effect,
-    Error,
-    LocalProtocolError,
-    NotApplied,
-    OperationalError,
-    Outcome,
-    Partial,
-    PartlyDone,
-    ProgrammingError,
-)
+from ...errors import Error, NotApplied, OperationalError, Outcome, ProgrammingError
+from ...errors.classes import LocalProtocolError, PartlyDone
+from ...errors.facts import Effect, Partial
 from ...sqltext.counters import counters_called
 from ...sqltext.inserts import ParameterRow, parameter_row
 from ...sqltext.statement import Statement

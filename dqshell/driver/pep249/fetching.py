@@ -14,7 +14,8 @@ from functools import lru_cache, partial
 from itertools import chain
 from typing import Any, NoReturn
 
-from ...errors import Abandoned, Error, Interrupted, ReadCutOff
+from ...errors import Abandoned, Error, Interrupted
+from ...errors.classes import ReadCutOff
 from ...sqltext.quoting import quoted
 from ...wire.rows import Page
 from ...wire.values import Value

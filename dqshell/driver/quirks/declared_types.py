@@ -33,7 +33,7 @@ from functools import partial
 from itertools import islice, takewhile
 from typing import TYPE_CHECKING
 
-from ...errors import DatabaseError, LocalProtocolError, ProgrammingError
+from ...errors.classes import DatabaseError, LocalProtocolError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement

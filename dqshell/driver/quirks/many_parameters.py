@@ -17,7 +17,7 @@ import logging
 from collections.abc import Callable, Iterator, Sequence
 from math import copysign, isfinite, isinf, isnan
 
-from ...errors import LocalProtocolError
+from ...errors.classes import LocalProtocolError
 from ...sqltext.parameters import parameters
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.tokens import Token, read_tokens

@@ -26,7 +26,8 @@ import logging
 from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 
-from ...errors import DatabaseError, Effect, IntegrityError, ProgrammingError
+from ...errors import DatabaseError, IntegrityError, ProgrammingError
+from ...errors.facts import Effect
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import tokens

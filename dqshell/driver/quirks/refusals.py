@@ -14,7 +14,7 @@ from __future__ import annotations
 import logging
 from itertools import islice
 
-from ...errors import EndangersServer
+from ...errors.classes import EndangersServer
 from ...shell_command import exact_command, shell_command
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement

@@ -14,7 +14,7 @@ from __future__ import annotations
 import logging
 import re
 
-from ...errors import DataError, EndangersServer
+from ...errors.classes import DataError, EndangersServer
 from ...sqltext.quoting import unquoted
 from ...sqltext.tokens import tokens
 from ...wire.values import Value

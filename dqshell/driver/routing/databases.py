@@ -23,7 +23,7 @@ from binascii import crc32
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, closing
 
-from ...errors import Abandoned, ConnectionLost, DatabaseError, Interrupted, NoAnswer, NotSent, ProgrammingError
+from ...errors.classes import Abandoned, ConnectionLost, DatabaseError, Interrupted, NoAnswer, NotSent, ProgrammingError
 from ...system.deadline import Deadline
 from ...wire.messages import SPARE, STANDBY, Failure, Open, QuerySql, ServerInfo
 from ..node.connection import Connection

@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ...errors import (
+from ...errors.classes import (
     ConnectionDropped,
     ConnectionLost,
     DatabaseError,

@@ -15,7 +15,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from ...errors import EndangersServer, Error
+from ...errors import Error
+from ...errors.classes import EndangersServer
 from ...sqltext.statement import Statement
 from ...system.deadline import Deadline
 from ...system.threads import Inbox

@@ -47,15 +47,6 @@ class Network:
         self.lost_locks = LostLocks()
         self.via = Via()  # the tunnels that `dial` uses, for hints
 
-    @property
-    def product(self) -> Application | None:
-        """An alias of `application`, which released versions had under this name."""
-        return self.application
-
-    @product.setter
-    def product(self, application: Application | None) -> None:
-        self.application = application
-
     def brief(self, seconds: float) -> float:
         """The timeout for a short step: at most `seconds`, unless the user has given a timeout, which then applies."""
         return self.timeout if self.is_timeout_given else min(self.timeout, seconds)

@@ -18,7 +18,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from ...errors import Error, NoAnswer, NodeUnreachable
+from ...errors import Error, NodeUnreachable
+from ...errors.classes import NoAnswer
 from ...sqltext.statement import Statement
 from ...system import clock
 from ...system.deadline import Deadline

@@ -16,7 +16,7 @@ import logging
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ...errors import GOES_ON, NoAnswer, TimedOut
+from ...errors.classes import GOES_ON, NoAnswer, TimedOut
 from ...system import clock
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value

@@ -30,7 +30,8 @@ from threading import Lock, RLock
 from typing import TYPE_CHECKING
 from weakref import WeakSet
 
-from ...errors import Cancelled, Error, Interrupted, reason_of
+from ...errors import Error, Interrupted
+from ...errors.classes import Cancelled, reason_of
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import note

@@ -7,7 +7,7 @@ statement. That costs two round trips, which only the prompt pays, and only on a
 
 from __future__ import annotations
 
-from ...errors import Cancelled, DatabaseError
+from ...errors.classes import Cancelled, DatabaseError
 from ...sqltext.quoting import text_literal
 from ...sqltext.statement import Statement
 from ...system.interrupts import note

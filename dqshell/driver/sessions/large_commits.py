@@ -39,17 +39,14 @@ from ...errors import (
     Busy,
     DatabaseError,
     Error,
-    LeadershipLost,
     NotApplied,
-    NotSent,
     Outcome,
     OutcomeUnknown,
     ProgrammingError,
     Refused,
-    RowsYielded,
-    StoppedByServer,
     TimedOut,
 )
+from ...errors.classes import LeadershipLost, NotSent, RowsYielded, StoppedByServer
 from ...shell_command import shell_command
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...sqltext.tokens import terminated

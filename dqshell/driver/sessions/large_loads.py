@@ -18,7 +18,9 @@ import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ...errors import DatabaseError, Error, ExitCode, NotLeader, TimedOut
+from ...errors import DatabaseError, Error, TimedOut
+from ...errors.classes import NotLeader
+from ...errors.facts import ExitCode
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.threads import ask_all

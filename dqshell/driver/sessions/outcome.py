@@ -16,13 +16,12 @@ from __future__ import annotations
 
 import logging
 
-from ...errors import (
+from ...errors.classes import (
     Busy,
     BusySnapshot,
     ConnectionDropped,
     ConnectionLost,
     DatabaseError,
-    Effect,
     LeadershipLost,
     NoAnswer,
     NotApplied,
@@ -35,6 +34,7 @@ from ...errors import (
     TimedOut,
     TransactionLost,
 )
+from ...errors.facts import Effect
 from ...sqltext.statement import BEGIN, Statement
 from ...system import clock
 from ..node.crashes import may_ask_another

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from ...errors import Cancelled, DatabaseError, NotLeader, ProgrammingError, interrupted
+from ...errors.classes import Cancelled, DatabaseError, NotLeader, ProgrammingError, interrupted
 from ...sqltext.statement import ROLLBACK, Statement
 from ...wire.messages import ExecSql, QuerySql
 from ..node.connection import Connection, Unsent

@@ -31,7 +31,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ...errors import ConnectionDropped, DatabaseError, Error, NoAnswer, NoLeader, NotSent, Refused, TimedOut
+from ...errors import DatabaseError, Error, NoLeader, Refused, TimedOut
+from ...errors.classes import ConnectionDropped, NoAnswer, NotSent
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
 from ...wire.rows import Page

@@ -24,19 +24,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
-from ...errors import (
-    Busy,
-    DatabaseError,
-    Effect,
-    Error,
-    NoLeader,
-    NotApplied,
-    ProgrammingError,
-    ReadCutOff,
-    TimedOut,
-    TransactionLost,
-    interrupted_behind,
-)
+from ...errors import Busy, DatabaseError, Error, NoLeader, NotApplied, ProgrammingError, TimedOut, TransactionLost
+from ...errors.classes import ReadCutOff, interrupted_behind
+from ...errors.facts import Effect
 from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT
 from ...system import clock
 from ...system.interrupts import raise_if_interrupted

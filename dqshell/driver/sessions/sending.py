@@ -20,7 +20,7 @@ from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ...errors import (
+from ...errors.classes import (
     Busy,
     ConnectionLost,
     DatabaseError,

@@ -24,7 +24,8 @@ from functools import partial
 from os import getpid
 from typing import TYPE_CHECKING
 
-from ...errors import DatabaseError, Error, Outdated, Refused, interrupted
+from ...errors import DatabaseError, Error, Outdated, Refused
+from ...errors.classes import interrupted
 from ...sqltext.statement import BEGIN, Statement, parsed
 from ...sqltext.tokens import spans
 from ...system.deadline import Deadline
@@ -48,7 +49,6 @@ from .idle_timeout import IdleTransaction
 from .run import Run
 from .sending import Sender
 from .state import State
-from .temporary import TemporaryObjects
 
 if TYPE_CHECKING:
     from .exactly_once.journal import Journal
@@ -197,11 +197,6 @@ class Session:
     def addresses(self) -> list[str]:
         """The addresses of all known nodes."""
         return self._state.link.addresses
-
-    @property
-    def belongings(self) -> TemporaryObjects:
-        """The old name of `temporary`."""
-        return self.temporary
 
     @property
     def exactly_once(self) -> bool:
@@ -451,9 +446,6 @@ class Session:
     def holds_snapshot(self) -> bool:
         """Whether a transaction is open that has only read, on a release that may crash if others write meanwhile."""
         return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
-
-    def freeze(self, plan: object) -> None:
-        """Do nothing. It is kept for earlier programs, which run their queries themselves when it returns None."""
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""

@@ -22,11 +22,9 @@ import logging
 from typing import TypeVar
 
 from ...errors import (
-    GOES_ON,
     Abandoned,
     Busy,
     DatabaseError,
-    Effect,
     Error,
     IntegrityError,
     NotApplied,
@@ -37,11 +35,10 @@ from ...errors import (
     ProgrammingError,
     TimedOut,
     TransactionLost,
-    how_to_find_out,
-    interrupted,
-    unforeseen,
 )
-from ...errors.classes import ANSWERS_NOTHING
+from ...errors.bugs import unforeseen
+from ...errors.classes import ANSWERS_NOTHING, GOES_ON, how_to_find_out, interrupted
+from ...errors.facts import Effect
 from ...shell_command import shell_command
 from ...sqltext.statement import ROLLBACK
 from ..node.connection import Connection

@@ -15,7 +15,7 @@ import logging
 from collections.abc import Callable
 from functools import partial
 
-from ...errors import Cancelled, DatabaseError, NotSent
+from ...errors.classes import Cancelled, DatabaseError, NotSent
 from ...system import clock
 from ...system.interrupts import note, raise_if_interrupted
 from ...wire.messages import Cluster, Leader, QuerySql

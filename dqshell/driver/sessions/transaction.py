@@ -22,7 +22,8 @@ from __future__ import annotations
 
 from enum import Enum, IntEnum, auto
 
-from ...errors import Effect, TransactionLost
+from ...errors import TransactionLost
+from ...errors.facts import Effect
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
 from ...system import clock
@@ -352,21 +353,6 @@ class Transaction:
     def _is_outermost_release(self, statement: Statement) -> bool:
         name = statement.savepoint
         return statement.control == RELEASE and name in self._savepoints and self._position(name) == 0
-
-    # Kept for programs of earlier releases. Nothing sets or reads the first two any more.
-
-    rewrites = False
-    only_adds_to: str | None = None
-
-    @property
-    def has_read(self) -> bool:
-        """Whether it may hold a snapshot."""
-        return self.is_open and self.lock is not Lock.NONE
-
-    def acknowledged(self, connected: bool) -> None:
-        """The user knows that the transaction is lost."""
-        self._is_connected = connected
-        self.ended()
 
 
 def _ends_with_rollback(statement: Statement) -> bool:

@@ -16,7 +16,7 @@ from ...errors import ConfigurationError
 from .dial import Dial, Tls, dial
 from .via import Via
 
-__all__ = ["TRANSPORTS", "Tls", "Via", "dialer"]
+__all__ = ["Tls", "Via", "dialer"]
 
 
 def dialer(

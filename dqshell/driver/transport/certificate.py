@@ -13,7 +13,7 @@ import socket
 import time
 from collections.abc import Iterator
 
-from ...errors import ConfigurationError, reason_of
+from ...errors.classes import ConfigurationError, reason_of
 from ...system import small_files
 
 _BEGIN = "-----BEGIN CERTIFICATE-----"

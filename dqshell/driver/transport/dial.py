@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from select import POLLOUT
 from typing import Any
 
-from ...errors import ConfigurationError, InterfaceError, NodeUnreachable, reason_of
+from ...errors.classes import ConfigurationError, InterfaceError, NodeUnreachable, reason_of
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.threads import Inbox

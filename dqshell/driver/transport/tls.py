@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from select import POLLIN, POLLOUT
 
-from ...errors import ConfigurationError, NodeUnreachable, reason_of
+from ...errors.classes import ConfigurationError, NodeUnreachable, reason_of
 from ...errors.short_form import Mismatch, with_mismatch
 from ...system import clock, small_files
 from . import certificate

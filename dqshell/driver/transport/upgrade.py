@@ -11,7 +11,7 @@ import logging
 import re
 from collections.abc import Callable, Mapping, Sequence
 
-from ...errors import NoAnswer, NodeUnreachable, reason_of
+from ...errors.classes import NoAnswer, NodeUnreachable, reason_of
 from ...errors.short_form import Mismatch, with_mismatch
 from ...system import clock
 from .certificate import visible

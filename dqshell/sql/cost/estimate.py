@@ -18,13 +18,13 @@ from collections.abc import Sequence
 from math import isfinite
 from typing import NamedTuple
 
-from ...driver import Value
 from ...sqltext.parameters import with_literals
 from ...sqltext.quoting import text_literal
 from ...sqltext.reading_part import reading_part
 from ...sqltext.statement import Statement
 from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
+from ...wire.values import Value
 from .catalog import Catalog, Queries
 from .loops import is_lookup
 from .nests import CostModel

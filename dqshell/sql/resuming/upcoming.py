@@ -17,7 +17,8 @@ from collections import deque
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ...errors import Cancelled, Error
+from ...errors import Error
+from ...errors.classes import Cancelled
 from ..script import Item, Script
 
 _MAX_BYTES_AHEAD = 16 << 20

@@ -14,7 +14,8 @@ import hashlib
 import os
 from contextlib import suppress
 
-from ...errors import Cancelled, Error
+from ...errors import Error
+from ...errors.classes import Cancelled
 from ...system import directories, state_file
 from ...system.interrupts import note
 

@@ -22,7 +22,9 @@ from collections.abc import Sequence
 from functools import partial
 
 from ...driver.sessions.large_loads import LoadStopped
-from ...errors import Abandoned, Cancelled, Error, ExitCode, Interrupted, Outcome
+from ...errors import Abandoned, Error, Interrupted, Outcome
+from ...errors.classes import Cancelled
+from ...errors.facts import ExitCode
 from ...sqltext.quoting import fold
 from .filling import SharedBatch
 from .loading import BackupLoader

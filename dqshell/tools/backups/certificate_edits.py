@@ -20,9 +20,9 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import count
 
 from ...applications.facts import IdentityColumns, TrustTable
-from ...driver import Value
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import ForeignKey
+from ...wire.values import Value
 from .member_edits import Edit
 from .roster import Pair, Roster, Row, TrustEntry
 from .sqlite_file import SqliteFile

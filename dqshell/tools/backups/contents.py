@@ -18,13 +18,13 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ...driver import Value
 from ...driver.bulk.batch import most_rows
 from ...driver.quirks.typed_values import Fitted, needs_fitting
 from ...errors import DataError, Error
 from ...sqltext.quoting import quoted, text_literal, unquoted
 from ...sqltext.schema import Column
 from ...system.progress import ReportProgress
+from ...wire.values import Value
 from .sqlite_file import FileTable, SqliteFile
 
 UTF8 = "UTF-8"

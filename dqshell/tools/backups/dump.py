@@ -41,21 +41,8 @@ from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import names_at, which_databases
 from ...driver.routing.databases import apply_log, found_by, may_confuse
 from ...driver.routing.stale_reads import Voters
-from ...errors import (
-    Abandoned,
-    Busy,
-    DatabaseClosed,
-    DatabaseError,
-    EndangersServer,
-    Error,
-    Interrupted,
-    LeadershipLost,
-    NoAnswer,
-    NotLeader,
-    OutcomeUnknown,
-    ProgrammingError,
-    ReadCutOff,
-)
+from ...errors import Abandoned, Busy, DatabaseError, Error, Interrupted, OutcomeUnknown, ProgrammingError
+from ...errors.classes import DatabaseClosed, EndangersServer, LeadershipLost, NoAnswer, NotLeader, ReadCutOff
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import AtomicFile, cannot, explained

@@ -14,9 +14,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ...applications.facts import IdentityColumns
-from ...driver import Value
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import SchemaReader
+from ...wire.values import Value
 from .roster import Pair, Roster
 
 Edit = tuple[str, Sequence[Value]]

@@ -17,9 +17,9 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from ...applications import Application
-from ...driver import Value
 from ...errors import Error
 from ...sqltext.quoting import quoted
+from ...wire.values import Value
 from ...wording import listed, plural
 from .certificate_edits import missing_certificates
 from .member_edits import Edit

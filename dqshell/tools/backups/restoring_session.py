@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
-from ...driver import Result, Session, Value
+from ...driver import Result, Session
 from ...driver.node.crashes import with_one_more_leader
 from ...driver.quirks.declared_types import SchemaQuery
 from ...driver.sessions.atomic import Atomic
@@ -28,6 +28,7 @@ from ...sqltext.quoting import quoted
 from ...sqltext.schema import SchemaObject, SchemaReader
 from ...sqltext.statement import Statement
 from ...system.progress import ReportProgress, ignore
+from ...wire.values import Value
 from .unfinished import staged_among
 
 _log = logging.getLogger(__name__)

@@ -20,9 +20,9 @@ from ...applications import Application
 from ...applications.application import has_columns
 from ...applications.facts import ListedMember, Tables, TrustTable
 from ...cluster.status.application_members import tables_of, tables_sql
-from ...driver import Value
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import Query
+from ...wire.values import Value
 from .stray_certificates import StrayCertificates, find_strays
 
 Pair = tuple[ListedMember, ListedMember]

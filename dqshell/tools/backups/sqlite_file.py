@@ -17,13 +17,13 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
 from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
-from ...driver import Value
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...system.atomic_file import explained
 from ...system.progress import ReportProgress
+from ...wire.values import Value
 from ..recovery.page_file import open_database
 from ..recovery.soundness import check, how_to_save_rows
 from .companions import beside, check_logs_are_found, check_logs_are_readable, logs_of, reading_options

@@ -18,7 +18,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from ...driver import Value
 from ...driver.quirks.declared_types import SchemaQuery
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
@@ -27,6 +26,7 @@ from ...sqltext.schema import SchemaObject
 from ...sqltext.statement import Statement
 from ...sqltext.target import target_of
 from ...sqltext.tokens import read_tokens
+from ...wire.values import Value
 from .restoring_session import RestoringSession
 from .unfinished import is_marker, new_marker, staged_among
 

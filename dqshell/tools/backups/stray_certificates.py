@@ -16,9 +16,9 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ...applications.facts import ListedMember
-from ...driver import Value
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.schema import Query, SchemaReader
+from ...wire.values import Value
 
 _CERTIFICATE_COLUMN = re.compile(r"(^|_)(cert|certificate|fingerprint|identifier|pem|public_key)$", re.IGNORECASE)
 _TABLES_OF_IMAGES = ("images", "images_source")  # their fingerprints and certificates are no member's

@@ -19,9 +19,9 @@ from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from ...data_directory.header import ENCODING_OFFSET, page_count
-from ...driver import Value
 from ...sqltext.schema import SchemaObject
 from ...system.interrupts import raise_if_interrupted
+from ...wire.values import Value
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import DatabasePages, Moment, earlier_parents
 from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, UnreadableRows, read_table, version

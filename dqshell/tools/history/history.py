@@ -23,9 +23,10 @@ from struct import error as struct_error
 
 from ...data_directory.configuration import StoredMember
 from ...data_directory.damage import entries
-from ...driver import ROLE_NAMES, Value
 from ...sqltext.quoting import fold
 from ...system.interrupts import raise_if_interrupted
+from ...wire.messages import ROLE_NAMES
+from ...wire.values import Value
 from ...wording import plural
 from ..recovery.packed import PackedFolder
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at

@@ -28,10 +28,11 @@ from ...data_directory.header import (
     page_size,
 )
 from ...data_directory.source import PIECE_BYTES
-from ...driver import Limits, Listener, Network, Session, Value
+from ...driver import Limits, Listener, Network, Session
 from ...driver.quirks.releases import MISSING_DATABASE
 from ...driver.transport.stream import Stream
-from ...errors import Error, InterfaceError, ProgrammingError, RemoteProtocolError, ServerFailed
+from ...errors import Error, InterfaceError, ProgrammingError
+from ...errors.classes import RemoteProtocolError, ServerFailed
 from ...errors.server_codes import CORRUPT_VTAB, failure_class
 from ...shell_command import shell_command
 from ...sqltext.schema import SchemaObject
@@ -41,7 +42,7 @@ from ...system.progress import ReportProgress, ignore
 from ...wire import messages
 from ...wire.framing import HANDSHAKE, Frame, encode_frame
 from ...wire.rows import DONE, PART
-from ...wire.values import BLOB, FLOAT, INTEGER, NULL, TEXT, encode_blob, encode_text
+from ...wire.values import BLOB, FLOAT, INTEGER, NULL, TEXT, Value, encode_blob, encode_text
 from ..backups.companions import check_logs_are_readable, logs_of, reading_options
 from ..backups.compressed import unpacked
 from ..recovery import soundness

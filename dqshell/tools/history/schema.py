@@ -19,7 +19,6 @@ import sqlite3
 from collections.abc import Container, Iterable, Iterator, Sequence
 
 from ...data_directory.header import CHANGE_COUNTER_OFFSET, SCHEMA_VERSION_OFFSET, page_count
-from ...driver import Value
 from ...errors import Error
 from ...sqltext.definition import without_digit_separators
 from ...sqltext.quoting import quoted
@@ -27,6 +26,7 @@ from ...sqltext.schema import SchemaObject, SchemaReader
 from ...sqltext.target import target_of
 from ...system.atomic_file import scratch_error
 from ...system.interrupts import raise_if_interrupted
+from ...wire.values import Value
 from ..backups.unfinished import own_name, staged_among
 from ..recovery.page_file import PageFile, is_machine_failure, scratch_database
 from ..recovery.soundness import is_damaged_page

@@ -25,18 +25,9 @@ from ...driver import Result, Session
 from ...driver.node.crashes import died_in_routine, may_ask_another
 from ...driver.quirks.releases import DIES_OF_READERS
 from ...driver.sessions.retry_rule import Attempts
-from ...errors import (
-    Effect,
-    Error,
-    Interrupted,
-    LeadershipLost,
-    NodeUnreachable,
-    NotApplied,
-    ReadCutOff,
-    TimedOut,
-    TransactionLost,
-)
-from ...errors.facts import UNFINISHED_EXPORT
+from ...errors import Error, Interrupted, NodeUnreachable, NotApplied, TimedOut, TransactionLost
+from ...errors.classes import LeadershipLost, ReadCutOff
+from ...errors.facts import UNFINISHED_EXPORT, Effect
 from ...output.console import Console
 from ...render.renderer import Write
 from ...sqltext.chains import joined

@@ -21,7 +21,7 @@ from io import BufferedWriter, TextIOWrapper
 from typing import IO
 
 from ...driver import Session
-from ...errors import Cancelled, InterfaceError, Interrupted
+from ...errors.classes import Cancelled, InterfaceError, Interrupted
 from ...output.console import Console
 from ...output.output_file import kind_of, packer
 from ...output.progress import FileProgress, with_progress

@@ -13,10 +13,11 @@ from collections.abc import Callable, Iterator, Sequence
 from enum import IntEnum
 from typing import Any, NamedTuple
 
-from ...driver import Result, Session, Value
+from ...driver import Result, Session
 from ...driver.quirks.releases import RUNS_ALONE, needs_cleanup
 from ...sqltext.chains import joined
 from ...sqltext.subquery import Subquery
+from ...wire.values import Value
 from .consistent_read import Queryable
 
 _TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"

@@ -16,7 +16,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from lzma import LZMAError
 
-from ...errors import Error, reason_of
+from ...errors import Error
+from ...errors.classes import reason_of
 from ...system.interrupts import raise_if_interrupted
 from ...wording import readable_size
 from .values import MAX_VALUE_BYTES

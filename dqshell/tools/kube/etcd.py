@@ -24,18 +24,9 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from ...driver.transport.certificate import where_from
-from ...errors import (
-    Cancelled,
-    ConfigurationError,
-    Error,
-    Interrupted,
-    NodeUnreachable,
-    OutcomeUnknown,
-    Partial,
-    PartlyDone,
-    Refused,
-    reason_of,
-)
+from ...errors import ConfigurationError, Error, Interrupted, NodeUnreachable, OutcomeUnknown, Refused
+from ...errors.classes import Cancelled, PartlyDone, reason_of
+from ...errors.facts import Partial
 from ...system.interrupts import raise_if_interrupted
 from ...wording import counted, listed, readable_size
 from .kine import Kine, NewestRow

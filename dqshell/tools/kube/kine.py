@@ -19,10 +19,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
-from ...driver import Session, Value
+from ...driver import Session
 from ...driver.routing.database_names import which_databases
 from ...errors import Error, ProgrammingError
 from ...system.interrupts import raise_if_interrupted
+from ...wire.values import Value
 from .values import MAX_VALUE_BYTES
 
 COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")

@@ -18,7 +18,8 @@ from dataclasses import dataclass, field
 from itertools import groupby
 from urllib.parse import quote
 
-from ...errors import Error, Refused, reason_of
+from ...errors import Error, Refused
+from ...errors.classes import reason_of
 from ...system.scratch_folder import temporary_folder
 from .built_in import OF_MACHINES, is_default, is_kept_by_control_plane
 from .catalog import LAST_APPLIED, StoredObject

@@ -203,16 +203,9 @@ def is_being_deleted(obj: Object) -> bool:
     return bool(dig(obj, "metadata", "deletionTimestamp"))
 
 
-def short_size(size: float) -> str:
-    """A size for a result: "512 B", "2.1 KB". Programs may read results, so this form must not change."""
-    if size < 1000:
-        return f"{size:.0f} B"
-    return readable_size(size)
-
-
 def label(value: bytes) -> str | None:
     """A few words in place of a value: "<Pod shop/web-1, 2.1 KB>". None if the value is no object at all."""
-    size = short_size(len(value))
+    size = readable_size(len(value))
     if provider := encryption(value):
         return f"<encrypted ({provider}), {size}>"
     try:

@@ -21,7 +21,7 @@ from time import time
 
 from ...driver.quirks.releases import CANNOT_SHRINK, Releases
 from ...shell_command import shell_command
-from ...wording import counted, listed, plural
+from ...wording import counted, listed, plural, readable_size
 from .contents import ValueFindings
 from .ending_claims import ending_claims, rescues
 from .kine import Kine
@@ -30,7 +30,6 @@ from .resources import split
 from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
 from .stuck import StuckNamespaces, find_stuck
 from .usage import DELETIONS, UNNAMED, Usage
-from .values import short_size
 
 MAX_SINGLE_FINDINGS = 3  # undecodable values, or namespaces, that get a finding each
 
@@ -271,7 +270,8 @@ def _load(usage: Usage) -> Iterator[Cause]:
         is_hot = head.rows >= _HOT_KEY_ROWS and head.rows * 5 >= usage.total.rows  # a fifth of the table, or more
         if key and is_hot:
             yield Cause(
-                f"{key} has {head.rows / usage.total.rows:.0%} of all rows ({head.rows:,}, {short_size(head.bytes)}).",
+                f"{key} has {head.rows / usage.total.rows:.0%} of all rows "
+                f"({head.rows:,}, {readable_size(head.bytes)}).",
                 "To see who rewrites it, and what changes:",
                 _kube("history", *key.words, "--last", "10"),
             )
@@ -295,18 +295,19 @@ def _size(usage: Usage, kind: Releases | None) -> Iterator[Cause]:
     """
     if usage.free * 2 >= usage.size and usage.free >= _LARGE_DATABASE_BYTES:
         yield Cause(
-            f"{short_size(usage.free)} of {short_size(usage.size)} are free pages. New rows use them, but until then "
-            "each node holds them in memory and writes them with each snapshot.",
+            f"{readable_size(usage.free)} of {readable_size(usage.size)} are free pages. New rows use them, but "
+            "until then each node holds them in memory and writes them with each snapshot.",
             _how_to_shrink(kind),
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES and usage.resources:
         name, space = max(usage.resources.items(), key=lambda item: item[1].bytes)
         finding = (
             f"The database is large: {name} take {space.bytes / usage.total.bytes:.0%} of "
-            f"{short_size(usage.total.bytes)}, with {counted(space.objects, 'object')} in {counted(space.rows, 'row')}."
+            f"{readable_size(usage.total.bytes)}, with {counted(space.objects, 'object')} "
+            f"in {counted(space.rows, 'row')}."
         )
         if usage.current * 4 < usage.total.bytes:
-            cure = f"Current values are only {short_size(usage.current)}; compaction removes most others."
+            cure = f"Current values are only {readable_size(usage.current)}; compaction removes most others."
             yield Cause(finding, cure)
         else:
             yield _too_much(finding, name)

@@ -26,7 +26,7 @@ from ...data_directory.files import Folder
 from ...data_directory.start import BOOTSTRAP_ID
 from ...driver import SPARE
 from ...driver.routing.advice.last_resort import how_to_recover
-from ...errors import reason_of
+from ...errors.classes import reason_of
 from ...shell_command import shell_command
 from ...system import small_files
 from .data_owner import APP, CLUSTER, INFO, Owner, read

@@ -26,10 +26,10 @@ from ...cluster.status.node import View
 from ...data_directory.damage import DELETED
 from ...data_directory.description import NOTHING
 from ...data_directory.names import METADATA
-from ...driver import SPARE, role_name
 from ...driver.routing.advice.finding import Fact, Finding
 from ...shell_command import shell_command
 from ...system.progress import ReportProgress
+from ...wire.messages import SPARE, role_name
 from ...wording import counted
 from .app_files import how_to_move
 from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running

@@ -31,7 +31,8 @@ from ...data_directory.files import Folder, open_part
 from ...data_directory.names import METADATA, is_our_copy, is_read_by_nodes
 from ...data_directory.segments import may_be_segment
 from ...data_directory.source import PIECE_BYTES
-from ...errors import Error, reason_of
+from ...errors import Error
+from ...errors.classes import reason_of
 from ...system.atomic_file import cannot, explained, free_space, scratch_file
 from ...system.interrupts import raise_if_interrupted
 from ...wording import readable_size

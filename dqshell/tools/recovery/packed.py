@@ -32,7 +32,8 @@ from ...data_directory.names import (
     snapshot_names,
 )
 from ...data_directory.source import ByteSource
-from ...errors import Error, reason_of
+from ...errors import Error
+from ...errors.classes import reason_of
 from ...shell_command import shell_command
 from .file_times import plausible
 from .packed_file import FileHeader, TimeMark, read_head, unpack, unpack_as_needed

@@ -16,7 +16,7 @@ from typing import BinaryIO
 from urllib.parse import quote
 
 from ...data_directory.header import JOURNAL_MODE_OFFSET, database_size, written_by
-from ...errors import reason_of
+from ...errors.classes import reason_of
 from ...system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
 
 _SQLITE_MAX_PAGES = 0xFFFFFFFE

@@ -36,7 +36,9 @@ from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
 from ...data_directory.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ...data_directory.recovery import RecoveredLog, find_flaw
-from ...errors import Cancelled, Effect, Error, Interrupted, Refused, reason_of
+from ...errors import Error, Interrupted, Refused
+from ...errors.classes import Cancelled, reason_of
+from ...errors.facts import Effect
 from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import cannot, explained, lock, sync_directory

@@ -41,11 +41,11 @@ from ...data_directory.configuration import StoredMember
 from ...data_directory.description import DataDirectory, LogPosition
 from ...data_directory.names import LOCK
 from ...data_directory.recovery import find_flaw, recover_log
-from ...driver import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ...errors import Error, InterfaceError
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.progress import ReportProgress, ignore
+from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ...wording import listed
 from . import recover_directory
 from .app_files import JOIN, belongs_to_app, new_app_files

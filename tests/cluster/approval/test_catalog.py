@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.driver import ROLE_NAMES, SPARE, STANDBY, VOTER
+from dqshell.wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER
 from tests.cluster.approval.person import Talk, answer_yes
 from tests.commands.examples import EXAMPLES
 from tests.facts import Facts

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.driver import SPARE, STANDBY, VOTER
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.wire import messages
 from tests.cluster.approval.person import answer_yes
 from tests.facts import Facts

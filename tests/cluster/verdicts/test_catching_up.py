@@ -9,6 +9,7 @@ from dqshell.cluster.readiness.catch_up import NoTestWrite, has_version, wait_un
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection
 from dqshell.driver.quirks.releases import KINDS
+from dqshell.errors.classes import ReadCutOff
 from dqshell.wire.files import FileEnd, FileStart
 from tests.cluster.verdicts.test_guards import CLOSES, databases, tables, upgrade_only
 from tests.driver.simulated import (
@@ -119,7 +120,7 @@ def test_a_node_gets_the_rest_of_the_wait_for_a_copy_but_at_least_the_timeout(si
 
 def test_a_node_that_dies_of_a_copy_is_not_asked_again(sim):
     sim.fail("DUMP", CLOSES)
-    with pytest.raises(errors.ReadCutOff):
+    with pytest.raises(ReadCutOff):
         catch_up(sim)
     assert sim.count("DUMP") == 1
 

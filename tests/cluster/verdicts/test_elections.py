@@ -10,7 +10,7 @@ import json
 import pytest
 
 from dqshell.driver import STANDBY, VOTER, ServerInfo
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.wire import messages
 from tests.cli.program import within
 from tests.cluster.approval import worlds

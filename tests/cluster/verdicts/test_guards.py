@@ -17,6 +17,7 @@ from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS
 from dqshell.driver.quirks.write_lock import when_unlocked, write_when_unlocked
 from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.errors.classes import EndangersServer, NotLeader
 from tests.cluster.views import voters
 from tests.driver.simulated import (
     BUSY,
@@ -95,8 +96,8 @@ def test_a_transfer_does_without_the_lock_if_it_has_no_database_or_cannot_get_it
 
 
 def test_an_error_of_the_transfer_is_not_swallowed_and_releases_the_lock(sim):
-    with pytest.raises(errors.NotLeader), between_writes(N1, ["db"], sim.network):
-        raise errors.NotLeader("no")
+    with pytest.raises(NotLeader), between_writes(N1, ["db"], sim.network):
+        raise NotLeader("no")
     assert not sim.is_locked
 
 
@@ -290,7 +291,7 @@ def test_the_newest_servers_are_asked_for_a_database_only_if_they_lead(sim):
     sim.kind = NEWEST
     assert has_database("db", voters(3).view, sim.network)
     assert {node for node, request in sim.requests if request.endswith(" db")} == {N1}
-    with pytest.raises(errors.EndangersServer):
+    with pytest.raises(EndangersServer):
         has_database("db-wal", voters(3).view, sim.network)
 
 

@@ -13,6 +13,7 @@ from dqshell.cluster.membership import change
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.plan import AssignStep, Plan
 from dqshell.driver import VOTER
+from dqshell.errors.classes import AdministrationFailed
 from tests.cli.conftest import on_sim
 from tests.cluster.verdicts.voters import Voters, address
 from tests.driver.simulated import N1, N2, N3, V1_18_2
@@ -30,7 +31,7 @@ class Lagging(Voters):
 
     def view(self, awaited=()):
         now = self.sim.clock.elapsed
-        self.errors = {self.late: errors.AdministrationFailed("transfer failed")} if now < self.seconds else {}
+        self.errors = {self.late: AdministrationFailed("transfer failed")} if now < self.seconds else {}
         self.broken = {(self.leader, self.late)} if self.deaf_after <= now < self.seconds else set()
         return super().view(awaited)
 

@@ -23,7 +23,8 @@ from dqshell.driver.routing.databases import found_by, may_confuse
 from dqshell.driver.routing.lost_locks import needs_restart
 from dqshell.driver.routing.member_releases import check_members, risk_of_another_database
 from dqshell.driver.sessions import large_loads
-from dqshell.errors import EndangersServer, Error
+from dqshell.errors import Error
+from dqshell.errors.classes import EndangersServer
 from dqshell.sqltext.statement import Statement
 from dqshell.tools.import_export.nul_texts import WholeTexts
 from dqshell.tools.recovery.inspect import check_format

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from dqshell.driver import VOTER
-from dqshell.errors import NoAnswer
+from dqshell.errors.classes import NoAnswer
 from tests.cluster.approval.conftest import own_state, simulated
 from tests.cluster.approval.person import answer_yes
 from tests.facts import Facts

@@ -12,11 +12,12 @@ from dqshell.cluster.leadership.leadership_round import LONG_REST_SECONDS, SHORT
 from dqshell.cluster.leadership.quorum_check import check_all
 from dqshell.cluster.status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
 from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.errors.classes import AdministrationFailed, LeaderElsewhere
 from tests.cluster.verdicts.voters import Voters, address, number_of
 from tests.driver.simulated import N1, N2, N3, N4, N5, NEWEST, V1_18_2
 from tests.facts import Facts
 
-DOES_NOT_TAKE_OVER = errors.AdministrationFailed("leadership transfer failed")
+DOES_NOT_TAKE_OVER = AdministrationFailed("leadership transfer failed")
 
 
 @pytest.fixture
@@ -111,7 +112,7 @@ def test_another_voter_stands_in_for_one_that_cannot_take_over_and_the_user_is_t
 
 @pytest.mark.parametrize(
     ("error", "asked"),
-    [(errors.TimedOut("no majority"), [3]), (errors.LeaderElsewhere("taken back", N1, 4000), [3, 3])],
+    [(errors.TimedOut("no majority"), [3]), (LeaderElsewhere("taken back", N1, 4000), [3, 3])],
 )
 def test_no_other_voter_is_tried_after_one_has_stopped_the_writes(cluster_of, error, asked):
     cluster = cluster_of(5)

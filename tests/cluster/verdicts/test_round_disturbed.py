@@ -4,17 +4,17 @@ from functools import partial
 
 import pytest
 
-from dqshell import errors
 from dqshell.cluster.leadership.leadership_round import LeadershipRound
 from dqshell.cluster.leadership.old_leader import TransferWithheld
 from dqshell.cluster.planning.approval import Approval, ApprovalLapsed
 from dqshell.cluster.planning.plan import Plan
 from dqshell.cluster.status.quorum_check_result import NotAnswering, QuorumCheckResult, StoppedAnswering, WithheldCheck
+from dqshell.errors.classes import AdministrationFailed
 from tests.cluster.verdicts.voters import Voters
 from tests.driver.simulated import N1, N2, N3
 from tests.facts import Facts
 
-DOES_NOT_TAKE_OVER = errors.AdministrationFailed("leadership transfer failed")
+DOES_NOT_TAKE_OVER = AdministrationFailed("leadership transfer failed")
 
 
 @pytest.fixture

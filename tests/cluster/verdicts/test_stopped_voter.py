@@ -6,7 +6,7 @@ import pytest
 
 from dqshell.cluster.status.node import Node
 from dqshell.driver import SPARE, VOTER
-from dqshell.errors import NoAnswer
+from dqshell.errors.classes import NoAnswer
 from dqshell.wire.messages import Failure
 from tests.cluster.approval import worlds
 from tests.cluster.approval.conftest import own_state, simulated

@@ -5,7 +5,7 @@ import pytest
 from dqshell.cluster.leadership.old_leader import TransferWithheld
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.plan import Plan, TransferStep
-from dqshell.errors import LeaderElsewhere, TimedOut
+from dqshell.errors.classes import LeaderElsewhere, TimedOut
 from tests.cluster.verdicts.voters import Voters, address
 from tests.facts import Facts
 

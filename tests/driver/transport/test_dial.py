@@ -14,17 +14,9 @@ import pytest
 
 from dqshell.driver import Connection
 from dqshell.driver.transport.dial import check_address, dial, split_address
-from dqshell.errors import (
-    ConfigurationError,
-    ConnectionLost,
-    DatabaseError,
-    Error,
-    ExitCode,
-    NoAnswer,
-    NodeUnreachable,
-    Outcome,
-    RemoteProtocolError,
-)
+from dqshell.errors import ConfigurationError, DatabaseError, Error, NodeUnreachable, Outcome
+from dqshell.errors.classes import ConnectionLost, NoAnswer, RemoteProtocolError
+from dqshell.errors.facts import ExitCode
 from tests.addresses import NOBODY
 from tests.driver.strangers import LEADS, answers, hangs_up, hangs_up_at_once, listener, nobody, resets, stays_silent
 from tests.facts import Facts

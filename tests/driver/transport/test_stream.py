@@ -12,7 +12,8 @@ import pytest
 
 from dqshell.driver import Network
 from dqshell.driver.transport import Tls, dialer
-from dqshell.errors import ConnectionLost, NodeUnreachable, Outcome
+from dqshell.errors import NodeUnreachable, Outcome
+from dqshell.errors.classes import ConnectionLost
 from dqshell.wire import messages
 from tests.limits import LIMIT
 

@@ -17,10 +17,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Connection, Network, Search
+from dqshell.driver import Connection, Network
+from dqshell.driver.routing.leader import Search
 from dqshell.driver.transport import Tls, dialer
 from dqshell.driver.transport.certificate import read
-from dqshell.errors import ConfigurationError, ExitCode, NodeUnreachable, NoLeader
+from dqshell.errors import ConfigurationError, NodeUnreachable, NoLeader
+from dqshell.errors.facts import ExitCode
 from tests.certificates import Pair, encrypted, make
 from tests.driver.secured import Behaviour, failure, leader_through, over_tls
 from tests.driver.strangers import LEADS, answers, hangs_up, hangs_up_at_once, listener, resets, stays_silent

@@ -10,7 +10,8 @@ import pytest
 
 from dqshell.driver import Network, connect
 from dqshell.driver.transport import Tls, Via, dialer
-from dqshell.errors import MAY_STILL_ARRIVE, ConfigurationError, ConnectionLost, ExitCode
+from dqshell.errors.classes import ConfigurationError, ConnectionLost, NoAnswer
+from dqshell.errors.facts import ExitCode
 from dqshell.sandbox.local import Sandbox
 from tests.certificates import Pair
 from tests.cli.program import within
@@ -60,7 +61,7 @@ def test_a_write_that_a_tunnel_cuts_off_may_still_arrive(tunnels: list[Proxy], d
             wire.arm(Cut("client", 0, "fin"))
         with pytest.raises(ConnectionLost, match="tunnel") as caught:
             connection.session._state.link.connection.exec("INSERT INTO t VALUES (1)")
-    assert caught.value.advice == MAY_STILL_ARRIVE
+    assert caught.value.advice == NoAnswer("").advice
 
 
 def test_the_host_header_is_that_of_the_member(shared: Pair) -> None:

@@ -11,6 +11,7 @@ import pytest
 from dqshell import errors
 from dqshell.driver import SPARE, VOTER, ServerInfo
 from dqshell.errors import Error
+from dqshell.errors.classes import interrupted
 from dqshell.output.report import explain_as_json
 from dqshell.sql.advice import for_a_script
 from dqshell.wire.messages import Failure
@@ -220,7 +221,7 @@ def test_only_a_tunnel_may_deliver_a_request_after_the_connection_has_ended(sim,
     assert json.loads(explain_as_json(error)).popitem() == ("may_still_arrive", is_relayed)
 
 
-@pytest.mark.parametrize("error", [errors.TransactionLost("lost"), errors.interrupted("lost")])
+@pytest.mark.parametrize("error", [errors.TransactionLost("lost"), interrupted("lost")])
 def test_a_script_is_not_asked_for_a_rollback_and_keeps_other_advice(error):
     assert ("ROLLBACK" in error.advice, "ROLLBACK" in for_a_script(error, "").advice) == (True, False)
     assert for_a_script(error.amended(advice="Wait."), "").advice == "Wait."

@@ -11,6 +11,7 @@ from dqshell.driver.bulk.pack import Pack
 from dqshell.driver.pep249.executemany import ManyRows
 from dqshell.driver.sessions.counters import Counters
 from dqshell.errors import Outcome
+from dqshell.errors.classes import Cancelled, LeadershipLost
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from tests.driver.simulated import LEADERSHIP_LOST, Fault
@@ -114,7 +115,7 @@ def test_rows_are_sent_singly_after_a_statement_of_which_more_than_a_quarter_was
 def test_a_failed_batch_is_rolled_back_once_although_ctrl_c_comes_just_before_or_after(sim, monkeypatch, is_before):
     def interrupt(_counters, statement, _result):
         if statement.sql == "ROLLBACK":
-            raise errors.Cancelled
+            raise Cancelled
 
     bulk = bulk_of(sim.session())
     sim.fail(INSERT, FULL)
@@ -127,7 +128,7 @@ def test_a_failed_batch_is_rolled_back_once_although_ctrl_c_comes_just_before_or
 
 def test_an_interrupted_batch_is_not_counted(sim):
     bulk = Bulk(sim.session(), "t", width=1)
-    sim.fail(INSERT, None, Fault(errors.Cancelled()))
+    sim.fail(INSERT, None, Fault(Cancelled()))
     error = failed_load(bulk, range(600))
     assert (type(error), bulk.applied, bulk.settled, sim.rows) == (errors.Interrupted, 0, 0, [])
 
@@ -135,7 +136,7 @@ def test_an_interrupted_batch_is_not_counted(sim):
 def test_a_batch_that_is_interrupted_in_the_search_for_bad_rows_is_not_counted(sim):
     rejected = []
     bulk = Bulk(sim.session(), "t", width=1, reject=rejected.append)
-    sim.fail("RELEASE", None, Fault(errors.Cancelled()))
+    sim.fail("RELEASE", None, Fault(Cancelled()))
     error = failed_load(bulk, [1, 1, 2, 3])
     assert (type(error), bulk.applied, bulk.settled, rejected, sim.rows) == (errors.Interrupted, 0, 0, [], [])
 
@@ -186,7 +187,7 @@ def test_an_iterator_that_has_met_the_failure_of_its_rows_can_raise_its_own_exce
         sim.fail("COMMIT", LEADERSHIP_LOST)
         try:
             work.flush()
-        except errors.LeadershipLost as error:
+        except LeadershipLost as error:
             raise LookupError from error
 
     assert (failed_many(work, rows(), LookupError).__cause__.outcome, sim.count(INSERT)) == (Outcome.UNKNOWN, 1)

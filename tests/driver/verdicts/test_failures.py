@@ -8,8 +8,18 @@ import pytest
 
 from dqshell import errors
 from dqshell.driver.sessions.transaction import RUN_AGAIN, TransactionState
-from dqshell.errors import Effect, Error, Outcome
-from dqshell.errors.classes import ANSWERS_NOTHING
+from dqshell.errors import Error, Outcome
+from dqshell.errors.classes import (
+    ANSWERS_NOTHING,
+    ConnectionDropped,
+    ConnectionLost,
+    LeadershipLost,
+    NoAnswer,
+    NotLeader,
+    ReadCutOff,
+    ServerFailed,
+)
+from dqshell.errors.facts import Effect
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
     BUSY,
@@ -36,12 +46,12 @@ MANY_ROWS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMI
 
 # The request was sent, and nothing tells whether it ran.
 UNANSWERED = {
-    "leadership lost": (LEADERSHIP_LOST, errors.LeadershipLost),
-    "crash": (CRASH, errors.ConnectionLost),
-    "dropped": (DROPPED, errors.ConnectionDropped),
-    "frozen": (FROZEN, errors.NoAnswer),
-    "stuck": (STUCK, errors.NoAnswer),
-    "disk error": (IO_ERROR, errors.ServerFailed),
+    "leadership lost": (LEADERSHIP_LOST, LeadershipLost),
+    "crash": (CRASH, ConnectionLost),
+    "dropped": (DROPPED, ConnectionDropped),
+    "frozen": (FROZEN, NoAnswer),
+    "stuck": (STUCK, NoAnswer),
+    "disk error": (IO_ERROR, ServerFailed),
 }
 FAULTS = {name: fault for name, (fault, _) in UNANSWERED.items()} | {"not leader": NOT_LEADER}
 
@@ -114,7 +124,7 @@ def test_a_write_that_every_leader_refuses_is_given_up_after_the_wait(sim):
     sim.fail(INSERT, NOT_LEADER, NOT_LEADER.but(then=lambda: sim.clock.sleep(4.9)))
     sim.fail(INSERT, NOT_LEADER.but(then=lambda: sim.clock.sleep(0.1)))
     error = failure(session, INSERT)
-    assert (type(error), error.exit_code, sim.count(INSERT), sim.rows) == (errors.NotLeader, 4, 3, [])
+    assert (type(error), error.exit_code, sim.count(INSERT), sim.rows) == (NotLeader, 4, 3, [])
 
 
 @pytest.mark.parametrize("name", ["leadership lost", "dropped", "frozen", "not leader"])
@@ -127,9 +137,9 @@ def test_a_read_is_run_again_if_the_cluster_or_the_network_failed(sim, name):
 @pytest.mark.parametrize(
     ("faults", "expected", "code", "may_have_crashed"),
     [
-        ([CRASH], errors.ReadCutOff, 4, True),
-        ([FROZEN, FROZEN], errors.ReadCutOff, 4, False),
-        ([DROPPED, DROPPED], errors.ReadCutOff, 4, False),
+        ([CRASH], ReadCutOff, 4, True),
+        ([FROZEN, FROZEN], ReadCutOff, 4, False),
+        ([DROPPED, DROPPED], ReadCutOff, 4, False),
         ([IO_ERROR], errors.OperationalError, 1, False),
         ([STUCK], errors.TimedOut, 124, False),
         ([Fault(Failure(100, "another row available"))], errors.ProgrammingError, 1, False),
@@ -142,7 +152,7 @@ def test_a_read_that_may_harm_the_next_leader_is_given_up_and_is_never_unknown(
     sim.fail(SELECT, *faults)
     error = failure(session, SELECT)
     assert (type(error), error.outcome, error.exit_code) == (expected, Outcome.NOT_APPLIED, code)
-    assert (error.advice == errors.ReadCutOff.advice, sim.count(SELECT)) == (may_have_crashed, len(faults))
+    assert (error.advice == ReadCutOff.advice, sim.count(SELECT)) == (may_have_crashed, len(faults))
 
 
 def test_after_the_wait_a_read_is_run_again_only_if_the_network_has_lost_it(sim):
@@ -155,7 +165,7 @@ def test_after_the_wait_a_read_is_run_again_only_if_the_network_has_lost_it(sim)
     assert session.run(SELECT).fetchall() == []
     sim.fail(SELECT, LEADERSHIP_LOST.but(deposes=False, then=late))
     error = failure(session, SELECT)
-    assert (type(error), error.advice) == (errors.ReadCutOff, errors.NotApplied.advice)
+    assert (type(error), error.advice) == (ReadCutOff, errors.NotApplied.advice)
 
 
 def test_only_an_explain_is_told_that_the_server_explains_no_writes(sim):
@@ -176,7 +186,7 @@ def test_only_a_begin_is_run_again_after_the_answer_that_may_also_mean_a_failing
     sim.kind = NEWEST
     session = sim.session()
     failed = Fault(Failure(10, "leader exec failed"))
-    for sql, expected in (SELECT, errors.OperationalError), (INSERT, errors.ServerFailed):
+    for sql, expected in (SELECT, errors.OperationalError), (INSERT, ServerFailed):
         sim.fail(sql, failed)
         assert (type(failure(session, sql)), sim.count(sql)) == (expected, 1)
     sim.fail("BEGIN", failed.but(deposes=True))
@@ -478,7 +488,7 @@ def test_a_transaction_with_an_old_snapshot_does_not_wait(sim):
 @pytest.mark.parametrize(
     ("script", "expected", "effects"),
     [
-        ([], errors.ReadCutOff, (Effect.INCOMPLETE_RESULT,)),
+        ([], ReadCutOff, (Effect.INCOMPLETE_RESULT,)),
         (["BEGIN"], errors.TransactionLost, (Effect.TRANSACTION_LOST, Effect.INCOMPLETE_RESULT)),
     ],
 )
@@ -506,7 +516,7 @@ def test_a_result_that_a_later_statement_has_cut_off_does_not_seem_complete(sim)
     session = sim.session()
     result = session.run(MANY_ROWS)
     session.run("BEGIN")
-    with pytest.raises(errors.ReadCutOff) as caught:
+    with pytest.raises(ReadCutOff) as caught:
         result.fetchall()
     assert (caught.value.node, caught.value.statement, caught.value.effects) == (N1, MANY_ROWS, ())
     assert session.transaction.is_open
@@ -527,7 +537,7 @@ def test_a_write_that_returns_rows_has_not_succeeded_before_the_last_one(sim):
     session = sim.session(unsafe=True)
     sql = f"INSERT INTO t {MANY_ROWS} RETURNING a"
     sim.fail(sql, LEADERSHIP_LOST.but(pages=1))
-    with pytest.raises(errors.LeadershipLost):
+    with pytest.raises(LeadershipLost):
         session.run(sql)
 
 

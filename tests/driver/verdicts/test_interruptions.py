@@ -7,7 +7,8 @@ import pytest
 from dqshell import errors
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.transaction import TransactionState
-from dqshell.errors import Cancelled, Effect, Outcome
+from dqshell.errors.classes import GOES_ON, Cancelled
+from dqshell.errors.facts import Effect, Outcome
 from dqshell.system import interrupts
 from dqshell.wire.rows import RowDecoder
 from tests.driver.simulated import BUG, BUSY, CRASH, CTRL_C, N1, NEWEST, NOT_LEADER, OLDEST, Fault
@@ -44,7 +45,7 @@ def test_ctrl_c_leaves_only_a_commit_unknown(sim, script, sql, outcome, state):
     assert (type(error), error.exit_code, error.outcome) == (*expected, outcome)
     assert (error.node, error.statement, session.node, session.transaction.state) == (N1, sql, None, state)
     assert error.has_lost_transaction == (bool(script) and state is LOST)
-    assert (errors.GOES_ON in error.details) == error.may_still_run == (outcome is Outcome.NOT_APPLIED)
+    assert (GOES_ON in error.details) == error.may_still_run == (outcome is Outcome.NOT_APPLIED)
     assert sim.rows == ([1] if outcome is Outcome.UNKNOWN else [])
     session.connect()
     assert sim.told.notices == [], "we have closed the connection ourselves"
@@ -135,7 +136,7 @@ def test_an_interrupt_between_two_attempts_leaves_nothing_unknown(sim, fault):
     sim.fail(INSERT, fault.but(then=interrupts.note))
     error = failure(session, INSERT)
     assert (type(error), error.outcome, sim.count(INSERT)) == (errors.Interrupted, Outcome.NOT_APPLIED, 1)
-    assert (errors.GOES_ON in error.details, session.node) == (False, N1 if fault is BUSY else None)
+    assert (GOES_ON in error.details, session.node) == (False, N1 if fault is BUSY else None)
 
 
 def test_an_interrupt_during_our_own_question_loses_the_transaction_but_leaves_nothing_unknown(sim):
@@ -196,7 +197,7 @@ def test_ctrl_c_in_a_long_result_closes_the_connection_and_leaves_nothing_unknow
     sim.fail(MANY_ROWS, CTRL_C.but(pages=1))
     error = failure(session, MANY_ROWS)
     assert (type(error), error.has_lost_transaction, session.node) == (errors.Interrupted, bool(script), None)
-    assert errors.GOES_ON not in error.details, "it has begun to answer"
+    assert GOES_ON not in error.details, "it has begun to answer"
 
 
 def test_ctrl_c_between_two_pages_closes_the_connection(sim, monkeypatch):

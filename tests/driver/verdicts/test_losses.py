@@ -9,7 +9,8 @@ import pytest
 from dqshell import errors
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import DatabaseConnection
-from dqshell.errors import Effect, ExitCode, Outcome, TransactionLost
+from dqshell.errors import Outcome, TransactionLost
+from dqshell.errors.facts import Effect, ExitCode
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import BUSY, CTRL_C, LEADERSHIP_LOST, NEWEST, NOT_LEADER, SYNTAX, Fault
 from tests.driver.verdicts.test_failures import INSERT, OTHER_INSERT, SELECT, failure

@@ -9,7 +9,9 @@ from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.pep249.executemany import ManyRows, after_changes
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.transaction import TransactionState
-from dqshell.errors import Effect, Error, Outcome, Partial
+from dqshell.errors import Error, Outcome
+from dqshell.errors.classes import Cancelled, LeadershipLost, NotLeader, PartlyDone
+from dqshell.errors.facts import Effect, Partial
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import BUSY, CRASH, CTRL_C, LEADERSHIP_LOST, NOT_LEADER, Fault
@@ -90,7 +92,7 @@ def test_bad_rows_of_a_doubtful_batch_are_reported_and_counted(sim, skips):
 def test_an_interrupted_batch_is_counted_only_if_it_was_committed(sim, monkeypatch, after):
     def interrupt(_counters, statement, _result):
         if statement.sql.startswith(after):
-            raise errors.Cancelled
+            raise Cancelled
 
     bulk = bulk_of(sim.session())
     monkeypatch.setattr(Counters, "succeeded", interrupt)
@@ -245,11 +247,11 @@ def test_a_bad_row_says_whether_it_has_ended_the_callers_transaction(sim, refusa
 @pytest.mark.parametrize(
     ("error", "expected", "outcome", "code"),
     [
-        (errors.LeadershipLost("x"), errors.LeadershipLost, Outcome.UNKNOWN, 5),
+        (LeadershipLost("x"), LeadershipLost, Outcome.UNKNOWN, 5),
         (errors.Abandoned("x"), errors.Abandoned, Outcome.UNKNOWN, 5),
         (errors.IntegrityError("x").amended(Effect.PART_IN_DOUBT), errors.IntegrityError, Outcome.UNKNOWN, 5),
-        (errors.NotLeader("x"), errors.PartlyDone, Outcome.APPLIED, 1),
-        (errors.TransactionLost("x"), errors.PartlyDone, Outcome.APPLIED, 1),
+        (NotLeader("x"), PartlyDone, Outcome.APPLIED, 1),
+        (errors.TransactionLost("x"), PartlyDone, Outcome.APPLIED, 1),
         (errors.IntegrityError("x"), errors.IntegrityError, Outcome.APPLIED, 1),
         (errors.Interrupted("x"), errors.Interrupted, Outcome.APPLIED, 130),
     ],
@@ -338,7 +340,7 @@ def test_an_iterator_cannot_hide_that_its_rows_have_failed(sim, goes_on):
     def rows():
         yield from rows_of(1, 2)
         sim.fail("COMMIT", LEADERSHIP_LOST)
-        with pytest.raises(errors.LeadershipLost):
+        with pytest.raises(LeadershipLost):
             work.flush()  # as before a statement of its own
         for value in [3, 4] * goes_on:
             taken.append(value)

@@ -11,6 +11,7 @@ from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.routing.stale_reads import Voters
 from dqshell.driver.sessions.state import State
 from dqshell.errors import Outcome
+from dqshell.errors.classes import GOES_ON, ReadCutOff
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.values import ManyParams
 from tests.driver.simulated import BUG, CTRL_C, LEADERSHIP_LOST, N1, NEWEST, STUCK, V1_18_2
@@ -146,14 +147,14 @@ def test_ctrl_c_says_that_a_query_that_was_sent_along_goes_on(sim):
     following = Statement("SELECT a + 1 FROM t")
     sim.fail(following.sql, CTRL_C)
     session.run(SELECT, behind=[following])
-    assert errors.GOES_ON in failure(session, following).details
+    assert GOES_ON in failure(session, following).details
 
 
 def test_the_rest_of_a_result_is_not_read_from_an_old_server_that_has_lost_the_leadership(sim):
     result = sim.session().run(MANY_ROWS)
     sim.clock.sleep(1)
     sim.depose()
-    with pytest.raises(errors.ReadCutOff):
+    with pytest.raises(ReadCutOff):
         result.fetchall()
 
 

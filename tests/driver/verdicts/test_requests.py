@@ -9,6 +9,7 @@ import pytest
 
 from dqshell import errors
 from dqshell.driver.transport.tcp import Tcp
+from dqshell.errors.classes import EndangersServer, LeadershipLost, ReadCutOff
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
@@ -43,7 +44,7 @@ def test_a_write_is_not_applied_if_our_question_before_it_crashes_two_nodes(sim)
     session = sim.session()
     sim.fail("temp_store", CRASH, CRASH)
     error = failure(session, TEMP)
-    assert (type(error), sim.count("temp_store"), sim.count(TEMP)) == (errors.ReadCutOff, 2, 0)
+    assert (type(error), sim.count("temp_store"), sim.count(TEMP)) == (ReadCutOff, 2, 0)
 
 
 @pytest.mark.parametrize(
@@ -135,7 +136,7 @@ def test_what_crashes_the_server_is_sent_only_if_the_user_insists(sim, unsafe):
     if unsafe:
         session.run("VACUUM")
     else:
-        assert type(failure(session, "VACUUM")) is errors.EndangersServer
+        assert type(failure(session, "VACUUM")) is EndangersServer
     session.run(TEMP)
     assert (sim.count("VACUUM"), sim.count("temp_store")) == (unsafe, not unsafe)
 
@@ -145,7 +146,7 @@ def test_what_crashes_the_server_is_sent_only_if_the_user_insists(sim, unsafe):
 )
 def test_what_the_leader_or_a_silent_member_may_not_survive_is_not_sent(sim, kind, sql):
     sim.kind, sim.down = kind, {N2}
-    assert (type(failure(sim.session(), sql)), sim.count(sql)) == (errors.EndangersServer, 0)
+    assert (type(failure(sim.session(), sql)), sim.count(sql)) == (EndangersServer, 0)
 
 
 @pytest.mark.parametrize("once", [False, True])
@@ -153,7 +154,7 @@ def test_a_database_is_deleted_in_one_request_whose_loss_leaves_it_unknown(sim, 
     sim.kind = NEWEST
     session = sim.session(exactly_once=once)
     sim.fail("delete_database", None, LEADERSHIP_LOST)
-    with pytest.raises(errors.LeadershipLost):
+    with pytest.raises(LeadershipLost):
         session.delete_database()
     assert (session.delete_database().node, session.node, (sim.directory / "db").exists()) == (N2, None, False)
     assert "page_count" not in sim.requests[-1][1], "nothing may read the database after that"

@@ -9,7 +9,8 @@ from dqshell.driver.bulk.batch import most_rows
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.bulk.pack import OneRequest
 from dqshell.driver.pep249.connection import Connection
-from dqshell.errors import IntegrityError, NotApplied, Outcome, ReadCutOff, TransactionLost
+from dqshell.errors import IntegrityError, NotApplied, Outcome, TransactionLost
+from dqshell.errors.classes import ReadCutOff
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.messages import Failure
 from tests.cli.conftest import on_sim

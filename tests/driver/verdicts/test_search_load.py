@@ -4,7 +4,8 @@ from collections import Counter
 
 import pytest
 
-from dqshell.driver import SPARE, Network, Search, ServerInfo
+from dqshell.driver import SPARE, Network, ServerInfo
+from dqshell.driver.routing.leader import Search
 from dqshell.errors import NoLeader
 from tests.driver.simulated import N1, N2, N3, N4
 

@@ -13,6 +13,7 @@ from dqshell.driver.routing import named_servers
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.routing.stale_reads import Voters
 from dqshell.driver.sessions.transaction import TransactionState
+from dqshell.errors.classes import ReadCutOff
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.rows import compiled
 from tests.driver.simulated import BUG, BUSY, CRASH, IO_ERROR, LEADERSHIP_LOST, N1, N2, N4, NOT_LEADER, Fault
@@ -113,7 +114,7 @@ def test_the_error_of_a_later_page_names_its_query_and_its_node(sim, fault):
     session = sim.session()
     sim.fail(MANY_ROWS, fault.but(pages=1))
     error = failure(session, MANY_ROWS)
-    assert (type(error), error.statement, error.node) == (errors.ReadCutOff, MANY_ROWS, N1)
+    assert (type(error), error.statement, error.node) == (ReadCutOff, MANY_ROWS, N1)
 
 
 @pytest.mark.parametrize("fault", [BUG, Fault(SystemExit())])

@@ -14,7 +14,9 @@ from dqshell.driver.node import exchange
 from dqshell.driver.sessions import background
 from dqshell.driver.sessions.background import finish_all, readers
 from dqshell.driver.sessions.other_writers import OtherWriters
-from dqshell.errors import Cancelled, Effect, Error, Interrupted, TransactionLost
+from dqshell.errors import Error, Interrupted, TransactionLost
+from dqshell.errors.classes import Cancelled
+from dqshell.errors.facts import Effect
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from dqshell.system.backlog import Backlog

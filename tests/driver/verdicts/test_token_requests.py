@@ -13,6 +13,7 @@ from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt
 from dqshell.driver.sessions.exactly_once.token import TABLE, CommitToken
 from dqshell.errors import Outcome
+from dqshell.errors.classes import LeadershipLost
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
     BUG,
@@ -161,7 +162,7 @@ def test_a_row_that_goes_right_after_the_claim_leaves_the_outcome_unknown(sim, o
     session = once()
     sim.sqlite.execute(f"CREATE TRIGGER g AFTER UPDATE OF claims ON {TABLE} BEGIN DELETE FROM {TABLE}; END")
     sim.fail(INSERT, APPLIED_UNANSWERED)
-    assert (type(failure(session, INSERT)), stored(journal)) == (errors.LeadershipLost, [])
+    assert (type(failure(session, INSERT)), stored(journal)) == (LeadershipLost, [])
 
 
 def test_a_claim_that_the_server_refuses_is_not_blamed_on_our_lost_connection(sim, once):

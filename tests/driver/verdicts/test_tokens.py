@@ -14,7 +14,8 @@ from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
 from dqshell.driver.sessions.exactly_once.token import TABLE, CommitToken, Fate
 from dqshell.driver.sessions.transaction import RUN_AGAIN, TransactionState
-from dqshell.errors import Effect, Outcome
+from dqshell.errors.classes import Cancelled, LeadershipLost
+from dqshell.errors.facts import Effect, Outcome
 from dqshell.system import interrupts
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
@@ -313,7 +314,7 @@ def test_a_doubt_that_outlasts_the_wait_is_stored_and_settled_before_the_next_wr
     session = once()
     sim.fail(INSERT, locked_after(sim, LEADERSHIP_LOST.but(runs=has_run)))
     error = failure(session, INSERT)
-    assert (type(error), error.advice, stored(journal)) == (errors.LeadershipLost, Facts("settle"), [INSERT])
+    assert (type(error), error.advice, stored(journal)) == (LeadershipLost, Facts("settle"), [INSERT])
     assert sim.clock.elapsed - sim.elected_at == pytest.approx(session.limits.wait, abs=1)
     assert sim.clock.pauses[:6] == [0.005, 0.01, 0.02, 0.04, 0.08, 0.1]
     sim.sqlite.execute("ROLLBACK")
@@ -392,7 +393,7 @@ def test_an_interrupt_after_a_write_was_settled_as_not_applied_leaves_nothing_un
 def test_an_interrupt_while_an_applied_write_is_reported_does_not_call_it_not_applied(sim, once):
     def interrupt(message):
         if message == Facts("INSERT", "applied"):
-            raise errors.Cancelled
+            raise Cancelled
 
     session = once()
     sim.fail(INSERT, APPLIED_UNANSWERED)

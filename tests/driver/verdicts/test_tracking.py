@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell.driver.sessions.transaction import Lock, Transaction, TransactionState
-from dqshell.errors import Effect
+from dqshell.errors.facts import Effect
 from dqshell.sqltext.statement import Statement
 
 FLAGS = ("may_have_written", "may_hold_lock", "blocks_others", "only_reads")

@@ -14,7 +14,7 @@ from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions import background
 from dqshell.driver.sessions.background import finish_all
-from dqshell.errors import Cancelled, DatabaseError, Interrupted
+from dqshell.errors.classes import Cancelled, DatabaseError, Interrupted
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from tests.driver.simulated import DROPPED, END, N1, N2, NEWEST, OLDEST, V1_18_2, held_up

@@ -14,7 +14,7 @@ from dqshell.driver.routing.cluster_cache import Remembered
 from dqshell.driver.routing.cluster_identity import descends_from, same_cluster
 from dqshell.driver.routing.databases import find
 from dqshell.driver.routing.known_cluster import KnownCluster
-from dqshell.errors import Cancelled, NoLeader, Refused
+from dqshell.errors.classes import Cancelled, NoLeader, Refused
 from dqshell.monitoring.watch import _Watcher
 from dqshell.shell_command import UserChoices
 from dqshell.system import interrupts

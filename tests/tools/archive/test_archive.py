@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within

@@ -18,18 +18,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cluster.status.target import Target
-from dqshell.driver import Connection, Network, Search, Session
-from dqshell.errors import (
-    Cancelled,
-    EndangersServer,
-    Error,
-    ExitCode,
-    Interrupted,
-    NotLeader,
-    ProgrammingError,
-    ReadCutOff,
-    Refused,
-)
+from dqshell.driver import Connection, Network, Session
+from dqshell.driver.routing.leader import Search
+from dqshell.errors import Error, Interrupted, ProgrammingError, Refused
+from dqshell.errors.classes import Cancelled, EndangersServer, NotLeader, ReadCutOff
+from dqshell.errors.facts import ExitCode
 from dqshell.system import interrupts
 from dqshell.system.atomic_file import AtomicFile
 from dqshell.tools.backups.backup import back_up, verify

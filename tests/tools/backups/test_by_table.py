@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.errors import Cancelled, NoLeader
+from dqshell.errors.classes import Cancelled, NoLeader
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.by_table.loading import TableLoader
 from dqshell.tools.kube.kine import COLUMNS

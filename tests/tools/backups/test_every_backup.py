@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Search
+from dqshell.driver.routing.leader import Search
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.unfinished import UNFINISHED
 from tests.cli.program import within

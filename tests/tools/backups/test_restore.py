@@ -9,17 +9,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Limits, Search, Session
+from dqshell.driver import Limits, Session
+from dqshell.driver.routing.leader import Search
 from dqshell.driver.sessions.exactly_once.token import TABLE
-from dqshell.errors import (
-    Busy,
-    Error,
-    ExitCode,
-    LeadershipLost,
-    Outcome,
-    Refused,
-    TransactionLost,
-)
+from dqshell.errors import Busy, Error, Outcome, Refused, TransactionLost
+from dqshell.errors.classes import LeadershipLost
+from dqshell.errors.facts import ExitCode
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.backup import back_up
 from dqshell.tools.backups.dump import dump

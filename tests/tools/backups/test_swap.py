@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.errors import Cancelled, Error
+from dqshell.errors import Error
+from dqshell.errors.classes import Cancelled
 from dqshell.tools.backups import batches, loading, restore, staging
 from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.aftermath.client import Client

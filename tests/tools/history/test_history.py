@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.system import interrupts
 from dqshell.tools.history.btree import Cell
 from dqshell.tools.history.changes import SCHEMA, UNKNOWN, UNREADABLE

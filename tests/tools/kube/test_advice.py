@@ -11,7 +11,7 @@ import shlex
 
 import pytest
 
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.tools.kube import ending_claims
 from dqshell.tools.kube.health import health_findings
 from dqshell.tools.kube.values import decode

@@ -12,7 +12,7 @@ from copy import deepcopy
 import pytest
 
 from dqshell.driver import Session
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.output.console import Console
 from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.values import decode, dig

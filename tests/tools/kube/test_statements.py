@@ -7,16 +7,9 @@ from unittest.mock import Mock, call
 
 import pytest
 
-from dqshell.errors import (
-    Cancelled,
-    ConnectionLost,
-    Error,
-    ExitCode,
-    Interrupted,
-    NotLeader,
-    Outcome,
-    interrupted_behind,
-)
+from dqshell.errors import Error, Interrupted, Outcome
+from dqshell.errors.classes import Cancelled, ConnectionLost, NotLeader, interrupted_behind
+from dqshell.errors.facts import ExitCode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.second_look import second_look

@@ -109,9 +109,9 @@ def test_any_damage_is_an_error_of_ours_or_an_object_that_can_be_shown() -> None
 
 
 def test_labels() -> None:
-    assert label(encode(POD)) == f"<Pod shop/web-1, {len(encode(POD))} B>"
-    assert label(ENCRYPTED) == "<encrypted (aescbc, key1), 71 B>"
-    assert label(encode(POD)[:50]) == "<undecodable: the stored value is truncated, 50 B>"
+    assert label(encode(POD)) == f"<Pod shop/web-1, {len(encode(POD))} bytes>"
+    assert label(ENCRYPTED) == "<encrypted (aescbc, key1), 71 bytes>"
+    assert label(encode(POD)[:50]) == "<undecodable: the stored value is truncated, 50 bytes>"
     assert label(b"\1\2") is None
     with pytest.raises(Encrypted):
         decode(ENCRYPTED)

@@ -13,7 +13,7 @@ import pytest
 
 from dqshell.commands.kube import write
 from dqshell.driver import Session
-from dqshell.errors import ConnectionLost, NotLeader, interrupted_behind
+from dqshell.errors.classes import ConnectionLost, NotLeader, interrupted_behind
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.kube.values import decode

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from tests import snapshots
 from tests.aftermath import check
 from tests.aftermath.client import Client

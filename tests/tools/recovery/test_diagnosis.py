@@ -13,7 +13,7 @@ import pytest
 
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver import Session
-from dqshell.errors import SandboxError
+from dqshell.errors.classes import SandboxError
 from dqshell.tools.recovery import causes
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.cli.program import within

@@ -16,7 +16,8 @@ import pytest
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.recovery import recover_log
-from dqshell.errors import Cancelled, Error, Interrupted, Outcome, Refused
+from dqshell.errors import Error, Interrupted, Outcome, Refused
+from dqshell.errors.classes import Cancelled
 from dqshell.tools.recovery import recover_directory
 from dqshell.tools.recovery.recover_directory import (
     UNFINISHED,

@@ -8,7 +8,8 @@ import pytest
 
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver import SPARE, STANDBY, VOTER
-from dqshell.errors import Error, ExitCode
+from dqshell.errors import Error
+from dqshell.errors.facts import ExitCode
 from dqshell.tools.recovery import recovery
 from dqshell.tools.recovery.data_owner import APP, BARE, Owner
 from dqshell.tools.recovery.data_places import DataPlace

@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.data_directory.configuration import RaftConfiguration
 from dqshell.driver import SPARE, STANDBY, VOTER
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import THREE, RecordedNode, rows_at

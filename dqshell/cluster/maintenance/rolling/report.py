@@ -14,7 +14,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum
 
-from ....errors import Cancelled, Error, Partial, partly_done
+from ....errors import Error
+from ....errors.classes import Cancelled, partly_done
+from ....errors.facts import Partial
 from ....wording import joined, listed
 from ...planning.approval import RUN_AGAIN
 from ...planning.plan import Members

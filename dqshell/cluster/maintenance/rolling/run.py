@@ -20,7 +20,9 @@ import logging
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 
-from ....errors import Cancelled, Error, ExitCode, Refused
+from ....errors import Error, Refused
+from ....errors.classes import Cancelled
+from ....errors.facts import ExitCode
 from ....system import clock
 from ....wording import counted, joined
 from ...leadership.quorum_check import is_needed, not_proven, why_impossible

@@ -19,7 +19,8 @@ from pathlib import Path
 from time import time
 from typing import Any
 
-from ....errors import ConfigurationError, Error, Refused, reason_of
+from ....errors import ConfigurationError, Error, Refused
+from ....errors.classes import reason_of
 from ....shell_command import shell_command
 from ....system import directories, state_file
 from ....system.atomic_file import cannot, sync_directory

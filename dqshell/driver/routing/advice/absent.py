@@ -23,7 +23,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from errno import ECONNREFUSED
 
-from ....errors import ConnectionDropped, Error, NoAnswer, NodeUnreachable, RemoteProtocolError
+from ....errors import Error, NodeUnreachable
+from ....errors.classes import ConnectionDropped, NoAnswer, RemoteProtocolError
 from ....shell_command import remote_command, writer
 from ....wire.framing import PeerSpeaksTls
 from ....wording import MAX_LISTED_NODES, listed, plural

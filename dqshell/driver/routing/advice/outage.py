@@ -18,7 +18,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ....errors import Error, NoLeader, Unavailable
+from ....errors import Error, NoLeader
+from ....errors.classes import Unavailable
 from ....errors.short_form import Mismatch, NodeAnswer, mismatch_of
 from ....shell_command import remote_command, shell_command
 from ....wire.messages import SPARE, ServerInfo, voters_in

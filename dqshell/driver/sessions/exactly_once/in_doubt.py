@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 from time import localtime, strftime
 from typing import TYPE_CHECKING
 
-from ....errors import (
+from ....errors.classes import (
     Busy,
     ConfigurationError,
     DatabaseError,

@@ -13,7 +13,8 @@ from collections.abc import Mapping, Sequence
 from time import localtime, time
 from typing import Any
 
-from ....errors import ConfigurationError, Error, reason_of
+from ....errors import ConfigurationError, Error
+from ....errors.classes import reason_of
 from ....shell_command import shell_command
 from ....system import directories, small_files, state_file
 from .token import CommitToken

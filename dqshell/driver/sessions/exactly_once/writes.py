@@ -24,7 +24,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Protocol
 
-from ....errors import Busy, Cancelled, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
+from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
+from ....errors.classes import Cancelled
 from ....sqltext.pragmas import WRITING_PRAGMAS
 from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
 from ....sqltext.tokens import has_open_comment

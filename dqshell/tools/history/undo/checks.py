@@ -25,10 +25,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from ....driver import Value
 from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
+from ....wire.values import Value
 from ....wording import plural
 from .current_schema import CurrentDatabase, CurrentTable, Reference
 from .identity import RowIdentity, may_be_another, possible_id_reuse

@@ -16,12 +16,12 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ....driver import Value
 from ....errors import Error
 from ....render.literals import expression
 from ....sqltext.definition import Definition
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import SchemaReader
+from ....wire.values import Value
 from ...recovery.soundness import is_damaged_page
 from ..changes import Fields
 from ..log import Log

@@ -30,8 +30,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ....driver import Value
 from ....render.literals import identifier
+from ....wire.values import Value
 from ..changes import Change, Fields
 from ..clock import time_of
 from .current_schema import CurrentDatabase, CurrentTable, Reference

@@ -24,7 +24,7 @@ from bisect import bisect
 from collections.abc import Callable, Container, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ....driver import Value
+from ....wire.values import Value
 from ...backups.unfinished import staged_among
 from ...recovery.packed import PackedFolder
 from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns

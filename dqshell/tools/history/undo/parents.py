@@ -20,7 +20,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ....applications import Application
-from ....driver import Value
+from ....wire.values import Value
 from ..changes import Fields
 from ..clock import time_of
 from .current_schema import CurrentDatabase, CurrentTable, Reference

@@ -14,10 +14,10 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
 
-from ....driver import Value
 from ....render.literals import expression, identifier
 from ....sqltext.chains import joined
 from ....sqltext.quoting import text_literal
+from ....wire.values import Value
 from ..changes import Fields
 from .current_schema import CurrentTable
 from .rows import UndoneRow

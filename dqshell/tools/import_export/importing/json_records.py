@@ -21,11 +21,12 @@ from json import JSONDecoder, JSONEncoder
 from operator import getitem
 from typing import Any
 
-from ....driver import Listener, Value
+from ....driver import Listener
 from ....driver.bulk.batch import DEFAULT
 from ....errors import DataError, InterfaceError
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold
+from ....wire.values import Value
 from ....wording import counted
 from .records import MAX_RECORD_BYTES, Record, Records, RecordsInLines, text_of
 from .text import DecodedText

@@ -14,16 +14,19 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from ....driver import Session, Value
+from ....driver import Session
 from ....driver.bulk.batch import RejectedRow
 from ....driver.bulk.pack import JoinedPack, Pack
 from ....driver.quirks.typed_values import needs_fitting
-from ....errors import Cancelled, Error, InterfaceError, Interrupted, Partial, interrupted_behind
+from ....errors import Error, InterfaceError, Interrupted
+from ....errors.classes import Cancelled, interrupted_behind
+from ....errors.facts import Partial
 from ....output.console import Console
 from ....render.delimited import c_literal
 from ....render.settings import Settings
 from ....sqltext.quoting import quoted
 from ....system.compression import ending_of, is_compressed
+from ....wire.values import Value
 from ....wording import counted
 from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
 from .loading import AnyError, FileLoader

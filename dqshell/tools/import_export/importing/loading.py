@@ -26,7 +26,9 @@ from ....driver.bulk.pack import Pack
 from ....driver.bulk.self_references import SelfReference
 from ....driver.sessions.large_loads import LoadStopped
 from ....driver.sessions.schema_changes import change_schema
-from ....errors import DataError, Error, ExitCode, IntegrityError, LocalProtocolError, Outcome, Partial
+from ....errors import DataError, Error, IntegrityError, Outcome
+from ....errors.classes import LocalProtocolError
+from ....errors.facts import ExitCode, Partial
 from ....manual import man_command
 from ....output.console import Console
 from ....output.progress import ProgressLine

@@ -18,11 +18,11 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from math import isfinite
 
-from ....driver import Value
 from ....driver.bulk.pack import JoinedPack, Pack
 from ....render.values import MIN_ROUNDED_INTEGER, real_text
 from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
+from ....wire.values import Value
 from ..column_kinds import converts_nothing, is_for_numbers
 from .dialect import FileForm
 from .table import is_quantity

@@ -13,7 +13,8 @@ from json import dumps
 from typing import BinaryIO
 
 from ....driver.bulk.batch import RejectedRow
-from ....errors import Error, InterfaceError, reason_of
+from ....errors import Error, InterfaceError
+from ....errors.classes import reason_of
 from .json_records import json_text
 
 

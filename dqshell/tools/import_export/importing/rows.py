@@ -26,11 +26,11 @@ from itertools import chain, islice
 from math import inf
 from typing import Any
 
-from ....driver import Value
 from ....driver.bulk.batch import DEFAULT
 from ....driver.bulk.pack import JoinedPack, Pack
 from ....driver.quirks.typed_values import Fitted, needs_fitting
 from ....errors import DataError
+from ....wire.values import Value
 from ..column_kinds import is_for_numbers, takes_blobs
 from .json_records import ObjectConverter
 from .lookalikes import Lookalikes, is_hex_blob

@@ -18,7 +18,9 @@ from contextlib import suppress
 from ....driver import Session
 from ....driver.bulk.batch import RejectedRow
 from ....driver.bulk.insert import Bulk
-from ....errors import Cancelled, DataError, Error, ExitCode, InterfaceError, Interrupted, LocalProtocolError, Outcome
+from ....errors import DataError, Error, InterfaceError, Interrupted, Outcome
+from ....errors.classes import Cancelled, LocalProtocolError
+from ....errors.facts import ExitCode
 from ....output.console import Console
 from ....render.literals import identifier
 from ....sqltext.quoting import quoted

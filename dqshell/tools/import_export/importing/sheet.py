@@ -23,11 +23,12 @@ from itertools import chain, islice
 from typing import IO, Any
 from zipfile import BadZipFile, ZipFile, is_zipfile
 
-from ....driver import Listener, Value
+from ....driver import Listener
 from ....errors import InterfaceError
 from ....output.output_file import OUR_SHEET
 from ....system.atomic_file import MachineError
 from ....system.interrupts import raise_if_interrupted
+from ....wire.values import Value
 from ....wording import counted
 from .dialect import FileForm, check_header
 from .records import Record, Records

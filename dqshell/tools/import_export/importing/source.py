@@ -14,7 +14,8 @@ from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
 from typing import BinaryIO
 
-from ....errors import Error, InterfaceError, reason_of
+from ....errors import Error, InterfaceError
+from ....errors.classes import reason_of
 from ....output.progress import size_of
 from ....system.atomic_file import close, scratch_directory, scratch_space
 from ....system.environment import InputFile

@@ -24,7 +24,7 @@ from itertools import islice
 from math import isfinite
 from typing import NamedTuple
 
-from ....driver import Session, Value
+from ....driver import Session
 from ....driver.bulk.self_references import SelfReference
 from ....driver.node.crashes import with_one_more_leader
 from ....driver.sessions.schema_changes import change_schema
@@ -35,6 +35,7 @@ from ....sqltext.chains import joined
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ....system.interrupts import raise_if_interrupted
+from ....wire.values import Value
 from ....wording import listed, plural
 from ..column_kinds import STRICT_ANY, converts_nothing
 from .records import Records

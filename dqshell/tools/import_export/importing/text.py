@@ -17,7 +17,7 @@ from io import BufferedIOBase
 from zipfile import BadZipFile, ZipFile
 
 from ....driver import Listener
-from ....errors import InterfaceError, reason_of
+from ....errors.classes import InterfaceError, reason_of
 from ....shell_command import shell_command
 from ....sql.script_file import wide_encoding
 from ....system import compression

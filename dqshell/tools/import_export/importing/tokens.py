@@ -14,7 +14,8 @@ from contextlib import suppress
 
 from ....driver import Session
 from ....driver.sessions.exactly_once.token import CREATE_FOR_LOAD, TABLE, TABLE_EXISTS, TABLE_IS_OF_LOAD, end_session
-from ....errors import Cancelled, Error, Interrupted, NodeUnreachable, NoLeader, Outcome
+from ....errors import Error, Interrupted, NodeUnreachable, NoLeader, Outcome
+from ....errors.classes import Cancelled
 from .table import ask, drop_if_empty
 
 _CLEANUP_STEP_SECONDS = 0.5  # seconds for each cleanup step after an interrupt

@@ -23,9 +23,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ....driver import Value
-from ....errors import Cancelled, Error, Interrupted, Outcome, Partial, PartlyDone, interrupted
+from ....errors import Error, Interrupted, Outcome
+from ....errors.classes import Cancelled, PartlyDone, interrupted
+from ....errors.facts import Partial
 from ....system import clock
+from ....wire.values import Value
 from ..kine import Kine
 from ..values import stand_in
 from .declared import ObjectState

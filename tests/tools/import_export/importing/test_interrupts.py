@@ -12,7 +12,9 @@ from openpyxl import Workbook
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Listener, Session
-from dqshell.errors import Cancelled, Error, ExitCode
+from dqshell.errors import Error
+from dqshell.errors.classes import Cancelled
+from dqshell.errors.facts import ExitCode
 from dqshell.system import interrupts
 from dqshell.tools.import_export.importing.dialect import FileForm
 from dqshell.tools.import_export.importing.plan import ImportPlan
