@@ -6,6 +6,7 @@ it has its line in examples.py or LINES, or its check in CHECKS.
 
 from __future__ import annotations
 
+import csv
 import json
 import re
 import shlex
@@ -417,4 +418,5 @@ def test_the_json_of_health_tells_whether_the_write_succeeded(site: Site, monkey
         writer.run("BEGIN IMMEDIATE")
         assert write_field("--write", "d") == ("write_succeeded", False)
         writer.run("ROLLBACK")
-    assert "write_succeeded" not in within("-s", site.servers, "health", "--write", "d", "-f", "csv", "-H").stdout
+    as_csv = within("-s", site.servers, "health", "--write", "d", "-f", "csv", "-H").stdout
+    assert next(csv.DictReader(as_csv.splitlines()))["write_succeeded"] == "yes"
