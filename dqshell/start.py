@@ -6,6 +6,7 @@ program silently, until cli/main.py installs the real handlers. It also answers 
 
 from __future__ import annotations
 
+import codecs
 import gc
 import os
 import signal
@@ -25,6 +26,21 @@ def main() -> None:
         with suppress(OSError):  # if the output fails, the program below reports that
             os.write(1, version_line().encode())
             return
+    if sys.flags.utf8_mode:
+        _follow_locale()
     from .cli.main import main
 
     main()
+
+
+def _follow_locale() -> None:
+    """If the locale has another encoding than UTF-8, such as Latin-1, start Python again without its UTF-8 mode.
+
+    In that mode, which is the default from Python 3.15 on, Python ignores the locale when it decodes arguments and file
+    names. An é would reach the database as a byte that is not UTF-8. The mode cannot be changed while Python runs.
+    """
+    import locale
+
+    with suppress(LookupError):  # Python does not know the encoding, and could not start with it
+        if codecs.lookup(locale.nl_langinfo(locale.CODESET)).name not in ("utf-8", "ascii"):
+            os.execv(sys.executable, [sys.executable, "-X", "utf8=0", *sys.orig_argv[1:]])

@@ -31,7 +31,7 @@ from ..commands.prompt import queries
 from ..errors.classes import Cancelled, ConfigurationError
 from ..system import clock
 from ..system.interrupts import forget, listen, raise_if_interrupted
-from ..system.keyboard import CTRL_C, Keyboard
+from ..system.keyboard import CTRL_C, TYPED_ENCODING, Keyboard
 from .appearance import text_of, toolbar, transaction_reminder
 from .colours import InputLexer, style, without_colour
 from .continuation import Continuation
@@ -72,9 +72,9 @@ class PlainEditor:
                 if lines:
                     prompt = "...> ".rjust(len(prompt))
                 half_line = b"" if b"\n" in keyboard.waiting else keyboard.waiting
-                self._console.say(prompt + half_line.decode("utf-8", "replace"), end="")
+                self._console.say(prompt + half_line.decode(TYPED_ENCODING, "replace"), end="")
                 was_in_paste = keyboard.is_in_paste
-                lines.append(keyboard.read_line().decode("utf-8", "surrogateescape"))
+                lines.append(keyboard.read_line().decode(TYPED_ENCODING, "surrogateescape"))
                 text = "\n".join(lines)
                 is_pasted = was_in_paste or keyboard.is_in_paste
                 if keyboard.has_cut_line or self._rule.ends_input(text, is_pasted):

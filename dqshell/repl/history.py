@@ -18,7 +18,6 @@ from prompt_toolkit.search import SearchState
 from ..errors.classes import reason_of
 from ..output.report import without_keys
 from ..system import directories, small_files
-from ..system.locale_text import from_locale
 
 _MAX_ENTRY_CHARACTERS = 1 << 16  # a longer entry is not stored, because every keystroke searches all entries
 # Only the end of the file is read: some 10,000 entries. A search takes 5 µs per entry, and a keystroke starts several.
@@ -75,7 +74,7 @@ class InputHistory(History):
         """Add an entry to the file, unless it is too long or has a private key. Returns whether it was written."""
         if len(entry) > _MAX_ENTRY_CHARACTERS or without_keys(entry) != entry:
             return False
-        lines = "".join(f"+{line}\n" for line in from_locale(entry).split("\n"))
+        lines = "".join(f"+{line}\n" for line in entry.split("\n"))
         self.add(f"\n# {datetime.now()}\n{lines}")
         return bool(self.path) and self._kept()
 

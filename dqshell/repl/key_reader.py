@@ -23,7 +23,7 @@ from prompt_toolkit.input.vt100_parser import Vt100Parser
 from prompt_toolkit.key_binding import KeyPress
 from prompt_toolkit.keys import Keys
 
-from ..system.keyboard import Keyboard
+from ..system.keyboard import TYPED_ENCODING, Keyboard
 
 _PASTE_BEGINS, _PASTE_ENDS = b"\x1b[200~", b"\x1b[201~"  # the brackets that a terminal puts around a paste
 _END_OF_LINE = re.compile(rb"\r\n?|\n|" + re.escape(_PASTE_BEGINS))
@@ -43,7 +43,7 @@ class KeyReader(Input):
     def __init__(self, terminal: Input, keyboard: Keyboard) -> None:
         self._terminal = terminal
         self._keyboard = keyboard
-        self._decoder = getincrementaldecoder("utf-8")("surrogateescape")
+        self._decoder = getincrementaldecoder(TYPED_ENCODING)("surrogateescape")
         self._parser = Vt100Parser(self._add_key)
         self._keys: list[KeyPress] = []
         self._is_in_brackets = False
@@ -105,7 +105,7 @@ class KeyReader(Input):
     def take_back(self) -> None:
         """Put the keys that prompt_toolkit has not used, such as those after a Ctrl-C, back into `keyboard.waiting`."""
         for press in reversed(get_typeahead(self)):
-            data = press.data.encode("utf-8", "surrogateescape")
+            data = press.data.encode(TYPED_ENCODING, "surrogateescape")
             if press.key is Keys.BracketedPaste:
                 data = _PASTE_BEGINS + data + _PASTE_ENDS
             self._keyboard.waiting[:0] = data

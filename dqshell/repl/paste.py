@@ -17,7 +17,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ..system.keyboard import CTRL_C, END_OF_INPUT, Keyboard
+from ..system.keyboard import CTRL_C, END_OF_INPUT, TYPED_ENCODING, Keyboard
 from .input import EnterRule, is_complete, is_yes, items_of, leaves
 
 _KEYS = re.compile(r"\x1b(?:\[[\d;]*[A-Za-z~]|O.)?|[\x00-\x08\x0b-\x1f\x7f]")  # they edit, and are no text
@@ -76,7 +76,7 @@ def _take_what_stays(inputs: list[str], data: bytes) -> str:
 
 def _inputs(data: bytes) -> Iterator[str]:
     """The inputs that the prompt would have made of these keys, without blank ones and answers such as "y"."""
-    text = _KEYS.sub("", re.sub(r"\r\n?", "\n", data.decode("utf-8", "surrogateescape")))
+    text = _KEYS.sub("", re.sub(r"\r\n?", "\n", data.decode(TYPED_ENCODING, "surrogateescape")))
     lines: list[str] = []
     rule = EnterRule(bool)  # its argument is never called for pasted lines
     for line in text.split("\n"):

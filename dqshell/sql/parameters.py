@@ -27,7 +27,6 @@ from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
-from ..system.locale_text import from_locale
 from ..wire.values import Value
 from ..wording import listed, plural
 from .script import DotCommand, Script
@@ -53,7 +52,6 @@ class Parameters:
 
     def give(self, name: str, text: str) -> None:
         """Set a value from `--param`. A name that ends with `:text` gets the text as it is, and `:null` gets NULL."""
-        text = from_locale(text)
         bare, _, kind = name.rpartition(":")
         if bare:  # the option's parser has refused any other `kind` than text and null
             self._values[bare] = text if kind == "text" else None
@@ -66,7 +64,6 @@ class Parameters:
         Raises Error if the text is clearly meant as an expression, but cannot be evaluated. Stored as a text, it would
         compare as greater than any number.
         """
-        text = from_locale(text)
         known, value = literal(text)
         if not known:
             value = self._evaluate(name, text, session)

@@ -24,7 +24,6 @@ from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, Un
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.interrupts import raise_if_interrupted
-from ..system.locale_text import command_from_locale, from_locale
 from . import script_file
 
 if TYPE_CHECKING:
@@ -139,7 +138,7 @@ class Script:
             if command.split()[:1] == ["\\if"]:  # a script that goes on after errors would run all branches
                 raise _conditional_error(line)
             if command[0] != "#":  # a line that begins with # is a comment, as in sqlite3
-                yield DotCommand(command_from_locale(command), line)
+                yield DotCommand(command, line)
             begin = end
             if text.startswith("\n", end):  # the splitter is fastest for text that begins with a statement
                 begin += 1
@@ -162,18 +161,17 @@ class Script:
                 rest_of_line = text[begin:].partition("\n")[0]
                 begin += len(rest_of_line)
                 for statement in self._split_at_semicolons(";"):
-                    statement.text += from_locale(rest_of_line).rstrip()
+                    statement.text += rest_of_line.rstrip()
                     yield statement
         yield from self._split_at_semicolons(text[begin:])
 
     def _split_at_semicolons(self, text: str) -> Iterator[SplitStatement]:
         """Split SQL with the splitter. Also mark failed dumps, replace unistr(), and enforce the limit on the size.
 
-        `from_locale` reads bytes that are not UTF-8 in the encoding of the locale. `begun` is the line on which the
-        open statement begins, or 0.
+        `begun` is the line on which the open statement begins, or 0.
         """
         was_begun, first_line = self._splitter.begun, self._splitter.line
-        statements = self._splitter.feed(from_locale(text))
+        statements = self._splitter.feed(text)
         if "ROLLBACK; --" in text:
             _mark_failed_dumps(statements, text, first_line)
         if _UNISTR in text:

@@ -18,12 +18,17 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from select import POLLIN, poll
 from typing import Any, BinaryIO
 
 from .interrupts import wait
+
+# What is typed has the encoding of the locale, as arguments and file names do (see start.py). The C locale names only
+# ASCII, and its terminals send UTF-8.
+TYPED_ENCODING = "utf-8" if sys.getfilesystemencoding() == "ascii" else sys.getfilesystemencoding()
 
 CTRL_C, CTRL_D = b"\x03", b"\x04"
 END_OF_INPUT = CTRL_D.decode()
@@ -177,7 +182,7 @@ class Keyboard:
         """The line that is typed from now on; None for Ctrl-D. Raises Cancelled."""
         line, _, rest = self._next_line().partition(b"\n")
         self.add(rest)
-        return None if line.endswith(CTRL_D) else line.decode("utf-8", "surrogateescape")
+        return None if line.endswith(CTRL_D) else line.decode(TYPED_ENCODING, "surrogateescape")
 
     def has_pressed(self, key: bytes) -> bool:
         """Prepare for a program that reads single keys. Returns whether this key alone was pressed in advance."""
@@ -256,7 +261,7 @@ def _is_between_statements(text: bytearray) -> bool:
 
 
 def _as_answer(line: bytes | bytearray) -> str:
-    return line.decode("utf-8", "replace").strip().lower()
+    return line.decode(TYPED_ENCODING, "replace").strip().lower()
 
 
 def _editing_modes(descriptor: int) -> list[Any]:

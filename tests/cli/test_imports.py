@@ -70,7 +70,7 @@ def test_running_sql_imports_little(arguments: list[str], cluster: Sandbox, data
 
 def test_a_plain_query_imports_nothing_for_mistakes_or_other_formats(cluster: Sandbox, database: str) -> None:
     modules = imported("-s", cluster.addresses[0], database, "SELECT 1")
-    assert not modules & {"difflib", "json", "locale"}
+    assert not modules & {"difflib", "json"}
 
 
 @pytest.mark.parametrize("words", [["nodes"], ["leader"], ["transfer", "--yes"]])

@@ -17,6 +17,7 @@ from ...sql.script_file import open_script
 from ...system import clock
 from ...system.environment import InputFile
 from ...system.interrupts import raise_if_interrupted, wait_for_end
+from ...system.keyboard import TYPED_ENCODING
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
 from ..framework.help import dot_explanation
@@ -147,12 +148,18 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
     variables = shell.console.environment.variables
     editor = variables.get("VISUAL") or variables.get("EDITOR") or "vi"
     shell.console.environment.keyboard.collect(patiently=True)  # or the editor would take waiting lines for its keys
-    with NamedTemporaryFile("w", suffix=".sql", encoding="utf-8", errors="surrogateescape") as file:
-        file.write(text)
+    with NamedTemporaryFile("w", suffix=".sql", encoding=TYPED_ENCODING, errors="surrogateescape") as file:
+        try:
+            file.write(text)
+        except UnicodeEncodeError:
+            raise InterfaceError(
+                f"the statement cannot be edited, because it has characters that your locale ({TYPED_ENCODING}) lacks",
+                advice="Start dqshell in a UTF-8 locale.",
+            ) from None
         file.flush()
         # `editor` may include options, so a shell runs it. An editor may replace the file, so it is opened again.
         code = wait_for_end(subprocess.Popen(["/bin/sh", "-c", f'{editor} "$1"', editor, file.name]))
-        with open(file.name, encoding="utf-8", errors="surrogateescape", newline="") as changed:
+        with open(file.name, encoding=TYPED_ENCODING, errors="surrogateescape", newline="") as changed:
             edited = changed.read()
     if code:
         raise Error(f"the editor {editor} ended with the exit code {code}, so nothing was run")
