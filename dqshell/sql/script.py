@@ -18,7 +18,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
-from ..sqltext.patterns import CLOSED_STRING, NO_CODE
+from ..sqltext.patterns import BLOCK_COMMENT, CLOSED_STRING, NO_CODE, OPEN_RUN
 from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, UnreadableScript
 from ..sqltext.statement import Statement
@@ -41,6 +41,8 @@ _COMMAND_PREFIXES = (".", "\\", "#")
 _COMMAND_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")
 # The backslash of what ends a statement in psql or mysql, in place of a semicolon.
 _OTHER_ENDING = r"\\(?=(?:[gG]|gx|gexec|gset|gdesc|crosstabview|watch)\b)"
+# Captures a carriage return, unless it is inside a string, a quoted name or a block comment.
+_RETURN = rf"(\r)|(?:--|^#)[^\r]*|{OPEN_RUN}|{BLOCK_COMMENT}"
 
 
 class DotCommand(NamedTuple):
@@ -215,6 +217,7 @@ class Script:
         if self._is_new:
             text = text.removeprefix("\ufeff")  # a byte order mark, which some editors write
             self._is_new = False
+            _check_line_ends(text)
         yield from self.feed(text)
 
     def finish(self) -> Sequence[SplitStatement]:
@@ -224,6 +227,21 @@ class Script:
             return []
         statement.text = without_unistr(statement.text)
         return [statement]
+
+
+def _check_line_ends(beginning: str) -> None:
+    """Raise UnreadableScript if carriage returns alone end the first lines of a script.
+
+    For SQLite, all of that is a single line, so a comment would hide the statements after it.
+    """
+    line = beginning.partition("\n")[0].strip()
+    if "\r" in line and any(re.findall(_RETURN, line)):
+        raise UnreadableScript(
+            "the lines of the script end with carriage returns (CR) alone, so none of it was run",
+            1,
+            advice="Save the script with LF or CRLF as line ends. This command replaces each CR, also inside strings:"
+            "\n  tr '\\r' '\\n' <FILE >NEW_FILE",
+        )
 
 
 def _conditional_error(line: int) -> UnreadableScript:

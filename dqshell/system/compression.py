@@ -11,16 +11,24 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from gzip import GzipFile
 from importlib import import_module
-from io import BufferedWriter
-from typing import IO
+from io import BufferedIOBase, BufferedWriter
+from typing import IO, Any
 
 ENDINGS = ("gz", "bz2", "xz", "zip")
 
 # The first bytes of compressed files, and the modules that open them.
-STREAMS = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
+_STREAMS = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
 ZIP = b"PK\x03\x04"
 
 _BUFFER_BYTES = 1 << 16
+
+
+class UnusableArchive(ValueError):
+    """A zip archive is intact, but has no single file that can be read."""
+
+    def __init__(self, reason: str, advice: str) -> None:
+        super().__init__(reason)
+        self.advice = advice
 
 
 def ending_of(path: str) -> str:
@@ -72,23 +80,33 @@ def new_zip_member(file: IO[bytes], name: str, others: Mapping[str, str]) -> IO[
 
 def is_compressed(head: bytes) -> bool:
     """Whether a file that begins with these bytes is for `unpacking`."""
-    return head.startswith(ZIP) or any(head.startswith(beginning) for beginning, _ in STREAMS)
+    return head.startswith(ZIP) or any(head.startswith(beginning) for beginning, _ in _STREAMS)
 
 
-def unpacking(file: IO[bytes]) -> IO[bytes]:
-    """The content of a compressed file, or of the only member of a zip archive. Each library raises its own errors."""
-    head = os.pread(file.fileno(), 8, 0)
-    for beginning, module in STREAMS:
+def unpacking(file: Any, head: bytes) -> BufferedIOBase:
+    """The content of a compressed file that begins with `head`, or of the only member of a zip archive.
+
+    `file` needs only the method `read`, so it may be a pipe, unless it is a zip archive. Raises UnusableArchive, and
+    each library raises its own errors.
+    """
+    for beginning, module in _STREAMS:
         if head.startswith(beginning):
-            content: IO[bytes] = import_module(module).open(file)
+            content: BufferedIOBase = import_module(module).open(file)
             return content
     from zipfile import ZipFile
 
     archive = ZipFile(file)
     # macOS adds a folder with the attributes of the files.
     names = [name for name in archive.namelist() if not (name.endswith("/") or name.startswith("__MACOSX/"))]
+    if "mimetype" in names:  # OpenDocument files, such as .ods, are zip archives with a member of this name
+        raise UnusableArchive("it is an OpenDocument file", "To import it, save it as .xlsx or csv.")
     if len(names) != 1:
-        raise ValueError(f"it is a zip archive with {len(names)} files in it")
-    if archive.getinfo(names[0]).flag_bits & 1:
-        raise ValueError("it is encrypted with a password")
-    return archive.open(names[0])
+        raise UnusableArchive(
+            f"it is a zip archive with {len(names)} files in it",
+            "Unpack the archive, and use one of its files. If it is a spreadsheet, save it as .xlsx or csv instead.",
+        )
+    if archive.getinfo(names[0]).flag_bits & 1:  # this bit marks an encrypted file
+        raise UnusableArchive(
+            "it is encrypted with a password", "Unpack the archive with its password, and use the file in it."
+        )
+    return archive.open(names[0])  # type: ignore[return-value]

@@ -95,16 +95,13 @@ def test_all_of_these_are_the_same_table(data: bytes, name: str, options: tuple[
 
 def test_what_was_found_out_is_said(into: Into) -> None:
     assert into.run("a;b\n1,5;2\n", "-H").stderr == Facts("separated by semicolons", "--delimiter")
-    done = into.run("a,b\ncafé,“x”\n".encode("cp1252"), "-H")
-    assert done.stderr == Facts("was read as Windows-1252", "cp1252", "--encoding")
-    assert into.sql("SELECT * FROM t") == "'1,5',2\n'café','“x”'\n"
+    assert into.sql("SELECT * FROM t") == "'1,5',2\n"
 
 
 @pytest.mark.parametrize(
     ("data", "name", "cause", "hint"),
     [
-        ("a,b\nGenève,1\n".encode("cp1252"), "a.csv", "is not UTF-8 (line 2, byte 0xe8)", "would read 'Genève,1'"),
-        ("a,b\nПривет,1\n".encode("cp1251"), "a.csv", "is not UTF-8 (line 2, byte 0xcf)", "add `--encoding cp1252`"),
+        ("a,b\ncafé,1\n".encode("cp1252"), "a.csv", "not valid UTF-8: line 2 has the byte 0xe9", "--encoding cp1252"),
         (b"Report\n\na,b\n1,2\n3,4\n", "a.csv", "names for the file's 2 columns", "--skip-lines 2"),
         (b"Report,,\n,,\na,b,c\n1,2,3\n3,4,5\n", "a.csv", "names for the file's 3 columns", "--skip-lines 2"),
         (b"a;b|c;d\n1;2|3;4\n", "a.csv", "separated by semicolons or vertical bars", "--delimiter"),
@@ -126,17 +123,6 @@ def test_what_cannot_be_told_is_refused_with_its_cause(
     assert cause in done.stderr
     assert hint in done.stderr
     assert into.sql("SELECT name FROM sqlite_schema") == ""
-
-
-def test_a_byte_of_another_encoding_far_down_is_rejected_with_its_line(into: Into) -> None:
-    data = b"a,b\n" + b"1,x\n" * 100_000 + b"2,caf\xe9\n3,y\n"
-    done = into.run(data, "-H")
-    assert done.code == 1
-    assert "error: line 100002: the byte 0xe9 is not valid UTF-8" in done.stderr
-    assert "To leave out line 100002 instead, use `--skip 100001`" in done.stderr
-    assert into.sql("SELECT count(*) FROM t") == "100000\n"
-    assert into.run(data, "-H", "--skip", "100001").code == 0
-    assert into.sql("SELECT b FROM t WHERE a > 1") == "'y'\n"
 
 
 @pytest.mark.parametrize(
@@ -594,11 +580,12 @@ def test_a_file_that_shrinks_is_an_error_with_the_count(cluster: Sandbox, databa
     with Session(cluster.addresses, database) as session, ImportSource.open(str(path)) as source:
         session.run("CREATE TABLE t (a INTEGER, b)")
         read = source.read
-        sizes = iter([None, None, 1_000_005])
+        offsets = []
 
         def shrinking(size: int) -> bytes:
-            if end := next(sizes, None):
-                os.truncate(path, end)
+            offsets.append(source.size)
+            if offsets.count(0) == 2:  # the check of the encoding is over, and the load has begun
+                os.truncate(path, 1_000_005)
             return read(size)
 
         source.read = shrinking  # type: ignore[method-assign]
@@ -641,9 +628,9 @@ def spreadsheet(old: bytes = b"", new: bytes = b"", shown_as: str = "General") -
         (spreadsheet(b"<v>40</v>", b"<v>x</v>"), "a.xlsx", (), "cannot be read as a spreadsheet"),
         (spreadsheet(shown_as="yyyy-mm-dd"), "a.xlsx", (), "A51 is marked as a date"),
         (zipped(inside=PLAIN).replace(b"Anna", b"Anne"), "a.zip", (), "cannot be unpacked"),
-        (PLAIN.encode("utf-16")[:-1], "a.csv", (), "is not in the encoding utf-16"),
-        (PLAIN.encode(), "a.csv", ("--encoding", "utf-16"), "is not in the encoding utf-16"),
-        ("a\n日".encode("shift_jis")[:-1], "a.csv", ("--encoding", "shift_jis"), "line 2 is not in the encoding"),
+        (PLAIN.encode("utf-16")[:-1], "a.csv", (), "is not valid UTF-16"),
+        (PLAIN.encode(), "a.csv", ("--encoding", "utf-16"), "is not valid UTF-16"),
+        ("a\n日".encode("shift_jis")[:-1], "a.csv", ("--encoding", "shift_jis"), "SHIFT_JIS: line 2"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )

@@ -45,7 +45,6 @@ def test_quiet_shows_what_an_import_leaves_out_or_alters(sql, load) -> None:
     for name, data, fact in [
         ("t.csv", b"a,b\n1,x\n", "first record"),
         ("t.csv", b"99999999999999999999,x\n", "rounded"),
-        ("t.csv", b"1,caf\xe9\n", "cp1252"),
         ("t.csv", b"1,x\n2,y\n3,y,z\n4,x\n", "line 3"),
         ("t.tsv", b"\tx\n1\t\\N\n", "NULL"),
         ("t.json", b'{"total": 1, "items": [{"a": 1}]}', "items"),

@@ -1,15 +1,16 @@
-"""Scripts in UTF-16 and with the line ends of old Macs become UTF-8 with newlines, however they arrive."""
+"""Scripts in UTF-16 become UTF-8, however they arrive, and those with the line ends of old Macs are refused."""
 
 from __future__ import annotations
 
 import pytest
 
 from dqshell.errors import InterfaceError
+from dqshell.sql.script import Script
 from dqshell.sql.script_file import in_utf8
+from dqshell.sqltext.splitter import UnreadableScript
 
 UNIX = "-- it's a comment\nCREATE TABLE t(a); /* it's\n*/ INSERT INTO t\n"
 UNIX += "VALUES('a\rb''\r--c', \"x\rz\");\n-- x\n.mode csv\n"
-MAC = UNIX.replace("\n", "\r")
 
 
 def converted(data: bytes, size: int) -> bytes:
@@ -18,34 +19,33 @@ def converted(data: bytes, size: int) -> bytes:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
-def test_a_return_is_a_line_end_except_in_a_string(encoding: str) -> None:
-    for size in range(1, 250):
-        assert converted(MAC.encode(encoding), size).decode() == UNIX, size
+@pytest.mark.parametrize("text", [UNIX.replace("\n", "\r\n"), UNIX, "SELECT 'é🙂'", ";", ""])
+def test_only_the_encoding_changes(text: str, encoding: str) -> None:
+    for size in (1, 3, 1000):
+        assert converted(text.encode(encoding), size).decode() == text
+
+
+def test_a_short_line_does_not_wait_for_more() -> None:
+    typed = [b";\n"]
+    assert next(in_utf8(typed.pop)) == b";\n"
+
+
+@pytest.mark.parametrize("data", ["--\nSELECT 1;".encode("utf-16")[:-1], "--\n".encode("utf-32") + b"\xff" * 4])
+def test_what_is_no_character_is_an_error(data: bytes) -> None:
+    with pytest.raises(InterfaceError, match=r"not valid UTF-.*line 2"):
+        converted(data, 100)
 
 
 @pytest.mark.parametrize(
     "text",
-    [UNIX.replace("\n", "\r\n"), UNIX, "SELECT 'a\rb';\n", "SELECT 'é'", "SELECT 'a\rb'", "\n", "", "--\r\r\n"],
+    [UNIX.replace("\n", "\r"), "SELECT 1;\rSELECT 'a\nb';\r", "# it's\rSELECT 1;", "\r--\rSELECT 1;\n"],
 )
-def test_other_line_ends_stay(text: str) -> None:
-    for size in (1, 3, 1000):
-        assert converted(text.encode(), size).decode() == text
-        assert converted(text.encode("utf-16"), size).decode() == text
+def test_a_script_of_an_old_mac_is_refused_before_its_first_statement(text: str) -> None:
+    with pytest.raises(UnreadableScript, match="carriage returns"):
+        next(Script().feed_bytes(text.encode()))
 
 
-def test_half_a_character_at_the_end_is_an_error() -> None:
-    with pytest.raises(InterfaceError, match="in the middle of a character"):
-        converted("SELECT 1;".encode("utf-16")[:-1], 100)
-
-
-@pytest.mark.parametrize("end", ["\n", "\r\n", "\rSELECT 'a\nb';\r", "\r-- c\nSELECT 1;\r"])
-def test_the_first_line_end_tells_a_script_of_an_old_mac(end: str) -> None:
-    for size in (1, 3, 1000):
-        found = converted(f"{MAC}SELECT 1;{end}".encode(), size).decode()
-        assert found == f"{UNIX}SELECT 1;" + end.replace("\r\n", "\n").replace("\r", "\n")
-
-
-def test_such_a_script_is_refused_if_it_is_too_large_to_convert(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.sql.script_file._MAX_CR_ONLY_FILE_BYTES", 50)
-    with pytest.raises(InterfaceError, match="carriage returns"):
-        converted(MAC.encode(), 10)
+@pytest.mark.parametrize("statement", ["SELECT 'a\rb'", 'SELECT "a\rb"', "SELECT 'a\rb\nc'", "SELECT /*\r*/\r\n1"])
+@pytest.mark.parametrize("end", ["", "\n", "\r\n", "\r\r\n", "\r"])
+def test_other_carriage_returns_stay(statement: str, end: str) -> None:
+    assert [item.text for item in Script().feed_bytes(f"{statement};{end}".encode())] == [statement]

@@ -120,7 +120,7 @@ _WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a h
     "--encoding",
     type=ValueKind("NAME"),
     default="",
-    help="read FILE in this encoding, such as utf-8 or cp1252  [default: detected from the file]",
+    help="read FILE in this encoding, such as cp1252 for Windows-1252  [default: UTF-8, UTF-16 or UTF-32]",
 )
 @click.option(
     "--sheet",

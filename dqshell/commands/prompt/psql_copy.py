@@ -25,11 +25,14 @@ from ...render.settings import Settings
 from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
+from ...system.compression import is_compressed
+from ...system.decoding import WrongEncoding
 from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
 from ...tools.import_export.importing.loading import FileLoader
 from ...tools.import_export.importing.rows import RowMaker
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable
+from ...tools.import_export.importing.text import PeekedFile, Utf8Text, check_text
 from ...wording import counted
 from ..framework.dot_command import Shell, no_standard_input
 from .psql_words import path_of, plain, schema_and_name
@@ -138,14 +141,20 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         raise Refused(r"\copy refused: this session is read-only")
     schema, name = schema_and_name(target)
     table = TargetTable(session, name, schema)
-    if session.is_missing() or table.columns() is None:
+    is_new = session.is_missing() or table.columns() is None
+    # A header is one record to skip, unless it names the columns of a new table.
+    loading = FileLoader(table, skipped=int(console.settings.headers and not is_new), reject=None)
+    options = "--table", name, "--format", "csv", "--delimiter", console.settings.separator
+    loading.import_arguments = (*options, "--", session.database, path)
+    if os.path.isfile(path):
+        _check_file(path, loading, console)
+    if is_new:
         console.warning(
             f"there is no table '{table.shown}'. Unlike psql, dqshell creates the table, and takes the names of its "
             f"columns from the first line of {path}"
         )
         shell.commands["import"].run(shell, ["--schema", schema or "main", "--", path, name])
         return
-    loading = FileLoader(table, skipped=int(console.settings.headers), reject=None)  # a header is one record to skip
     is_in_transaction = session.transaction.in_progress
     with ImportSource.open(path) as source:
         # A large transaction would block all other writers, and endangers a node if the leader changes.
@@ -165,6 +174,18 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         console.notice(f"{counted(loading.read - loading.skipped, 'row')} copied into {table.shown}")
 
 
+def _check_file(path: str, loading: FileLoader, console: Console) -> None:
+    """Raise InterfaceError unless the whole of a regular file is valid text."""
+    with ImportSource.open(path) as source:
+        try:
+            check_text(source, Utf8Text(PeekedFile(source), path), console)
+        except WrongEncoding as error:
+            if is_compressed(source.beginning()):
+                command = shell_command("dqshell", "import", "--skip", str(loading.skipped), *loading.import_arguments)
+                raise InterfaceError(r"\copy cannot read a compressed file", advice=f"Type:\n  {command}") from None
+            raise _failure(error, loading, path, is_atomic=True) from None
+
+
 def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console: Console) -> None:
     """Insert the records of a csv file into the table. Raises Error.
 
@@ -172,7 +193,7 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     NULL, and stops at a bad record.
     """
     columns = table.ordinary_columns() or []
-    records = DelimitedRecords(source, Separators(console.settings.separator))
+    records = DelimitedRecords(Utf8Text(PeekedFile(source), source.name), Separators(console.settings.separator))
     records.has_nulls = True
     rows = RowMaker(records, columns, "csv", null=None, required=table.required)
     rows.skip(loading.skipped)
@@ -182,6 +203,8 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
 def _failure(cause: Error | Cancelled, loading: FileLoader, path: str, is_atomic: bool) -> Error:
     """The error of a failed load, with the line of the record at which it stopped, and with what was copied."""
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
+    if isinstance(error, WrongEncoding):
+        error = error.amended(advice=loading.how_to_name_encoding(error, loading.skipped))
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
         error = error.amended(context=f"\\copy has stopped at line {loading.bulk.stopped_at.line} of {path}")
     return error.amended(detail="no row was copied") if is_atomic else loading.with_progress(error)

@@ -135,11 +135,14 @@ def _content_of(path: str, name: str) -> Generator[bytes]:
 
     The library compares the file's checksum only at the end.
     """
+    head = _head_of(path)
     try:
-        with open(path, "rb") as file, compression.unpacking(file) as content:
+        with open(path, "rb") as file, compression.unpacking(file, head) as content:
             yield content.read(len(MAGIC))
             while piece := content.read(PIECE_BYTES):
                 yield piece
+    except compression.UnusableArchive as reason:
+        raise Error(f"{name} cannot be unpacked: {reason}", advice=reason.advice) from None
     except Exception as reason:  # each library has its own errors
         is_unsupported = isinstance(reason, (ImportError, MemoryError, RuntimeError, ValueError))
         if is_unsupported or getattr(reason, "errno", None):

@@ -6,12 +6,11 @@ a word such as PRAGMA or CREATE, the error names the command that works: `dqshel
 
 from __future__ import annotations
 
-import codecs
-
 from ...errors import Error
 from ...shell_command import shell_command
 from ...sqltext.tokens import tokens
 from ...system.compression import ending_of
+from ...system.decoding import encoding_of
 
 _FIRST_WORDS = ("PRAGMA", "BEGIN", "CREATE", "INSERT", "DROP", "SET")
 _UNPACKERS = {"gz": "zcat", "zip": "zcat", "bz2": "bzcat", "xz": "xzcat"}
@@ -19,8 +18,7 @@ _UNPACKERS = {"gz": "zcat", "zip": "zcat", "bz2": "bzcat", "xz": "xzcat"}
 
 def refuse_sql_dump(beginning: bytes, name: str, database: str, *, is_piped: bool) -> None:
     """Raise Error if the content of the file or pipe with this `name` begins as SQL text does."""
-    is_utf16 = beginning.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    text = beginning.decode("utf-16" if is_utf16 else "utf-8-sig", "replace")
+    text = beginning.decode(encoding_of(beginning), "replace")  # it may be binary, or cut inside a character
     if next((word for word in tokens(text) if word != ";"), "") not in _FIRST_WORDS:
         return
     how, command = "run", shell_command("dqshell", "sql", "--", database)

@@ -47,7 +47,6 @@ class FileForm:
     has_nulls: bool = True  # an empty field is NULL, unless it is quoted
     has_gaps: bool = False  # the program that wrote the file may write an empty text like a missing value
     is_like_list: bool = False  # it has vertical bars like `-f list`, which writes '' and NULL alike
-    is_assumed_cp1252: bool = False  # it is not UTF-8, and the user has named no encoding
     header_warning: str = ""  # a warning that the first record, which names the columns, looks like a row
     skip_lines: int = 0  # lines above the table
     margin: int = 0  # blank columns left of the table

@@ -57,7 +57,7 @@ class JsonValues(Records):
 
     def __init__(self, text: DecodedText, columns: set[str], listener: Listener, key: str = "") -> None:
         self._text = text
-        self._decode = getincrementaldecoder("utf-8")("surrogateescape").decode
+        self._decode = getincrementaldecoder("utf-8")().decode
         self._parse = _decoder().raw_decode
         self._buffer = ""
         self._offset = 0  # in the buffer

@@ -34,6 +34,7 @@ from ....output.console import Console
 from ....output.progress import ProgressLine
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold, quoted
+from ....system.decoding import WrongEncoding
 from ....wording import counted, plural
 from .application import restart_warning
 from .delimited import OpenFields
@@ -77,7 +78,7 @@ class FileLoader:
     def __init__(self, table: TargetTable, skipped: int, reject: Callable[[RejectedRow], object] | None) -> None:
         self._table = table
         self.skipped = skipped  # records before the first row: left out, or used as names of columns
-        self._is_from_start = not skipped  # then a skipped record can only be the header
+        self._skipped_at_first = skipped  # by --skip; any further skipped record is the header
         self.read = 0  # records so far
         self.last_line = 0  # the line of the last of them
         self.stray_records = StrayRecords()
@@ -86,6 +87,8 @@ class FileLoader:
         self.added: Callable[[str], object] | None = None
         self.resuming: Callable[[int], str] | None = None  # writes the whole command for a value of --skip
         self.missing_options: Sequence[str] = ()  # what a resumed import needs in addition, apart from --skip
+        # For a dot-command, which has no --encoding: the arguments of a `dqshell import` that does the same.
+        self.import_arguments: Sequence[str] = ()
         self.updates = False  # whether a record that is not new changes its row
         self._reject = reject
         self._bad: list[int] = []  # the numbers of the records that could not be converted to rows, counted from 1
@@ -298,7 +301,13 @@ class FileLoader:
         applied = settled = doubtful = 0
         if self.bulk is not None:
             applied, settled, doubtful = self.imported, self.bulk.settled, self.bulk.doubtful
-        advice = self._how_to_resume(error, settled, doubtful, adding)
+        if isinstance(error, WrongEncoding):
+            advice = self.how_to_name_encoding(error, self.done(settled))
+            if applied and error.encoding != "utf-8":
+                advice = f"Check the imported rows, because they were read as {error.encoding}. {advice}"
+            error = error.amended(exit_code=ExitCode.FAILED)  # it is too late to call this bad usage
+        else:
+            advice = self._how_to_resume(error, settled, doubtful, adding)
         imported = f"{counted(applied, 'row')} {plural(applied, 'was', 'were')} imported into {self._table.shown}"
         # Records that were skipped count as progress, too: the first one may have created the table.
         if self.done(settled) + doubtful == 0:
@@ -350,11 +359,25 @@ class FileLoader:
                 advice = f"Some good rows before line {line} are not imported yet, but resuming adds them. {advice}"
         return advice.lstrip()
 
+    def how_to_name_encoding(self, error: WrongEncoding, done: int) -> str:
+        """The advice for a file in another encoding, of which `done` records must not be imported again."""
+        # Windows-1252 is the likely one only if neither the user nor a byte order mark has chosen another encoding.
+        options = ["--encoding", "cp1252" if error.encoding == "utf-8" else "NAME"]
+        if done:
+            options += ["--skip", str(done)]
+        if done > self._skipped_at_first:  # the table exists now
+            options += self.missing_options
+        condition = "If the whole file is in another encoding"
+        if self.import_arguments:
+            command = shell_command("dqshell", "import", *options, *self.import_arguments)
+            return f"{condition}, name that encoding to the import subcommand, for example:\n  {command}"
+        return f"{condition}, name that encoding. For example, run the import with `{shell_command(*options)}`."
+
     def _besides_rows(self, done: int) -> str:
         """Say why the number for --skip is higher than that of the imported rows; "" if it is not."""
         others = []
         if self.skipped:
-            others.append("the header" if self._is_from_start else "the records that were skipped this time")
+            others.append("the records that were skipped this time" if self._skipped_at_first else "the header")
         if self.bulk is not None and done > self.skipped + self.imported:
             others.append("the records that were rejected or left out")
         return f" (this number includes {' and '.join(others)})" if others else ""

@@ -58,11 +58,10 @@ class Lookalikes:
     def may_be_in(self, pack: JoinedPack, texts: Sequence[str]) -> bool:
         """A quick test whether a pack may have lookalikes, for rows that need no conversion and have no blobs.
 
-        `texts` are the fields of the pack. The answer is always yes if the file is not UTF-8, and was read as cp1252
-        because the user has named no encoding. It is also yes if the pack has NULLs, and the file writes NULL like an
-        empty text.
+        `texts` are the fields of the pack. The answer is always yes if the pack has NULLs, and the file writes NULL
+        like an empty text.
         """
-        if self._form.is_assumed_cp1252 or (pack.has_nulls and self._form.is_like_list):
+        if pack.has_nulls and self._form.is_like_list:
             return True
         for place in self._untyped:
             lines = "\n".join(texts[place :: self._width])  # one search is much faster than one for each field
@@ -101,8 +100,6 @@ class Lookalikes:
             return None if place in self._numeric and _NUMBER(field) else field
         if is_hex_blob(field):
             return bytes.fromhex(field[2:])
-        if form.is_assumed_cp1252 and not field.isascii():  # `export` writes a text that is not UTF-8 as it is
-            return field.encode("cp1252", "replace").decode("utf-8", "surrogateescape")
         if place in self._untyped and not form.is_json:
             return self._number(field, place)
         return None

@@ -74,11 +74,10 @@ def open_records(
 
     Raises InterfaceError if the file cannot be read, or can be read in several ways.
     """
-    if form.format == "xlsx" or (form.is_guessed and is_workbook(source.path)):
+    if is_sheet(source, form):
         form.format = "xlsx"
         return SheetRecords(source, form, width, names_columns, listener)
-    text = DecodedText(source, form.encoding, listener)
-    form.is_assumed_cp1252 = text.encoding == "cp1252" and not form.encoding
+    text = DecodedText(source, form.encoding)
     _detect_json(text.head, source, form, listener)
     if form.format == "json":
         return JsonValues(text, set(map(fold, columns)), listener, form.sheet)
@@ -107,6 +106,11 @@ def open_records(
     if form.margin:  # the number of blank columns left of the table
         return BehindMargin(records, form.margin)
     return records
+
+
+def is_sheet(source: ImportSource, form: FileForm) -> bool:
+    """Whether the file is to be read as a spreadsheet, and not as text."""
+    return form.format == "xlsx" or (form.is_guessed and is_workbook(source.path))
 
 
 def _detect_json(head: bytes, source: ImportSource, form: FileForm, listener: Listener) -> None:

@@ -199,7 +199,6 @@ class RowMaker:
         joined = taken if isinstance(taken, JoinedPack) else _join_again(taken)
         # Texts that need no conversion are sent as they are in the file, and SQLite reads the integers among them.
         if joined is not None and not self._needs_conversion(joined):
-            _check_text(joined.data)
             texts = joined.data.decode().split(joined.separator.decode()) if self._numbers or self.lookalikes else []
             reals = self._reals_in(texts)
             if reals is not None and not (self.lookalikes and self.lookalikes.may_be_in(joined, texts)):
@@ -264,7 +263,6 @@ class RowMaker:
         if self._is_typed:
             return self._note_hex_texts(self._apply_converters(list(fields)))
         text = "".join(filter(None, fields))
-        _check_text(text)
         values: list[Value] = list(fields)
         if self._null is not None:
             values = [None if value == self._null else value for value in values]
@@ -365,21 +363,6 @@ def _reals_of(column: Sequence[Value]) -> list[float] | None:
         return None
     total = sum(numbers)
     return numbers if total - total == 0 else None  # not 0 if there is an inf or a nan, which SQLite does not read
-
-
-def _check_text(text: bytes | str) -> None:
-    """Raise DataError for invalid UTF-8, which would be stored as broken text."""
-    try:
-        if isinstance(text, bytes):
-            text.decode()
-        else:
-            text.encode()
-    except (UnicodeDecodeError, UnicodeEncodeError) as error:
-        invalid = text[error.start]
-        byte = invalid if isinstance(invalid, int) else ord(invalid) & 0xFF  # surrogateescape's encoding
-        raise DataError(
-            f"the byte 0x{byte:02x} is not valid UTF-8 (if the file has another encoding, name it with --encoding)"
-        ) from None
 
 
 def _blob_or_text(field: Value) -> Value:

@@ -1,8 +1,9 @@
 """Import a file into a table for `dqshell import`, batch by batch, even if the leader changes.
 
-`Import` leads through the stages. It opens the file (reading.py), matches its fields to columns and creates a missing
-table (columns.py), prepares --on-conflict (conflicts.py), and loads the rows (loading.py). Then it reports the counts,
-and the values that may be stored otherwise than the user expects, such as a text in a numeric column.
+`Import` leads through the stages. It checks the encoding (text.py), opens the file (reading.py), matches its fields to
+columns and creates a missing table (columns.py), prepares --on-conflict (conflicts.py), and loads the rows
+(loading.py). Then it reports the counts, and the values that may be stored otherwise than the user expects, such as a
+text in a numeric column.
 
 If the import ends early, the batches that were committed stay. The error then says how many rows that is, and how to
 go on, as in "To resume, run the import with `--skip 4000`". A table that was created for this import and has got no row
@@ -13,7 +14,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 
 from ....driver import Session
 from ....driver.bulk.batch import RejectedRow
@@ -24,6 +25,7 @@ from ....errors.facts import ExitCode
 from ....output.console import Console
 from ....render.literals import identifier
 from ....sqltext.quoting import quoted
+from ....system.decoding import WrongEncoding
 from ....wording import counted, plural
 from ..marks import HEADERLESS, has_mark
 from .columns import ColumnChoice, Columns
@@ -32,12 +34,13 @@ from .json_records import UnknownKeys
 from .loading import ORDER_ADVICE, FileLoader, without_rollback
 from .lookalikes import Lookalikes
 from .plan import DETECTED, ImportPlan
-from .reading import open_records
+from .reading import is_sheet, open_records
 from .records import Record, Records
 from .rejects import RejectFile
 from .rows import RowMaker
 from .source import ImportSource
 from .table import TargetTable, drop_if_empty, named_columns
+from .text import DecodedText, check_text
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _DUPLICATE = "UNIQUE constraint failed"
@@ -48,7 +51,7 @@ class Import:
     """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume.
 
     `resuming` writes the command that goes on with a given --skip. `missing_options` are those that the user must add
-    to the command line to resume, apart from --skip.
+    to the command line to resume, apart from --skip. A dot-command gives `import_arguments` (see FileLoader).
     """
 
     def __init__(
@@ -58,6 +61,7 @@ class Import:
         plan: ImportPlan,
         resuming: Callable[[int], str] | None = None,
         missing_options: Sequence[str] = (),
+        import_arguments: Sequence[str] = (),
     ) -> None:
         self._session = session
         self._console = console
@@ -67,6 +71,7 @@ class Import:
         self._loader = FileLoader(self._table, plan.skip, reject)
         self._loader.resuming = resuming
         self._loader.missing_options = missing_options
+        self._loader.import_arguments = import_arguments
         self._choice = ColumnChoice(plan, self._table, self._loader, console)
         self._conflicts: Conflicts | None = None
         self._rows: RowMaker | None = None
@@ -81,8 +86,11 @@ class Import:
         begun = self._console.clock()
         thresholds = gc.get_threshold()
         gc.set_threshold(_GC_THRESHOLD_OBJECTS)
-        with self._rejects:
+        with ExitStack() as files:
             try:
+                if source.total and not is_sheet(source, self._plan.form):  # a pipe has no total
+                    check_text(source, DecodedText(source, self._plan.form.encoding), self._console)
+                files.enter_context(self._rejects)  # only now, because this empties the file
                 self._run(source)
                 self._conclude(self._console.clock() - begun)
             except (Error, Cancelled) as error:
@@ -333,6 +341,7 @@ class Import:
             with suppress(Error):  # a failure to report rejected records must not hide the first error
                 self._loader.settle()
             error = _error_about_file(error, bulk)
+        error = self._with_encoding_advice(error)
         if self._is_in_transaction:
             if self._loader.may_be_out_of_order(error):
                 error = error.amended(advice=ORDER_ADVICE)
@@ -362,6 +371,17 @@ class Import:
                 advice=f"{advice} {error.advice}".rstrip(),
             )
         return error
+
+    def _with_encoding_advice(self, error: Error) -> Error:
+        """For a wrong encoding, advise to begin again. If committed rows stay, `with_progress` replaces that advice."""
+        if not isinstance(error, WrongEncoding):
+            return error
+        advice = self._loader.how_to_name_encoding(error, self._plan.skip)
+        if self._loader.bulk is None and not self._choice.has_created_table:
+            return error.amended(detail="nothing was imported", advice=advice)
+        if self._is_in_transaction:
+            advice = f"Do not commit this part of the import. {advice}"
+        return error.amended(advice=advice)
 
     def _without_table(self, error: Error) -> Error:
         """Drop a table that was created in vain, and return the error to report. The next run creates it again."""

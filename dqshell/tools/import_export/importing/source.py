@@ -25,7 +25,7 @@ _BEGINNING_BYTES = 1000
 
 
 class ImportSource:
-    """A file that is read once, from its beginning to its end. It is a context manager.
+    """A file that is read from its beginning to its end. It is a context manager.
 
     Raises InterfaceError if there is nothing to read.
     """
@@ -79,6 +79,13 @@ class ImportSource:
             return os.pread(self._file.fileno(), _BEGINNING_BYTES, 0)
         except OSError:
             return b""
+
+    def rewind(self) -> None:
+        """Go back to where the reading began. That is possible only in a regular file, which has a `total`."""
+        self._file.seek(self._start)
+        self.size = 0
+        if self._again is not None:
+            close(self._again)
 
     def again(self) -> BinaryIO:
         """Open the same file again, for a library that needs to seek. It is closed with this one. Raises OSError."""

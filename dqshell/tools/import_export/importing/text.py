@@ -3,24 +3,22 @@
 The first bytes of a file, its `head`, decide. A file packed with gzip, bzip2, xz or zip is unpacked. A known other
 kind, such as a PDF or an SQLite database, is refused with advice. reading.py splits the resulting text into records.
 
-A byte order mark or a pattern of zeros identifies UTF-8, UTF-16 and UTF-32. Bytes that are not UTF-8 are read as
-Windows-1252, but only if no other common encoding would give a different text. Otherwise, the user must name the
-encoding. For example, the byte 0xE9 in "café" is accepted, but 0xE8 is è in Windows-1252 and č in Windows-1250.
+The text is decoded strictly (see system/decoding.py). A wrong encoding is a fault of the whole file and not of a
+record, so `check_text` finds it before the import changes anything. Only a pipe cannot be checked in advance.
 """
 
 from __future__ import annotations
 
-import re
-from codecs import BOM_UTF8, getincrementaldecoder, lookup
-from importlib import import_module
-from io import BufferedIOBase
-from zipfile import BadZipFile, ZipFile
+from codecs import BOM_UTF8, lookup
+from collections.abc import Iterator
+from contextlib import contextmanager
 
-from ....driver import Listener
-from ....errors.classes import InterfaceError, reason_of
+from ....errors import InterfaceError
+from ....output.console import Console
+from ....output.progress import ProgressLine
 from ....shell_command import shell_command
-from ....sql.script_file import wide_encoding
 from ....system import compression
+from ....system.decoding import Utf8Converter, encoding_of
 from .records import Readable
 from .source import ImportSource
 
@@ -45,12 +43,6 @@ _KINDS = (
 _WEB_PAGES = (b"<!doctype html", b"<html", b"<?xml", b"<table")
 _READ_BYTES = 1 << 18
 
-# Letters that have the same code in Windows-1250, 1252, 1254 and Latin-1, and signs that all Windows encodings share.
-_LETTERS = "áâäçéëíîóôöúüßÁÂÄÇÉËÍÎÓÔÖÚÜ".encode("cp1252")
-_SIGNS = "€…“”’–—•™§©®°«»·±´×÷µ\xa0".encode("cp1252")
-_APOSTROPHE = 0x92
-_HIGH = re.compile(rb"[\x80-\xff]")
-
 
 class PeekedFile:
     """A file whose first bytes, `head`, were read in advance."""
@@ -70,19 +62,33 @@ class PeekedFile:
 
 
 class _Unpacked:
-    """The output of a decompression library. Turns its errors into InterfaceError."""
+    """The content of a compressed file, whose first bytes were `peeked` from `source`. Raises InterfaceError."""
 
-    def __init__(self, name: str, file: BufferedIOBase) -> None:
-        self._name = name
-        self._file = file
+    def __init__(self, source: ImportSource, peeked: PeekedFile) -> None:
+        self._name = source.name
+        is_zip = peeked.head.startswith(compression.ZIP)  # its directory is at its end, so the library must seek
+        if is_zip and not source.path:
+            raise InterfaceError(
+                f"{source.name} is a zip archive, which cannot be read from a pipe",
+                advice="Unpack it:\n  unzip -p FILE | ...",
+            )
+        with self._reporting_failure():
+            self._content = compression.unpacking(source.again() if is_zip else peeked, peeked.head)
 
     def read(self, size: int) -> bytes:
+        with self._reporting_failure():
+            return self._content.read1(size)
+
+    @contextmanager
+    def _reporting_failure(self) -> Iterator[None]:
         try:
-            return self._file.read1(size)
+            yield
         except InterfaceError:
             raise
+        except compression.UnusableArchive as reason:
+            raise InterfaceError(f"{self._name} cannot be imported: {reason}", advice=reason.advice) from None
         except Exception as reason:  # each library has its own errors
-            raise InterfaceError(f"{self._name} cannot be unpacked: {reason}") from None
+            raise InterfaceError(f"{self._name} cannot be unpacked, and may be damaged: {reason}") from None
 
 
 def unpacked(source: ImportSource) -> PeekedFile:
@@ -90,16 +96,9 @@ def unpacked(source: ImportSource) -> PeekedFile:
 
     Raises InterfaceError for files known to be something else.
     """
-    name = source.name
     peeked = PeekedFile(source)
-    head = peeked.head
-    check_kind(name, head)
-    for beginning, module in compression.STREAMS:
-        if head.startswith(beginning):
-            return PeekedFile(_Unpacked(name, import_module(module).open(peeked)))
-    if head.startswith(compression.ZIP):
-        return PeekedFile(_Unpacked(name, _only_member(source)))
-    return peeked
+    check_kind(source.name, peeked.head)
+    return PeekedFile(_Unpacked(source, peeked)) if compression.is_compressed(peeked.head) else peeked
 
 
 def check_kind(name: str, head: bytes) -> None:
@@ -116,56 +115,45 @@ def check_kind(name: str, head: bytes) -> None:
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
 
 
-def _only_member(source: ImportSource) -> BufferedIOBase:
-    """Open the only file in a zip archive. Raises InterfaceError."""
-    name = source.name
-    if not source.path:
-        raise InterfaceError(
-            f"{name} is a zip archive, which cannot be read from a pipe", advice="Unpack it:\n  unzip -p FILE | ..."
-        )
+class Utf8Text:
+    """A file that reads as UTF-8. `encoding` is the one that the user has named, or "". Raises WrongEncoding."""
+
+    def __init__(self, file: PeekedFile, name: str, encoding: str = "") -> None:
+        self._file = file
+        self._converter = Utf8Converter(name, encoding_of(file.head, _codec_name(encoding)))
+
+    def read(self, size: int) -> bytes:
+        while True:
+            data = self._file.read(size)
+            converted = self._converter.convert(data)
+            if converted or not data:  # otherwise the data is only a part of a character, so read on
+                return converted
+
+
+def check_text(source: ImportSource, text: Readable, console: Console) -> None:
+    """Read the `text` of a regular file to its end, so that any fault shows now, and rewind the file.
+
+    Raises InterfaceError and Cancelled.
+    """
+    progress = ProgressLine(console, f"{source.name.rpartition('/')[2]} (encoding)", "bytes", source.total)
+    size = 0
     try:
-        archive = ZipFile(source.again())
-    except BadZipFile as error:
-        raise InterfaceError(f"{name} is a damaged zip archive: {error}") from None
-    except OSError as error:
-        raise InterfaceError(f"cannot read the zip archive {name}: {reason_of(error)}") from None
-    files = [member for member in archive.infolist() if not member.is_dir()]
-    # macOS adds a folder with the attributes of the files.
-    members = [member for member in files if not member.filename.startswith("__MACOSX/")]
-    if len(members) != 1:
-        # OpenDocument files, such as .ods, are zip archives with a member of this name.
-        if any(member.filename == "mimetype" for member in members):
-            raise InterfaceError(
-                f"{name} is an OpenDocument file, which cannot be imported", advice="Save it as .xlsx or csv instead."
-            )
-        raise InterfaceError(
-            f"{name} is a zip archive with {len(members)} files in it, so it cannot be imported",
-            advice="Unpack the archive, and import one of its files. If it is a spreadsheet, save it as .xlsx or "
-            "csv instead.",
-        )
-    if members[0].flag_bits & 1:  # in a zip archive, this bit marks an encrypted file
-        raise InterfaceError(
-            f"{name} is an encrypted zip archive, which cannot be imported",
-            advice="Unpack the archive with its password, and import the file that it contains.",
-        )
-    try:
-        return archive.open(members[0])  # type: ignore[return-value]
-    except (RuntimeError, NotImplementedError, BadZipFile) as error:  # for example, an unknown compression
-        raise InterfaceError(f"{name} cannot be unpacked: {error}") from None
+        while data := text.read(_READ_BYTES):
+            size += len(data)
+            progress.update(source.size, size)
+    finally:
+        progress.finish()
+    source.rewind()
 
 
 class DecodedText(PeekedFile):
     """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are.
 
-    `encoding` is the one that the user has named, or "". `listener` is told what was detected. Raises InterfaceError
-    if the encoding is wrong or cannot be detected.
+    `encoding` is the one that the user has named, or "". Raises InterfaceError, such as WrongEncoding.
     """
 
-    def __init__(self, source: ImportSource, encoding: str, listener: Listener) -> None:
-        file = unpacked(source)
-        self.encoding = _codec_name(encoding) or _detect_encoding(file.head, source.name, listener)
-        in_utf_8 = file if self.encoding == "utf-8" else _Converted(file, self.encoding)
-        super().__init__(in_utf_8, least=1)
+    def __init__(self, source: ImportSource, encoding: str) -> None:
+        super().__init__(Utf8Text(unpacked(source), source.name, encoding), least=1)
         self.head = self._rest = self.head.removeprefix(BOM_UTF8)
         self._has_only_returns = b"\r" in self.head and b"\n" not in self.head  # then a return alone ends each line
         if self._has_only_returns:
@@ -174,58 +162,6 @@ class DecodedText(PeekedFile):
     def read(self, size: int) -> bytes:
         data = super().read(size)
         return data.replace(b"\r", b"\n") if self._has_only_returns else data
-
-
-class _Converted:
-    """A file in another encoding, read as UTF-8."""
-
-    def __init__(self, file: Readable, encoding: str) -> None:
-        self._file = file
-        self._encoding = encoding
-        self._decode = getincrementaldecoder(encoding)().decode
-        self._line = 1  # of the next byte
-
-    def read(self, size: int) -> bytes:
-        while True:
-            data = self._file.read(size)
-            try:
-                text = self._decode(data, not data)
-            except UnicodeError as error:
-                line, byte = self._line, ""
-                if isinstance(error, UnicodeDecodeError):  # `error.object` may begin in the previous piece
-                    line += error.object.count(b"\n", 0, error.start)
-                    byte = f" (byte 0x{error.object[error.start]:02x})"
-                raise InterfaceError(
-                    f"line {line} is not in the encoding {self._encoding}{byte}",
-                    advice="The file has another encoding, or is damaged. Find out its real encoding, and give that "
-                    "with --encoding.",
-                ) from None
-            self._line += text.count("\n")
-            if text or not data:  # data without text is only a part of a character, so read on
-                return text.encode("utf-8", "surrogatepass")
-
-
-def _detect_encoding(head: bytes, name: str, listener: Listener) -> str:
-    """The encoding of a file that begins like this. Raises InterfaceError if several encodings are possible."""
-    if encoding := wide_encoding(head):
-        return encoding
-    try:
-        getincrementaldecoder("utf-8")().decode(head)  # unlike bytes.decode, it allows a cut in the last character
-        return "utf-8"
-    except UnicodeDecodeError:
-        pass
-    offset = next((match.start() for match in _HIGH.finditer(head) if not _is_certain(head, match.start())), None)
-    if offset is None:
-        listener.caveat(f"{name} is not UTF-8, and was read as Windows-1252 (cp1252); if that is wrong, use --encoding")
-        return "cp1252"
-    line = head.count(b"\n", 0, offset) + 1
-    begin = max(head.rfind(b"\n", 0, offset) + 1, offset - 15)
-    shown = re.split(rb"[\r\n]", head[begin : offset + 15])[0].decode("cp1252", "replace")
-    raise InterfaceError(
-        f"{name} is not UTF-8 (line {line}, byte 0x{head[offset]:02x}), and several encodings are possible",
-        advice=f"As cp1252, the text around that byte would read {shown!r}. If that looks right, add `--encoding "
-        "cp1252`. Otherwise, find out the file's encoding, and give that with --encoding.",
-    )
 
 
 def _codec_name(encoding: str) -> str:
@@ -239,20 +175,4 @@ def _codec_name(encoding: str) -> str:
         raise InterfaceError(
             f"--encoding {encoding}: unknown encoding", advice="Common ones are utf-8, utf-16 and cp1252."
         ) from None
-    if codec.name in ("utf-8", "utf-8-sig", "ascii"):  # these need no conversion
-        return "utf-8"
-    return codec.name
-
-
-def _is_certain(data: bytes, offset: int) -> bool:
-    """Whether the byte has the same meaning in all common encodings, in this context."""
-    before = data[max(offset - 1, 0) : offset]
-    after = data[offset + 1 : offset + 2]
-    byte = data[offset]
-    if byte in _LETTERS:
-        # Such a letter is plausible beside ASCII letters, but not as a capital after a small one.
-        is_capital = bytes((byte,)).decode("cp1252").isupper()
-        return (before.isalpha() or after.isalpha()) and not (is_capital and before.islower())
-    # Inside a word, the only plausible sign is the apostrophe.
-    is_in_word = before.isalpha() and after.isalpha()
-    return byte in _SIGNS and (byte == _APOSTROPHE or not is_in_word)
+    return "utf-8" if codec.name in ("utf-8-sig", "ascii") else codec.name  # UTF-8 reads these, too
