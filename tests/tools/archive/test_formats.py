@@ -1,6 +1,6 @@
 """Every bit of an archive is protected, and archives of format 1 open, verify and go on.
 
-`released/archive` is from the first release: entry 3 has made the row n = 0, and each transaction after it adds 1.
+In the stored archive of format 1, entry 3 has made the row n = 0, and each transaction after it adds 1.
 To flip every bit and run --verify each time: python -m tests.tools.archive.test_formats
 """
 
@@ -98,7 +98,7 @@ def test_verify_notices_damage_in_each_file(tmp_path: Path) -> None:
 
 @pytest.fixture
 def old(tmp_path: Path) -> Path:
-    return Path(shutil.copytree(ROOT / "tests/released/archive", tmp_path / "old"))
+    return Path(shutil.copytree(ROOT / "tests/released/e150fa5/archive-with-snapshot", tmp_path / "old"))
 
 
 @pytest.fixture

@@ -1,0 +1,1 @@
+SELECT 'ü' || count(*) FROM t;
