@@ -19,7 +19,7 @@ from select import POLLRDHUP, poll, select
 from typing import BinaryIO
 
 from ..errors import InterfaceError, reason_of
-from ..system.decoding import HEAD_BYTES, Utf8Converter, encoding_of
+from ..system.decoding import encoding_of, recoded
 from ..system.environment import InputFile
 
 PIECE_BYTES = 1 << 20  # bytes of a line that are processed together
@@ -111,13 +111,9 @@ def has_writer(file: BinaryIO | Iterable[bytes]) -> bool:
 def in_utf8(read: Callable[[], bytes]) -> Iterator[bytes]:
     """The data of a script, converted from UTF-16 or UTF-32 if necessary. `read` returns b"" at the end."""
     head = read()
-    # Do not wait for more after a line, which may have been typed.
-    while 0 < len(head) < HEAD_BYTES and b"\n" not in head and (more := read()):
+    # Four bytes tell the encoding. But do not wait for more after a line, which may have been typed.
+    while 0 < len(head) < 4 and b"\n" not in head and (more := read()):
         head += more
-    if not head:
-        return iter(())
-    data = chain((head,), iter(read, b""))
+    data: Iterator[bytes] = chain((head,), iter(read, b"")) if head else iter(())
     encoding = encoding_of(head)
-    if encoding.startswith("utf-8"):
-        return data
-    return map(Utf8Converter("the script", encoding).convert, chain(data, (b"",)))
+    return data if encoding.startswith("utf-8") else recoded(data, encoding, "the script")

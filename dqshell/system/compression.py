@@ -14,6 +14,8 @@ from importlib import import_module
 from io import BufferedIOBase, BufferedWriter
 from typing import IO, Any
 
+from ..errors import InterfaceError
+
 ENDINGS = ("gz", "bz2", "xz", "zip")
 
 # The first bytes of compressed files, and the modules that open them.
@@ -21,14 +23,6 @@ _STREAMS = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
 ZIP = b"PK\x03\x04"
 
 _BUFFER_BYTES = 1 << 16
-
-
-class UnusableArchive(ValueError):
-    """A zip archive is intact, but has no single file that can be read."""
-
-    def __init__(self, reason: str, advice: str) -> None:
-        super().__init__(reason)
-        self.advice = advice
 
 
 def ending_of(path: str) -> str:
@@ -83,11 +77,11 @@ def is_compressed(head: bytes) -> bool:
     return head.startswith(ZIP) or any(head.startswith(beginning) for beginning, _ in _STREAMS)
 
 
-def unpacking(file: Any, head: bytes) -> BufferedIOBase:
+def unpacking(file: Any, head: bytes, name: str) -> BufferedIOBase:
     """The content of a compressed file that begins with `head`, or of the only member of a zip archive.
 
-    `file` needs only the method `read`, so it may be a pipe, unless it is a zip archive. Raises UnusableArchive, and
-    each library raises its own errors.
+    `file` needs only the method `read`, so it may be a pipe, unless it is a zip archive. `name` is what messages call
+    it. Raises InterfaceError if an archive has no single file that can be read. Each library raises its own errors.
     """
     for beginning, module in _STREAMS:
         if head.startswith(beginning):
@@ -97,16 +91,15 @@ def unpacking(file: Any, head: bytes) -> BufferedIOBase:
 
     archive = ZipFile(file)
     # macOS adds a folder with the attributes of the files.
-    names = [name for name in archive.namelist() if not (name.endswith("/") or name.startswith("__MACOSX/"))]
-    if "mimetype" in names:  # OpenDocument files, such as .ods, are zip archives with a member of this name
-        raise UnusableArchive("it is an OpenDocument file", "To import it, save it as .xlsx or csv.")
-    if len(names) != 1:
-        raise UnusableArchive(
-            f"it is a zip archive with {len(names)} files in it",
-            "Unpack the archive, and use one of its files. If it is a spreadsheet, save it as .xlsx or csv instead.",
+    members = [path for path in archive.namelist() if not (path.endswith("/") or path.startswith("__MACOSX/"))]
+    if "mimetype" in members:  # OpenDocument files, such as .ods, are zip archives with a member of this name
+        raise InterfaceError(f"{name} is an OpenDocument file", advice="To import it, save it as .xlsx or csv.")
+    if len(members) != 1:
+        raise InterfaceError(
+            f"{name} is a zip archive with {len(members)} files in it, but must have exactly one",
+            advice="Unpack the archive, and use one of its files. If it is a spreadsheet, save it as .xlsx or csv.",
         )
-    if archive.getinfo(names[0]).flag_bits & 1:  # this bit marks an encrypted file
-        raise UnusableArchive(
-            "it is encrypted with a password", "Unpack the archive with its password, and use the file in it."
-        )
-    return archive.open(names[0])  # type: ignore[return-value]
+    if archive.getinfo(members[0]).flag_bits & 1:  # this bit marks an encrypted file
+        advice = "Unpack the archive with its password, and use the file in it."
+        raise InterfaceError(f"{name} cannot be unpacked: it is encrypted with a password", advice=advice)
+    return archive.open(members[0])  # type: ignore[return-value]

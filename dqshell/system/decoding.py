@@ -7,10 +7,10 @@ because a wrong guess would change values without any error.
 from __future__ import annotations
 
 from codecs import getincrementaldecoder
+from collections.abc import Iterable, Iterator
+from itertools import chain
 
 from ..errors import InterfaceError
-
-HEAD_BYTES = 4  # what `encoding_of` needs, unless the file is shorter
 
 
 class WrongEncoding(InterfaceError):
@@ -28,32 +28,22 @@ def encoding_of(head: bytes, given: str = "") -> str:
     return given or json.detect_encoding(head)
 
 
-class Utf8Converter:
-    """Converts a file from `encoding` to UTF-8, piece by piece. `name` is what messages call the file."""
-
-    def __init__(self, name: str, encoding: str) -> None:
-        self._name = name
-        self._encoding = encoding
-        self._decode = getincrementaldecoder(encoding)().decode
-        self._newlines = 0
-        self._returns = 0  # in Excel's "CSV (Macintosh)", carriage returns end the lines
-
-    def convert(self, data: bytes) -> bytes:
-        """The characters that this piece completes. An empty piece ends the file. Raises WrongEncoding."""
+def recoded(pieces: Iterable[bytes], encoding: str, name: str) -> Iterator[bytes]:
+    """Convert the pieces of the file with this `name` from `encoding` to UTF-8. Raises WrongEncoding."""
+    decode = getincrementaldecoder(encoding)().decode
+    problem = f"{name} is not valid {encoding.removesuffix('-sig').upper()}"
+    newlines = returns = 0  # in Excel's "CSV (Macintosh)", carriage returns end the lines
+    for piece in chain(pieces, [b""]):
         try:
-            converted = self._decode(data, not data).encode()
-        except UnicodeError as error:
-            problem = str(error)  # for example, that UTF-16 lacks its byte order mark
-            if isinstance(error, UnicodeDecodeError):
-                self._count_lines(error.object[: error.start])
-                line = 1 + (self._newlines or self._returns)
-                problem = f"line {line} has the byte 0x{error.object[error.start]:02x}"
-            shown = self._encoding.removesuffix("-sig").upper()
-            raise WrongEncoding(f"{self._name} is not valid {shown}: {problem}", self._encoding) from None
-        self._count_lines(converted)
-        return converted
-
-    def _count_lines(self, data: bytes) -> None:
-        self._newlines += data.count(b"\n")
-        if not self._newlines:
-            self._returns += data.count(b"\r")
+            data = decode(piece, not piece).encode()
+        except UnicodeDecodeError as error:
+            before, byte = error.object[: error.start], error.object[error.start]
+            line = 1 + (newlines + before.count(b"\n") or returns + before.count(b"\r"))
+            raise WrongEncoding(f"{problem}: line {line} has the byte 0x{byte:02x}", encoding) from None
+        except UnicodeError as error:  # for example, UTF-16 lacks its byte order mark
+            raise WrongEncoding(f"{problem}: {error}", encoding) from None
+        newlines += data.count(b"\n")
+        if not newlines:
+            returns += data.count(b"\r")
+        if data:  # otherwise the piece is only a part of a character
+            yield data

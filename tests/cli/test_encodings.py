@@ -151,8 +151,7 @@ def test_rows_from_a_pipe_in_a_transaction_must_be_rolled_back(run: Run, databas
 
 def test_copy_does_not_take_compression_for_an_encoding(run: Run, database: str) -> None:
     Path("utf8.gz").write_bytes(gzip.compress("a,b\n1,café\n".encode()))
-    done = run(database, "CREATE TABLE t (a, b)", r"\copy t from utf8.gz csv header")
-    assert within(*hinted_command(done)).code == 0
+    assert run(database, "CREATE TABLE t (a, b)", r"\copy t from utf8.gz csv header").code == 0
     assert run(database, SUMMARY).stdout == "1|1|café\n"
 
 
@@ -202,7 +201,6 @@ def test_ctrl_c_ends_the_check(monkeypatch: pytest.MonkeyPatch) -> None:
         raise Cancelled
 
     source = ImportSource("a file", BufferedReader(BytesIO(b"a\n" * 1_000_000)))
-    text = DecodedText(source, "")
     monkeypatch.setattr("dqshell.tools.import_export.importing.source.raise_if_interrupted", interrupt)
     with pytest.raises(Cancelled):
-        check_text(source, text, console())
+        check_text(source, "", console())

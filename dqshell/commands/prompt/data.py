@@ -104,17 +104,9 @@ def _import_detected(
     delimiter = None if separator in "|,;\t" else separator  # the usual ones are detected
     form = form_of(name, format, delimiter=delimiter, skip_lines=skipped_lines)
     plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=skipped_records)
-    same_options = {
-        "--table": table,
-        "--format": format,
-        "--columns": ",".join(columns),
-        "--delimiter": delimiter,
-        "--skip-lines": skipped_lines,
-    }
-    arguments = [word for option, value in same_options.items() if value for word in (option, str(value))]
-    if header:
-        arguments.append("-H")
-    arguments += ["--", shell.session.database, file]
+    said = {"--format": format, "--columns": ",".join(columns), "--delimiter": delimiter, "--skip-lines": skipped_lines}
+    same = [f"{option}={value}" for option, value in said.items() if value] + (["-H"] if header else [])
+    arguments = "--table", table, *same, "--", shell.session.database, file
     with ImportSource.open(file) as source:
         Import(shell.session, shell.console, plan, import_arguments=arguments).run(source)
 

@@ -25,14 +25,13 @@ from ...render.settings import Settings
 from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
-from ...system.compression import is_compressed
 from ...system.decoding import WrongEncoding
 from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
 from ...tools.import_export.importing.loading import FileLoader
 from ...tools.import_export.importing.rows import RowMaker
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable
-from ...tools.import_export.importing.text import PeekedFile, Utf8Text, check_text
+from ...tools.import_export.importing.text import PeekedFile, check_text, utf8_pieces
 from ...wording import counted
 from ..framework.dot_command import Shell, no_standard_input
 from .psql_words import path_of, plain, schema_and_name
@@ -146,8 +145,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     loading = FileLoader(table, skipped=int(console.settings.headers and not is_new), reject=None)
     options = "--table", name, "--format", "csv", "--delimiter", console.settings.separator
     loading.import_arguments = (*options, "--", session.database, path)
-    if os.path.isfile(path):
-        _check_file(path, loading, console)
+    is_small_file = os.path.isfile(path) and _checked_size(path, loading, console) <= MAX_BATCH_BYTES
     if is_new:
         console.warning(
             f"there is no table '{table.shown}'. Unlike psql, dqshell creates the table, and takes the names of its "
@@ -158,7 +156,7 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     is_in_transaction = session.transaction.in_progress
     with ImportSource.open(path) as source:
         # A large transaction would block all other writers, and endangers a node if the leader changes.
-        is_atomic = is_in_transaction or (os.path.isfile(path) and source.total <= MAX_BATCH_BYTES)
+        is_atomic = is_in_transaction or is_small_file
         if not is_atomic:
             console.notice(
                 "unlike psql, dqshell commits the rows of a large file or a pipe in batches, not all at once"
@@ -174,16 +172,13 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
         console.notice(f"{counted(loading.read - loading.skipped, 'row')} copied into {table.shown}")
 
 
-def _check_file(path: str, loading: FileLoader, console: Console) -> None:
-    """Raise InterfaceError unless the whole of a regular file is valid text."""
-    with ImportSource.open(path) as source:
-        try:
-            check_text(source, Utf8Text(PeekedFile(source), path), console)
-        except WrongEncoding as error:
-            if is_compressed(source.beginning()):
-                command = shell_command("dqshell", "import", "--skip", str(loading.skipped), *loading.import_arguments)
-                raise InterfaceError(r"\copy cannot read a compressed file", advice=f"Type:\n  {command}") from None
-            raise _failure(error, loading, path, is_atomic=True) from None
+def _checked_size(path: str, loading: FileLoader, console: Console) -> int:
+    """The size of the text in a regular file. Raises InterfaceError unless all of it can be decoded."""
+    try:
+        with ImportSource.open(path) as source:
+            return check_text(source, "", console)
+    except WrongEncoding as error:
+        raise _failure(error, loading, path, is_atomic=True) from None
 
 
 def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console: Console) -> None:
@@ -193,7 +188,7 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     NULL, and stops at a bad record.
     """
     columns = table.ordinary_columns() or []
-    records = DelimitedRecords(Utf8Text(PeekedFile(source), source.name), Separators(console.settings.separator))
+    records = DelimitedRecords(PeekedFile(utf8_pieces(source), least=0), Separators(console.settings.separator))
     records.has_nulls = True
     rows = RowMaker(records, columns, "csv", null=None, required=table.required)
     rows.skip(loading.skipped)

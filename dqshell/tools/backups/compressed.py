@@ -20,7 +20,7 @@ from tempfile import TemporaryFile
 
 from ...data_directory.header import MAGIC
 from ...data_directory.source import PIECE_BYTES
-from ...errors import Error
+from ...errors import Error, InterfaceError
 from ...system import compression
 from ...system.atomic_file import AtomicFile, explained, scratch_space
 from ...system.interrupts import raise_if_interrupted
@@ -137,12 +137,12 @@ def _content_of(path: str, name: str) -> Generator[bytes]:
     """
     head = _head_of(path)
     try:
-        with open(path, "rb") as file, compression.unpacking(file, head) as content:
+        with open(path, "rb") as file, compression.unpacking(file, head, name) as content:
             yield content.read(len(MAGIC))
             while piece := content.read(PIECE_BYTES):
                 yield piece
-    except compression.UnusableArchive as reason:
-        raise Error(f"{name} cannot be unpacked: {reason}", advice=reason.advice) from None
+    except InterfaceError as error:  # like any other backup that cannot be read, it is a failure, and not bad usage
+        raise error.converted(Error, error.advice) from None
     except Exception as reason:  # each library has its own errors
         is_unsupported = isinstance(reason, (ImportError, MemoryError, RuntimeError, ValueError))
         if is_unsupported or getattr(reason, "errno", None):

@@ -40,7 +40,7 @@ from .rejects import RejectFile
 from .rows import RowMaker
 from .source import ImportSource
 from .table import TargetTable, drop_if_empty, named_columns
-from .text import DecodedText, check_text
+from .text import check_text
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _DUPLICATE = "UNIQUE constraint failed"
@@ -89,7 +89,7 @@ class Import:
         with ExitStack() as files:
             try:
                 if source.total and not is_sheet(source, self._plan.form):  # a pipe has no total
-                    check_text(source, DecodedText(source, self._plan.form.encoding), self._console)
+                    check_text(source, self._plan.form.encoding, self._console)
                 files.enter_context(self._rejects)  # only now, because this empties the file
                 self._run(source)
                 self._conclude(self._console.clock() - begun)

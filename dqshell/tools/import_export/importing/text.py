@@ -11,14 +11,14 @@ from __future__ import annotations
 
 from codecs import BOM_UTF8, lookup
 from collections.abc import Iterator
-from contextlib import contextmanager
+from functools import partial
 
 from ....errors import InterfaceError
 from ....output.console import Console
 from ....output.progress import ProgressLine
 from ....shell_command import shell_command
 from ....system import compression
-from ....system.decoding import Utf8Converter, encoding_of
+from ....system.decoding import encoding_of, recoded
 from .records import Readable
 from .source import ImportSource
 
@@ -45,60 +45,52 @@ _READ_BYTES = 1 << 18
 
 
 class PeekedFile:
-    """A file whose first bytes, `head`, were read in advance."""
+    """A file that consists of these pieces. Its first bytes, `head`, are read in advance."""
 
-    def __init__(self, file: Readable, least: int = 16) -> None:
-        self._file = file
-        self.head = file.read(_READ_BYTES)
-        while len(self.head) < least and (more := file.read(_READ_BYTES)):
+    def __init__(self, pieces: Iterator[bytes], least: int = 16) -> None:
+        self._pieces = pieces
+        self.head = b""
+        while len(self.head) < least and (more := next(pieces, b"")):
             self.head += more
-        self._rest = self.head  # the part of the head that `read` has not returned yet
+        self._rest = self.head  # what was taken from the pieces, but `read` has not returned yet
 
     def read(self, size: int) -> bytes:
-        if self._rest:
-            data, self._rest = self._rest[:size], self._rest[size:]
-            return data
-        return self._file.read(size)
+        piece = self._rest or next(self._pieces, b"")
+        self._rest = piece[size:]
+        return piece[:size]
 
 
-class _Unpacked:
-    """The content of a compressed file, whose first bytes were `peeked` from `source`. Raises InterfaceError."""
-
-    def __init__(self, source: ImportSource, peeked: PeekedFile) -> None:
-        self._name = source.name
-        is_zip = peeked.head.startswith(compression.ZIP)  # its directory is at its end, so the library must seek
-        if is_zip and not source.path:
-            raise InterfaceError(
-                f"{source.name} is a zip archive, which cannot be read from a pipe",
-                advice="Unpack it:\n  unzip -p FILE | ...",
-            )
-        with self._reporting_failure():
-            self._content = compression.unpacking(source.again() if is_zip else peeked, peeked.head)
-
-    def read(self, size: int) -> bytes:
-        with self._reporting_failure():
-            return self._content.read1(size)
-
-    @contextmanager
-    def _reporting_failure(self) -> Iterator[None]:
-        try:
-            yield
-        except InterfaceError:
-            raise
-        except compression.UnusableArchive as reason:
-            raise InterfaceError(f"{self._name} cannot be imported: {reason}", advice=reason.advice) from None
-        except Exception as reason:  # each library has its own errors
-            raise InterfaceError(f"{self._name} cannot be unpacked, and may be damaged: {reason}") from None
+def _pieces_of(file: Readable) -> Iterator[bytes]:
+    return iter(partial(file.read, _READ_BYTES), b"")
 
 
-def unpacked(source: ImportSource) -> PeekedFile:
-    """The content of a file, which may be packed with gzip, bzip2, xz, or zip with one member.
+def utf8_pieces(source: ImportSource, encoding: str = "") -> Iterator[bytes]:
+    """The text of a file, which may be packed with gzip, bzip2, xz, or zip with one member.
 
-    Raises InterfaceError for files known to be something else.
+    `encoding` is the one that the user has named, or "". Raises InterfaceError, such as WrongEncoding.
     """
-    peeked = PeekedFile(source)
-    check_kind(source.name, peeked.head)
-    return PeekedFile(_Unpacked(source, peeked)) if compression.is_compressed(peeked.head) else peeked
+    file = PeekedFile(_pieces_of(source))
+    check_kind(source.name, file.head)
+    if compression.is_compressed(file.head):
+        file = PeekedFile(_unpacked(source, file))
+    return recoded(_pieces_of(file), encoding_of(file.head, _codec_name(encoding)), source.name)
+
+
+def _unpacked(source: ImportSource, peeked: PeekedFile) -> Iterator[bytes]:
+    """Yield the content of a compressed file, whose first bytes were `peeked` from `source`. Raises InterfaceError."""
+    name = source.name
+    is_zip = peeked.head.startswith(compression.ZIP)  # its directory is at its end, so the library must seek
+    if is_zip and not source.path:
+        raise InterfaceError(
+            f"{name} is a zip archive, which cannot be read from a pipe", advice="Unpack it:\n  unzip -p FILE | ..."
+        )
+    try:
+        content = compression.unpacking(source.again() if is_zip else peeked, peeked.head, name)
+        yield from iter(partial(content.read1, _READ_BYTES), b"")
+    except InterfaceError:
+        raise
+    except Exception as reason:  # each library has its own errors
+        raise InterfaceError(f"{name} cannot be unpacked, and may be damaged: {reason}") from None
 
 
 def check_kind(name: str, head: bytes) -> None:
@@ -115,45 +107,28 @@ def check_kind(name: str, head: bytes) -> None:
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
 
 
-class Utf8Text:
-    """A file that reads as UTF-8. `encoding` is the one that the user has named, or "". Raises WrongEncoding."""
+def check_text(source: ImportSource, encoding: str, console: Console) -> int:
+    """Read a regular file to its end, so that any fault in its text shows now, and rewind it.
 
-    def __init__(self, file: PeekedFile, name: str, encoding: str = "") -> None:
-        self._file = file
-        self._converter = Utf8Converter(name, encoding_of(file.head, _codec_name(encoding)))
-
-    def read(self, size: int) -> bytes:
-        while True:
-            data = self._file.read(size)
-            converted = self._converter.convert(data)
-            if converted or not data:  # otherwise the data is only a part of a character, so read on
-                return converted
-
-
-def check_text(source: ImportSource, text: Readable, console: Console) -> None:
-    """Read the `text` of a regular file to its end, so that any fault shows now, and rewind the file.
-
-    Raises InterfaceError and Cancelled.
+    Returns the size of the text in bytes. Raises InterfaceError and Cancelled.
     """
     progress = ProgressLine(console, f"{source.name.rpartition('/')[2]} (encoding)", "bytes", source.total)
     size = 0
     try:
-        while data := text.read(_READ_BYTES):
-            size += len(data)
+        for piece in utf8_pieces(source, encoding):
+            size += len(piece)
             progress.update(source.size, size)
     finally:
         progress.finish()
     source.rewind()
+    return size
 
 
 class DecodedText(PeekedFile):
-    """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are.
-
-    `encoding` is the one that the user has named, or "". Raises InterfaceError, such as WrongEncoding.
-    """
+    """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are."""
 
     def __init__(self, source: ImportSource, encoding: str) -> None:
-        super().__init__(Utf8Text(unpacked(source), source.name, encoding), least=1)
+        super().__init__(utf8_pieces(source, encoding), least=1)
         self.head = self._rest = self.head.removeprefix(BOM_UTF8)
         self._has_only_returns = b"\r" in self.head and b"\n" not in self.head  # then a return alone ends each line
         if self._has_only_returns:
