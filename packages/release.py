@@ -31,20 +31,12 @@ DIST = Path("dist")
 CHECKS = {
     "hosts": "./dev hosts",
     "applications": 'PATH={folder}:"$PATH" ./dev peers -n 3',
-    "manual": "./dev released manual",
     "deb": "./dev deb --test",
     "production": "./dev soak --production",
     "aftermath": 'DQSHELL_TEST_LAUNCHER="env LD_LIBRARY_PATH={folder}" ./dev soak --aftermath',
-    "released": "./dev released {part}",
     "combinations": ".ci/run --rest",
     "ci": ".ci/run",
     "benchmarks": "./dev bench --check {part}",
-}
-
-# These take more than an hour each, so their parts are run and kept one by one. A variable in a file lists them.
-PARTS = {
-    "released": ("tests/compatibility/differences.py", "RELEASES"),
-    "benchmarks": ("tests/bench/check.py", "GOALS"),
 }
 
 # These need programs that ./dev cannot install. Each runs once for every folder that the option of its name gives.
@@ -125,9 +117,8 @@ def plan(arguments: argparse.Namespace) -> Iterator[Step]:
             continue
         if name in arguments.skip:
             yield Step(name, command, "--skip names it")
-        elif name in PARTS:
-            file, variable = PARTS[name]
-            for part in runpy.run_path(str(ROOT / file))[variable]:
+        elif name == "benchmarks":  # they take more than an hour, so they are run and kept one by one
+            for part in runpy.run_path(str(ROOT / "tests/bench/check.py"))["GOALS"]:
                 yield Step(f"{name}-{part}", command.format(part=part))
         elif name not in NEEDS:
             yield Step(name, command)

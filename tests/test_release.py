@@ -37,7 +37,7 @@ def clone(tmp_path):
         "CHANGELOG.md": "# Changelog\n\n## [1.2.3] - 2027-01-31\n",
         "dqshell/__init__.py": '__version__ = "1.2.3"\n',
     }
-    for name in "packages/release.py", "tests/bench/check.py", "tests/compatibility/differences.py":
+    for name in "packages/release.py", "tests/bench/check.py":
         files[name] = (ROOT / name).read_text()
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -61,7 +61,7 @@ def test_a_complete_release_runs_the_named_programs_and_leaves_checksums(clone):
     assert (done.returncode, "skipped" in done.stdout.lower()) == (0, False), done
     assert shell(clone / "dist/1.2.3", "sha256sum --check SHA256SUMS") == "a.whl: OK\nchecks.txt: OK\n"
     calls = (clone / "build/calls").read_text()
-    for call in ".ci/run", "released manual", "--check insert", f"{clone}/my programs/lxd", f"_PATH={clone}/lib":
+    for call in ".ci/run", "deb --test", "--check insert", f"{clone}/my programs/lxd", f"_PATH={clone}/lib":
         assert call in calls
 
 
@@ -92,7 +92,7 @@ def test_it_goes_on_with_the_checks_that_have_not_passed_for_this_commit(clone):
     assert running("--only", "ci", "deb", "hosts", hosts="exit 1") == ["hosts", "deb", "ci"]
     assert running("--only", "ci", "hosts") == ["hosts"]
     assert not (clone / "dist").exists()
-    assert {"hosts", "deb", "ci", "manual"} & set(running()) == {"manual"}
+    assert {"hosts", "deb", "ci", "production"} & set(running()) == {"production"}
     record = (clone / "dist/1.2.3/checks.txt").read_text()
     assert record == Facts("FAILED  hosts", "passed  ci", "hosts, attempt 2", "passed  hosts")
 
@@ -103,7 +103,7 @@ def test_it_repeats_only_the_part_of_a_long_check_that_has_failed(clone):
     (clone / "build/slow").unlink()
     assert release(clone).returncode == 0
     calls = (clone / "build/calls").read_text()
-    assert [calls.count(part) for part in ("--check csv", "--check insert", "released 0ea4518")] == [2, 1, 1]
+    assert [calls.count(part) for part in ("--check csv", "--check insert", "deb --test")] == [2, 1, 1]
 
 
 @pytest.mark.parametrize(

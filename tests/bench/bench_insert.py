@@ -13,7 +13,7 @@ from pathlib import Path
 
 from dqshell.sandbox.local import Sandbox
 from tests.bench import bare, big
-from tests.compatibility.differences import RELEASES
+from tests.compatibility.release import RELEASE
 
 PEER, PEER_VERSION = "dqlite-dbapi", "0.8.0"
 ROOT = Path(__file__).parents[2]
@@ -98,7 +98,7 @@ def measure(worker: subprocess.Popen[str], manner: str) -> float:
 
 
 def main() -> None:
-    archive = subprocess.check_output(["git", "archive", RELEASES[0], "dqshell"], cwd=ROOT)
+    archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
     with Sandbox.private(3, latency_ms=200) as sandbox, tempfile.TemporaryDirectory() as folder:
         run = partial(start, install_peer(folder), sandbox.addresses[0])
         subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
@@ -113,7 +113,7 @@ def main() -> None:
                 turns = [[measure(worker, manner) for worker in workers] for _ in range(TURNS)]
                 ours, released, theirs, least = zip(*turns, strict=True)
                 print(f"{manner}: {big.compared(ours, least, 'bare client', 'us')}")
-                print(f"{manner}, beside the release: {big.compared(ours, released, RELEASES[0], 'us')}")
+                print(f"{manner}, beside the release: {big.compared(ours, released, RELEASE, 'us')}")
                 print(f"{manner}, beside the peer: {big.compared(ours, theirs, PEER, 'us')}", flush=True)
 
 
