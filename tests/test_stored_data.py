@@ -423,7 +423,8 @@ def test_known_databases(commit, names):
 
 def test_remembered_members(four):
     load("0ea4518/backup.db", four, "lib")
-    install("e150fa5/members", four)  # in the place of what today's program has remembered
+    shutil.rmtree("dqshell")  # what today's program has remembered
+    install("e150fa5/members", four)
     four.kill(2)
     assert output("-s", four.addresses[1], "lib", "SELECT count(*) FROM t") == "6\n"
 

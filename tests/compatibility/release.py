@@ -39,6 +39,8 @@ class Change(NamedTuple):
 # replay also shows that this step works. For example:
 #
 #     Change("docs/guides/data.md", "import library books.csv", "import library books.csv --yes", "It asks first."),
+#
+# A test finds its block by some words in it. If you replace those words, keep them in a comment of the example.
 CHANGES: list[Change] = []
 
 # The tests that no such change can mend, each with the reason. They must fail. Name them as pytest does.
