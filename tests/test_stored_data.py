@@ -231,9 +231,7 @@ def test_a_restore_that_was_killed_without_the_old_content_is_repeated(commit, c
 @pytest.mark.parametrize(
     ("commit", "files"),
     [
-        pytest.param(
-            "0ea4518", ["backup.db"], marks=pytest.mark.xfail(reason="its count of batches is taken for a file")
-        ),
+        ("0ea4518", ["backup.db"]),
         ("ec9dea1", ["backup.db"]),
         ("ee6b721", ["backup.db", "old.db"]),
     ],

@@ -64,7 +64,8 @@ def describe(query: Query, tables: Collection[str], database: str) -> str:
     notes = sorted(name for name in tables if is_marker(name) or name == UNFINISHED)
     if not notes:
         return ""
-    # UNFINISHED sorts after the markers, so it is read if it exists. dqshell 0.2.0 gave it only its first column.
+    # UNFINISHED sorts after the markers, so it is read if it exists. In its older forms, the second column is missing,
+    # or is a number.
     file, *rest = next(iter(query(f"SELECT * FROM {notes[-1]}", [])), ["FILE"])
     text = f"{database} has an unfinished restore"
     check = "Check whether the restore is still running on the machine where it was started"
@@ -75,8 +76,8 @@ def describe(query: Query, tables: Collection[str], database: str) -> str:
         )
     again = restore_command(str(file), database)
     text += f", so its content is incomplete. {check}. If it has stopped, start it again on that machine:\n  {again}"
-    if UNFINISHED in tables and any(rest):
-        back = restore_command(str(rest[0]), database)
+    if UNFINISHED in tables and rest and isinstance(rest[0], str) and rest[0]:
+        back = restore_command(rest[0], database)
         text += f"\nTo bring the old content back instead, run this on the same machine:\n  {back}"
     return text
 
