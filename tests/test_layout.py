@@ -353,6 +353,7 @@ ADDRESS = re.compile(
 
 # What looks like an address, or is one that is only read, compared or written. Nothing connects to these.
 NOT_DIALLED = {
+    "test_stored_data.py": "127.0.0.1:7311",
     "cli/test_secrets.py": "rsa:2048",
     "config/test_servers.py": "[::1]:3 [fd00::2]:9001",
     "config/test_settings.py": "[::1]:4",

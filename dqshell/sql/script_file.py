@@ -18,7 +18,7 @@ from itertools import chain
 from select import POLLRDHUP, poll, select
 from typing import BinaryIO
 
-from ..errors import InterfaceError, reason_of
+from ..errors.classes import InterfaceError, reason_of
 from ..system.decoding import encoding_of, recoded
 from ..system.environment import InputFile
 

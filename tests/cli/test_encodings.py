@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.errors import Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.system.decoding import WrongEncoding
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.text import DecodedText, check_text

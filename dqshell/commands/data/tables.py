@@ -201,7 +201,7 @@ def import_(
     To add rows to an existing table, you must name that table. dqshell never adds rows to a table merely because the
     table has the same name as FILE.
 
-    dqshell detects the compression, the encoding and the separators of FILE, and reports what it has found. A tsv file
+    dqshell detects the compression and the separators of FILE, and reports what it has found. A tsv file
     may use the backslash escapes of PostgreSQL's COPY and of MySQL. A JSON file must have one object on each line, or
     be an array of objects.
 
