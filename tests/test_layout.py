@@ -59,13 +59,14 @@ MAY_IMPORT = {
     "errors": set[str](),
     "shell_command": set[str](),
     "manual": set[str](),
+    "temporary_spare": set[str](),
     "wording": set[str](),
     "version": set[str](),
     "__init__": set[str](),
 }
 
 # The rooms at the bottom. Each may import those after it.
-OPEN_TO_ALL = ("sqltext", "errors", "shell_command", "manual", "wording", "version", "__init__")
+OPEN_TO_ALL = ("sqltext", "errors", "shell_command", "manual", "temporary_spare", "wording", "version", "__init__")
 
 # The folders of these rooms, from the top down. Each may import those after it.
 FOLDERS = {

@@ -15,6 +15,7 @@ from typing import Any
 
 from ..errors.classes import ConfigurationError, reason_of
 from ..system import small_files
+from ..temporary_spare import is_temporary
 from ..wording import did_you_mean, similar
 from .schema import CLUSTER, ONLY_IN_FILE, Setting
 
@@ -124,7 +125,7 @@ def _read_entries(path: str) -> list[dict[str, Any]]:
             raise ConfigurationError(f"{path}: node {number} has no Address")
     if not entries:
         raise ConfigurationError(f"{path}: no nodes in it")
-    return entries
+    return [entry for entry in entries if not is_temporary(entry["Address"], entry.get("Role"))]
 
 
 def read_dsn(text: str, origin: str) -> dict[str, Setting]:

@@ -15,6 +15,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from struct import Struct
 
+from ..temporary_spare import without_temporary_spare
 from .damage import CutOff, Damaged
 from .source import checksum
 
@@ -72,7 +73,7 @@ def decode_configuration(data: bytes, index: int = 0) -> RaftConfiguration:
             raise Damaged("the list of members makes no sense", offset)
         members[id] = StoredMember(id, data[offset + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
         offset = nul + 2
-    return RaftConfiguration(tuple(members.values()), index)
+    return RaftConfiguration(tuple(without_temporary_spare(members.values())), index)
 
 
 def decode_snapshot_meta(data: bytes) -> RaftConfiguration:

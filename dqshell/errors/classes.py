@@ -137,7 +137,8 @@ class Busy(OperationalError):
             f"{how_to_wait()} If the transaction never ends, because its client is gone, end it in one of two ways:\n"
             "- With one voter, or on dqlite 1.18.2, do not transfer, but restart the leader.\n"
             f"- Otherwise, a transfer ends it. {NOT_WHILE_IT_RUNS}. When no such statement runs, use "
-            f"`{shell_command('dqshell', 'transfer')}`. From dqlite 1.18.3 on, restart the former leader afterwards."
+            f"`{shell_command('dqshell', 'transfer', '--unsafe')}`. From dqlite 1.18.3 on, restart the former leader "
+            "afterwards."
         )
     )
 
@@ -330,6 +331,7 @@ def how_to_find_out(
     node: str | None = None,
     is_only_voter: bool = False,
     transfer_may_block: bool = False,
+    despite_lock: Sequence[str] = (),
 ) -> str:
     """The advice after an unknown outcome; docs/guides/scripts.md explains each step. `command` is `shell_command`.
 
@@ -341,6 +343,9 @@ def how_to_find_out(
       dqlite 1.18.2, whatever the number of voters.
     - `transfer_may_block`: the node may be running the statement, and would answer nothing after a transfer. So the
       user first repeats a test write. The statement holds the write lock, so that write succeeds only after its end.
+
+    Without such a first test write, our lost connection may still hold the lock, for which a transfer would wait in
+    vain. `despite_lock` has the options that the transfer needs then.
     """
     may_come = "dqshell did not retry the change. It may have been applied, or may still take effect later."
     lead = "dqshell did not retry the change. To make its outcome final, run a test write:"
@@ -358,13 +363,13 @@ def how_to_find_out(
         steps.insert(0, command("dqshell", "transfer", "--away-from", node))
     elif may_arrive and node:
         lead = f"{may_come} To make the outcome final, move the leadership, and then run a test write:"
-        steps.insert(0, command("dqshell", "transfer", "--away-from", node))
+        steps.insert(0, command("dqshell", "transfer", *despite_lock, "--away-from", node))
     elif may_arrive:  # nothing is known about the node, not even its release
         lead = (
             f"{may_come} With one voter, or on dqlite 1.18.2, restart the leader in place of the transfer below. "
             f"{NOT_WHILE_IT_RUNS}. To make the outcome final, run:"
         )
-        steps.insert(0, command("dqshell", "transfer"))
+        steps.insert(0, command("dqshell", "transfer", "--unsafe"))
     return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."
 
 

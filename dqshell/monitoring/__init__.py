@@ -6,7 +6,7 @@
                       local_node          what is cheap to know about this machine's node
                       local_causes        why that node does not answer
     node_table    the table of `nodes`
-    health_check  adds the tests that `health` can make (`prove` and `local_write`), and shows the verdict
+    health_check  adds the tests that `health` can make (`prove`, `caught_up`, `local_write`), and shows the verdict
     metrics       the same for Prometheus
     report        the page for a ticket; `anonymous` takes addresses and paths out of it
     watch         follows the cluster; `screen` takes over the terminal, and `on_event` runs commands

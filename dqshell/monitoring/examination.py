@@ -11,17 +11,20 @@ how much time it has, but not what is checked:
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
+from .. import temporary_spare
 from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
+from ..cluster.status import leftover
 from ..cluster.status.application_health import MemberFindings, judge
 from ..cluster.status.application_members import Membership, add_states, names_in
+from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import Health, first_of
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
-from ..cluster.status.quorum_check_result import QuorumCheckResult, WithheldCheck
 from ..driver import Network
+from ..driver.routing.advice.finding import Finding
 from ..wording import on_one_line
 from .context import CommandContext
 from .local_causes import add_local_causes
@@ -74,6 +77,9 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     if scope.reads_stopped_node:
         add_local_causes(findings, context, view, scope.directory)
     add_local_faults(findings, context, view, scope)
+    if leftover.stays(view, network):
+        text = f"the temporary spare {temporary_spare.ADDRESS} of an earlier dqshell command is still listed"
+        findings.problems.append(Finding(text, f"To remove it, run:\n  {leftover.how_to_remove()}"))
     findings.warnings += unfinished_maintenance(view.members())
     return ExtraFindings(scope, findings, members)
 
@@ -86,6 +92,7 @@ class Examination:
         max_latency    the milliseconds that a voter may take to answer
         leaderless     for how many seconds the cluster has had no leader
         write_problem  why a test write has failed
+        lagging        the addresses of nodes that were absent at the roll call after that write
         proof          the result of a quorum check (--prove)
     """
 
@@ -98,7 +105,8 @@ class Examination:
         max_latency: float | None = None,
         leaderless: float = 0.0,
         write_problem: str = "",
-        proof: QuorumCheckResult | None = None,
+        lagging: Collection[str] = (),
+        proof: ElectionsResult | None = None,
     ) -> None:
         self.view = view
         self.members = gathered.members
@@ -106,7 +114,7 @@ class Examination:
         findings = gathered.findings
         listed, names = context.target.listed, self.members.names
         self.health = Health(
-            view, listed, max_latency, leaderless, write_problem, proof, gathered=findings, names=names
+            view, listed, max_latency, leaderless, write_problem, proof, gathered=findings, names=names, lagging=lagging
         )
         self.tests_not_made = list(_tests_not_made(view, gathered.scope, proof))
         self._unchecked = [*findings.unchecked, *self.tests_not_made]
@@ -138,21 +146,15 @@ class Examination:
         return line
 
 
-def _tests_not_made(view: View, scope: CheckScope, proof: QuorumCheckResult | None) -> Iterator[str]:
-    """Yield a "not checked" text for --prove and --write if they were not given, and for each voter left untested.
-
-    In `proof`, `leaders` has every node that was seen to lead. `heard` has only those for which that counts as a test,
-    which leaves out a first leader that was too slow to hand over.
-    """
+def _tests_not_made(view: View, scope: CheckScope, proof: ElectionsResult | None) -> Iterator[str]:
+    """Yield a "not checked" text for --prove and --write if they were not given, and for each voter left untested."""
     if view.leader is None:
         return
     if proof is not None:
         tried = [*proof.heard, *proof.failed]  # the voters that have led in the check, or have failed to
         for address in (node.address for node in view.voters if node.address not in tried):
             why = "the quorum check has ended without making it leader"
-            if address in proof.leaders:
-                why = "its handover was too slow"
-            elif not isinstance(proof, WithheldCheck):  # a withheld check has given its own advice
+            if proof.withheld is None:  # a withheld check has given its own advice
                 why += ". To test that voter, repeat this command while the voter is online"
             yield f"whether {address} can commit, because {why}"
     elif len(view.voters) > 1:

@@ -15,16 +15,19 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..cluster.status.countdown import Countdown
+from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import GREEN, UNKNOWN, Health
+from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.lookup import probe_all_nodes
 from ..cluster.status.node import View
 from ..cluster.status.poller import ClusterPoller
-from ..cluster.status.quorum_check_result import QuorumCheckResult, WithheldCheck
 from ..cluster.status.target import Target
 from ..errors.facts import ExitCode
 from ..output.console import Console
 from ..output.wrapping import rows_needed
+from ..system import clock
+from ..wording import listed, plural
 from .context import CommandContext
 from .examination import Examination, gather
 from .scope import CheckScope
@@ -50,7 +53,7 @@ class HealthOptions:
                         the database with an application's tables; see CheckScope
     write_to            the database for a test write
     watches_log         check that this machine's node stores the test write in its log
-    log_wait            how many seconds to wait for that, if the user has given a number
+    log_wait            how many seconds to wait for the nodes to catch up, if the user has given a number
     until_green         wait for every problem to end, and not only for an election
     """
 
@@ -67,14 +70,30 @@ class HealthOptions:
 
 
 @dataclass
+class WriteTest:
+    """The result of --write.
+
+    milliseconds  that the test write took; None if none has succeeded
+    caught_up     whether each voter and stand-by has caught up, by address; None without a roll call
+    """
+
+    milliseconds: float | None = None
+    problem: str = ""
+    local: LocalWrite | None = None
+    caught_up: dict[str, bool | None] | None = None
+
+    def nodes(self, has_caught_up: bool) -> list[str]:
+        return [address for address, found in (self.caught_up or {}).items() if found is has_caught_up]
+
+
+@dataclass
 class HealthResult:
-    """The result of a check. `write_time`: the milliseconds of the test write; None if none has succeeded."""
+    """The result of a check."""
 
     options: HealthOptions
     examination: Examination
-    proof: QuorumCheckResult | None
-    write_time: float | None
-    local_write: LocalWrite | None
+    proof: ElectionsResult | None
+    write: WriteTest
 
     @property
     def health(self) -> Health:
@@ -89,7 +108,7 @@ class HealthResult:
             return ExitCode.NO_LEADER
         if self.health.state != GREEN:
             return ExitCode.NOT_HEALTHY
-        return ExitCode.REFUSED if isinstance(self.proof, WithheldCheck) else ExitCode.OK
+        return ExitCode.REFUSED if self.proof is not None and self.proof.withheld else ExitCode.OK
 
 
 def check(context: CommandContext, target: Target, options: HealthOptions) -> HealthResult:
@@ -109,24 +128,7 @@ def check(context: CommandContext, target: Target, options: HealthOptions) -> He
         )
         gathered = gather(context, view, scope, reusing.network)
 
-    write_time: float | None = None
-    write_problem = ""
-    local = None
-    if options.write_to:
-        from ..cluster.readiness.write_probe import prove_write
-        from .local_write import LocalWrite
-
-        known = context.known_databases()
-        with closing(LocalWrite(context, options.write_to)) as local:
-            if options.watches_log:
-                local.watch(view, options.directory)
-            write_time, write_problem = prove_write(options.write_to, view, target, console, context.readonly, known)
-            if write_problem:
-                write_time = None
-            else:
-                seconds = options.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)
-                gathered.findings.extend(local.wait(write_time, seconds))
-
+    write = _test_write(context, view, target, options, gathered.findings) if options.write_to else WriteTest()
     proof = None
     if options.prove and view.leader_is_confirmed:
         from .prove import prove_quorum
@@ -140,10 +142,42 @@ def check(context: CommandContext, target: Target, options: HealthOptions) -> He
         gathered,
         max_latency=options.max_latency,
         leaderless=leaderless,
-        write_problem=write_problem,
+        write_problem=write.problem,
+        lagging=write.nodes(has_caught_up=False),
         proof=proof,
     )
-    return HealthResult(options, examination, proof, write_time, local)
+    return HealthResult(options, examination, proof, write)
+
+
+def _test_write(
+    context: CommandContext, view: View, target: Target, options: HealthOptions, findings: HealthFindings
+) -> WriteTest:
+    """Make the test write, and find out who has it.
+
+    If only the verdict is shown, no roll call is made, because nobody would see that its spare was left behind.
+    """
+    from ..cluster.readiness import roll_call
+    from ..cluster.readiness.write_probe import prove_write
+    from .caught_up import who_has_caught_up
+    from .local_write import LocalWrite
+
+    assert options.write_to
+    console, known = context.console, context.known_databases()
+    calls_roll = not options.is_verdict_only and view.leader_is_confirmed and roll_call.is_possible(view.members())
+    with closing(LocalWrite(context, options.write_to)) as local:
+        if options.watches_log:
+            local.watch(view, options.directory, reads_log=not calls_roll)
+        milliseconds, problem = prove_write(options.write_to, view, target, console, context.readonly, known)
+        if problem:
+            return WriteTest(None, problem, local)
+        if not calls_roll:
+            seconds = options.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)
+            findings.extend(local.wait(milliseconds, seconds))
+            return WriteTest(milliseconds, "", local)
+        committed = clock.monotonic()
+        caught_up = who_has_caught_up(view, target, console, options.log_wait or target.network.timeout, findings)
+        local.take_from_roll_call(caught_up, milliseconds + (clock.monotonic() - committed) * 1000)
+        return WriteTest(milliseconds, "", local, caught_up)
 
 
 def _probe_until_green(context: CommandContext, target: Target, options: HealthOptions) -> tuple[View, float]:
@@ -197,9 +231,12 @@ def _lines(checked: HealthResult, on_terminal: bool, in_short: bool) -> Iterator
         yield f"{label}: {text}"
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
-    if checked.write_time is not None:
-        text = f"a write to {checked.options.write_to} took {checked.write_time:.0f} ms"
-        if (local := checked.local_write) and local.is_stored:
+    write = checked.write
+    if write.milliseconds is not None:
+        text = f"a write to {checked.options.write_to} took {write.milliseconds:.0f} ms"
+        if present := write.nodes(has_caught_up=True):
+            text += f"; {listed(present)} {plural(len(present), 'has', 'have')} caught up"
+        elif (local := write.local) and local.is_stored:
             text += f"; the node of this machine, {local.address}, stored it within {local.milliseconds:.0f} ms"
         yield text
 

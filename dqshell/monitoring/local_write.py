@@ -1,9 +1,10 @@
 """Tell whether this machine's node has stored the test write of `health --write`.
 
-A write is committed once a majority has it, so its success says nothing about a node that lags. That node's log does:
+A write is committed once a majority has it, so its success says nothing about a node that lags. A roll call tells
+that from any machine (see caught_up.py). Where none is made, as in a cluster of two members, the node's log does:
 
     with closing(LocalWrite(context, "shop")) as local:
-        local.watch(view, None)
+        local.watch(view, None, reads_log=True)
         milliseconds, problem = prove_write(...)
         local.wait(milliseconds, 2.0)
 
@@ -12,10 +13,12 @@ receiving. So it counts as stored only if, right after the commit, the log has e
 second test write decides. That one can be recognized, because it raises the schema version.
 
 This check has one limit. If the write of an earlier run reaches a lagging node in the very instant of our commit, it is
-taken for ours. The similar check of `dqshell undrain` has no such limit, because its write always raises the version.
+taken for ours.
 """
 
 from __future__ import annotations
+
+from collections.abc import Mapping
 
 from ..cluster.readiness.catch_up import has_stored_test_write
 from ..cluster.status.health_findings import HealthFindings
@@ -57,13 +60,15 @@ class LocalWrite:
         if self._tail is not None:
             self._tail.close()
 
-    def watch(self, view: View, given: str | None) -> None:
-        """Note where the log ends before the write. `given`: a directory that the user has named."""
+    def watch(self, view: View, given: str | None, reads_log: bool) -> None:
+        """Find the node, and note where its log ends before the write. `given`: a directory that the user has named."""
         servers = self._context.chosen.text("servers") or ""
         node = own_node(view, servers, given)
         if node is None or node.role in (None, SPARE):
             return
         self.address = node.address
+        if not reads_log:
+            return
         self._directory = running_directory(view, node.address, servers, given or "")
         try:
             if self._directory:
@@ -105,6 +110,11 @@ class LocalWrite:
         elif self._why_unchecked:
             findings.unchecked.append(f"whether {subject} has stored the test write: {self._why_unchecked}")
         return findings
+
+    def take_from_roll_call(self, caught_up: Mapping[str, bool | None], milliseconds: float) -> None:
+        """Use the result of a roll call in place of the log. It has ended `milliseconds` after the write began."""
+        self.is_stored = caught_up.get(self.address)
+        self.milliseconds = round(milliseconds, 1) if self.is_stored else None
 
     def _stores_another(self, seconds: float) -> bool:
         """Make a second test write, and tell whether the node stores it. `target` is a copy with its own `wait`."""

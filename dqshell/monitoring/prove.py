@@ -6,43 +6,38 @@ Only a voter that a majority follows can become the leader, so passing the leade
 
 from __future__ import annotations
 
-from ..cluster.leadership.quorum_check import check_all, in_turn
+from ..cluster.leadership import elections
 from ..cluster.leadership.transfer import consequence
-from ..cluster.leadership.transfer_guards import report_choice_of_database
 from ..cluster.planning import drain_records
 from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
 from ..cluster.planning.recheck import under_approval
+from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import View
-from ..cluster.status.quorum_check_result import QuorumCheckResult
 from ..output.question import confirm_plan
 from .context import CommandContext
 
 
-def prove_quorum(context: CommandContext, view: View) -> QuorumCheckResult:
+def prove_quorum(context: CommandContext, view: View) -> ElectionsResult:
     """Ask, then pass the leadership to each voter. Drained ones are left out, because they may go down."""
     assert view.leader is not None
     console, target = context.console, context.target
     policy = context.policy()
     members = drain_records.with_recorded_drains(policy.members(view))
-    next_leaders = in_turn(members)
+    next_leaders = [one.address for one in elections.in_turn(elections.candidates(members), members, target.network)]
     ids = {member.address: member.id for member in members}
     steps = [TransferStep(ids[address], address, ids[view.leader.address]) for address in next_leaders]
     approval = Approval(Plan(members, steps), was_asked=console.will_ask)
     with reusing_connections(target) as reusing:
         if next_leaders:
-            if console.can_confirm:
-                report_choice_of_database(view, reusing.network, policy, console)
             what_then = consequence(view.leader.address, target.network)
             question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
-            view = confirm_plan(question, approval, view, console, reusing, policy)
-        assert view.leader is not None
-        # `view` may be newer than the plan. If the original leader has lost the leadership during the question, it is
-        # left out, because the user has not approved a transfer to it.
-        voters = list(dict.fromkeys([view.leader.address, *next_leaders]))
+            confirm_plan(question, approval, view, console, reusing, policy)
         with under_approval(approval, reusing, console, policy):
-            proof = check_all(voters, reusing, console, policy)
+            proof = elections.lead_in_turn(next_leaders, reusing, console, policy)
+    if proof.withheld is not None:
+        console.caveat(f"it is not proven that all voters can commit: {proof.withheld.reason}. {proof.withheld.advice}")
     if proof.has_moved:
         context.leadership_moved()
     return proof

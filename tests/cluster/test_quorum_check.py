@@ -7,13 +7,13 @@ from errno import ECONNREFUSED, EHOSTUNREACH
 from typing import TYPE_CHECKING
 
 import pytest
-
 from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, is_needed, with_check
+
 from dqshell.cluster.planning.plan import AssignStep, drain, remove
+from dqshell.cluster.status.elections_result import ElectionsResult
 from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.quorum import Member, QuorumState
-from dqshell.cluster.status.quorum_check_result import QuorumCheckResult
 from dqshell.driver import VOTER
 from dqshell.driver.transport.dial import NotAccepted, NotConnected
 from dqshell.driver.transport.via import Via
@@ -91,7 +91,7 @@ def test_only_a_voter_that_is_known_to_be_stopped_is_removed_without_a_check(cau
 
 
 def test_voters_fit_only_if_each_has_heard_each() -> None:
-    proof = QuorumCheckResult(heard={"a": {"a", "b", "c"}, "b": {"a", "b", "c"}, "c": {"b", "c"}})
+    proof = ElectionsResult(heard={"a": {"a", "b", "c"}, "b": {"a", "b", "c"}, "c": {"b", "c"}})
     assert (proof.are_connected("ab"), proof.are_connected("bc"), proof.are_connected("abc")) == (True, True, False)
     assert proof.problems == [Facts("a got no messages from the leader c")]
 

@@ -4,8 +4,8 @@ The leader's answer to the request does not settle who leads afterwards. It may 
 the election. Or it may crash without an answer, after the leadership has moved. So `hand_over` does this:
 
     1. It waits until the next leader has the same list of members as the present one.
-    2. It lets running writes end, and finds out whether the transfer could harm the leader (see old_leader.py).
-    3. It sends the request.
+    2. It takes the write locks, so that no write is running (see old_leader.py).
+    3. It sends the request, and keeps the locks until the leader has answered.
     4. It polls the nodes until a majority of the voters names a leader, and raises LeaderElsewhere if that is not the
        node that was asked for.
 
@@ -18,7 +18,6 @@ second to answer, and another node led by then.
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection
 from contextlib import ExitStack
 from dataclasses import dataclass
 
@@ -30,14 +29,13 @@ from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
 from ..planning.policy import Policy
+from ..status.elections_result import CHECK_THE_NETWORK, likely_causes
 from ..status.kept_connections import borrow, reusing_connections
 from ..status.node import Node, View
 from ..status.poller import ClusterPoller
 from ..status.probe import once_led
-from ..status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
 from ..status.target import Target
-from .old_leader import HandoverRisk, preparing, report_kept_writes, report_silence
-from .transfer_guards import may_be_lost
+from .old_leader import Protection, protecting, report_silence
 
 _log = logging.getLogger(__name__)
 
@@ -57,8 +55,7 @@ class TransferPlan:
     is_guarded  the user expects this leader, so the transfer is not tried again if the leader changes
     objection   why `next_leader` should not lead, such as "is evacuated"; "" if nothing speaks against it
     took        the milliseconds that the leader took to report success; None until `hand_over` has that answer
-    may_stay    the addresses of nodes for which the handover is optional. If it might harm such a node, it is not
-                requested, and `hand_over` raises TransferWithheld
+    is_optional the leader stays in service, so it never hands over at a risk, not even with --unsafe
     """
 
     view: View
@@ -67,7 +64,7 @@ class TransferPlan:
     is_guarded: bool = False
     objection: str = ""
     took: float | None = None
-    may_stay: Collection[str] = ()
+    is_optional: bool = False
 
     @property
     def is_done(self) -> bool:
@@ -91,37 +88,34 @@ def hand_over(
     Returns the milliseconds from the request until the new leader led. Returns None if that moment was not seen, or if
     the request failed but the leadership moved all the same.
 
-    First, the next leader has up to 2 s to learn the members. Everything after that may take `target.patience` seconds.
+    First, the next leader has up to 2 s to learn the members. The wait for the locks may then take
+    `target.patience` seconds, and so may the rest.
 
     Raises LeaderElsewhere, TimedOut, AdministrationFailed, Refused (the node is no longer a voter), TransferWithheld,
     Abandoned (interrupted after the request), and errors from the connection to the leader before the request.
 
-    Two flaws of the old leader are reported at the end. On dqlite 1.18.2, a write transaction may stay open there, and
-    the node must not lead again, which `policy.former_leaders` records. From 1.18.3 on, it may answer nothing until its
-    running statements have ended.
+    Two flaws of the old leader are dealt with at the end. On dqlite 1.18.2, it must not lead again, which
+    `policy.former_leaders` records. From 1.18.3 on, it may answer nothing until its running queries have ended.
     """
     if plan.is_done:
         return 0.0
     policy = policy or Policy()
     listener = listener or Listener()
     old, new = plan.leader.address, plan.next_leader.address
-    # `until_answered` holds the connection to the old leader, and any write lock that `preparing` has taken, until the
-    # request is answered. `handover` tells whether, and why, the transfer could harm the old leader.
+    # `until_answered` holds the connection to the old leader, and the write locks, until the request is answered.
     with reusing_connections(target) as reusing, ExitStack() as until_answered:
         network = reusing.network
-        connection, members = until_answered.enter_context(borrow(network, old, Connection.cluster))
+        connection, members = until_answered.enter_context(borrow(network, old, Connection.all_servers))
         release = identify(connection)
         _wait_until_informed(new, members, reusing)
-        handover = until_answered.enter_context(preparing(plan.view, release, network, policy))
-        if handover.risk and old in plan.may_stay:
-            raise handover.withheld()
-        for database in handover.unfinished:
-            listener.notice(may_be_lost(database))
+        protection = until_answered.enter_context(
+            protecting(plan.view, release, reusing, listener, policy, plan.is_optional)
+        )
         deadline = Deadline(target.patience)
         refusal = None
         may_have_moved = False
         try:
-            refusal = _request(plan, handover, connection, target.patience)
+            refusal = _request(plan, protection, connection, target.patience)
             until_answered.close()
             may_have_moved = not isinstance(refusal, AdministrationFailed)  # that error is the leader's own denial
             gap = _wait_until_it_leads(plan, reusing, deadline, refusal)
@@ -134,9 +128,10 @@ def hand_over(
                 f"`{shell_command('dqshell', 'nodes')}`.",
             ) from None
         finally:
+            if protection.warning:
+                listener.warning(protection.warning)
             if may_have_moved and is_harmed_by_transfers(release):
                 policy.former_leaders.add(old)
-                report_kept_writes(old, handover, network, listener)
             elif isinstance(refusal, NoAnswer) and release.may(WAITS_FOR_STATEMENTS):
                 report_silence(old, network, listener)
     _log.info("%s leads, and a majority of the voters confirms it after %.0f ms", new, deadline.elapsed * 1000)
@@ -144,7 +139,7 @@ def hand_over(
 
 
 def _request(
-    plan: TransferPlan, handover: HandoverRisk, connection: Connection, timeout: float
+    plan: TransferPlan, protection: Protection, connection: Connection, timeout: float
 ) -> OutcomeUnknown | None:
     """Ask the leader to hand over. Returns None if it reports success. Raises Refused if the next leader is no voter.
 
@@ -155,7 +150,7 @@ def _request(
     _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
     begun = clock.monotonic()
     try:
-        handover.transfer(connection, plan.next_leader.id, timeout)
+        protection.transfer(connection, plan.next_leader.id, timeout)
     except OutcomeUnknown as error:
         _log.info("the request to %s has failed: %s, code %s", plan.leader.address, type(error).__name__, error.code)
         if error.reason == _NO_VOTER:
@@ -174,10 +169,10 @@ def _wait_until_informed(address: str, members: list[ServerInfo], target: Target
     """
     deadline = Deadline(min(target.patience, _LEARN_MEMBERS_SECONDS))
     try:
-        with borrow(target.network, address, Connection.cluster, deadline.seconds) as (connection, first_list):
+        with borrow(target.network, address, Connection.all_servers, deadline.seconds) as (connection, first_list):
             listed = first_list
             while listed != members and deadline.pause(_POLL_SECONDS):
-                listed = connection.cluster()
+                listed = connection.all_servers()
     except Error:
         pass  # the request itself will show any other problem
 

@@ -7,7 +7,7 @@ chooses the next leader, and `move` makes up to five attempts (see handover.py).
     any voter will do            c stays the leader
 
 A node can also win an election and yet serve no client (see `is_stuck` in transfer_guards.py). Then `move` passes the
-leadership on to another voter. The command `transfer`, the steps of a plan and the quorum check all use `move`.
+leadership on to another voter. The command `transfer`, the steps of a plan and a round of elections all use `move`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import logging
 from collections.abc import Sequence
 
 from ...driver import Listener, Network
-from ...driver.quirks.releases import WAITS_FOR_STATEMENTS
+from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, needs_lock_for_handover
 from ...errors import Error, InterfaceError, NoLeader, Refused
 from ...errors.classes import (
     AdministrationFailed,
@@ -30,13 +30,13 @@ from ...errors.facts import Partial
 from ...shell_command import shell_command
 from ...wording import listed
 from ..planning.choice import best_leader
-from ..planning.known_databases import known_databases
+from ..planning.known_databases import databases_to_lock, known_databases
 from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again
+from ..status.elections_result import IF_CUT_OFF
 from ..status.node import Node, View
 from ..status.quorum import QuorumState
-from ..status.quorum_check_result import IF_CUT_OFF
 from ..status.target import Target
 from .handover import TransferPlan, hand_over
 from .old_leader import TransferWithheld
@@ -159,8 +159,8 @@ def consequence(leader: str, network: Network, is_dry_run: bool = False) -> str:
     stay, are = ("would stay", "would be") if is_dry_run else ("stay", "are")
     if must_not_lead_again(leader, network):
         return (
-            f"transactions that are open on {leader} {stay} open (dqlite 1.18.2). If one of them is a write, "
-            f"restart {leader} before it leads again. dqshell warns you if it finds an open write"
+            f"transactions that are open on {leader} {stay} open (dqlite 1.18.2), so dqshell first waits until none "
+            "of them writes"
         )
     return f"transactions that are open on {leader} {are} rolled back"
 
@@ -172,12 +172,18 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
     if set(leaders).difference(keeping):
         sentences.append("Open transactions may be rolled back.")
     if keeping:
-        node = keeping[0] if len(keeping) == 1 else "that node"
         sentences.append(
-            f"Transactions on {listed(keeping)} stay open after the handover (a bug of dqlite 1.18.2), which is "
-            f"dangerous for writes. If dqshell warns you of an open write, or you know of one, restart {node} at once."
+            f"Transactions on {listed(keeping)} stay open after the handover (a bug of dqlite 1.18.2), so dqshell "
+            "first waits until none of them writes."
         )
     return " ".join(sentences)
+
+
+def without_database(leaders: Sequence[str], view: View, network: Network, policy: Policy) -> list[str]:
+    """Those of these nodes that need a write lock for their handover, if no database is known in which to take it."""
+    releases = {leader: release_of(leader, network) for leader in leaders if not view.find(leader).restart_reason}
+    needing = [leader for leader, release in releases.items() if release and needs_lock_for_handover(release)]
+    return needing if needing and databases_to_lock(view, network, policy) is None else []
 
 
 def risk_to_quorum(change: Plan, network: Network) -> str:
@@ -275,7 +281,7 @@ class _Move:
             if next_leader is None or attempt == _MAX_ATTEMPTS:
                 break
             self._report_retry(problem, next_leader)
-            plan = TransferPlan(view, view.leader, next_leader, may_stay=plan.may_stay)
+            plan = TransferPlan(view, view.leader, next_leader, is_optional=plan.is_optional)
             if plan.is_done:
                 self._gaps.append(None)
                 return next_leader.address
@@ -293,8 +299,8 @@ class _Move:
         """Hand over once. Returns None on success, or an error after which another attempt may help."""
         try:
             self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
-        except TransferWithheld:
-            raise
+        except TransferWithheld as error:
+            raise self._after_moving_to(plan.leader.address, error) from None
         except LeaderElsewhere as error:
             self._gaps.append(error.gap or None)
             self._times_taken_back += error.leader == plan.leader.address

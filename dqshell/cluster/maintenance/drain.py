@@ -17,6 +17,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from time import time
 
+from ...driver import VOTER
 from ...errors import Error, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import NOTHING_CHANGED
@@ -131,7 +132,9 @@ def _mark(admin: ClusterAdmin, node: Member, marker: DrainMarker) -> None:
 
 
 def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
-    """Judge the finished drain. Raises Error if the node must not go down, unless `admin.force` is set.
+    """Judge the finished drain. Raises if the node must not go down, unless `admin.force` is set.
+
+    The error is Refused if no role was changed, so that the drain is taken back.
 
     The members are probed again, because somebody who had not seen the marker may have changed them. To find the
     dangers, a Plan without steps is made, in which the node goes down (`plan.leaves` is the id of that node).
@@ -139,19 +142,20 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
     In that Plan, only the other nodes that were drained before ours count as drained. A drain that has marked its node
     later will see our marker, and stop.
     """
+    kind = Error if any(isinstance(step, AssignStep) for step in plan.steps) else Refused
     forget_connections(admin.target.network)  # a node that accepts no new connections must not count as online
     try:
         _, members = admin.members()
     except (NoLeader, Refused) as error:
         message = f"{node.address} must not go down: {error.message}"
-        raise Error(message, advice=_keep_running(node)) from None
+        raise kind(message, advice=_keep_running(node)) from None
     drained_before = {one.id for one in plan.before if one.drained and one.id != plan.leaves}
     dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
     dangers += _changes_since_last_step(admin, plan)
     if dangers and not admin.force:
         were_online = {one.id for one in plan.before if one.online and one.id != node.id}
         dangers[:0] = absences(one for one in members if one.id in were_online and not one.online)
-        raise Error(
+        raise kind(
             f"{node.address} must not go down. The cluster has changed during the drain: {_each_once(dangers)}",
             advice=_keep_running(node),
         )
@@ -204,9 +208,15 @@ def about_shutting_down(nodes: Mapping[str, float]) -> str:
     return f"{names} were undrained without having restarted, the last one {when}, so they may still be shutting down"
 
 
-def warning_of_shutdown(nodes: Mapping[str, float]) -> str:
-    """That sentence, and what to do."""
-    machine = "its machine" if len(nodes) == 1 else "one of their machines"
-    return (
-        f"{about_shutting_down(nodes)}. If {machine} is rebooting, take no other node down until that machine is back"
-    )
+def check_certain(plan: Plan, doubts: Mapping[str, float]) -> None:
+    """Raise Refused if the quorum without the drained node depends on voters that are `perhaps_shutting_down`."""
+    voters = [one.address for one in plan.meanwhile if one.role == VOTER and one.online]
+    uncertain = {address: doubts[address] for address in voters if address in doubts}
+    if len(uncertain) > max(QuorumState(plan.meanwhile).tolerates, 0):
+        leaving = next(one.address for one in plan.before if one.id == plan.leaves)
+        commands = "".join(f"\n  {shell_command('dqshell', 'undrain', address)}" for address in uncertain)
+        raise Refused(
+            f"not done: without {leaving}, the quorum may be lost, because {about_shutting_down(uncertain)}",
+            advice="dqshell cannot tell whether a machine is about to restart. When you know that none is, say so with "
+            f"another `undrain`, and then try again:{commands}",
+        )

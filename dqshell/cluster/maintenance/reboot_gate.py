@@ -1,7 +1,7 @@
 """Decide whether a machine may reboot unattended: the conditions of `drain --strict`.
 
 A script on each machine runs `dqshell drain --strict --yes self && reboot`. A plain drain refuses only what would lose
-the quorum, and warns of other risks. A script reads only the exit code, so here each risk is a refusal, and only one
+the quorum, and warns of other risks. Nobody reads those warnings here, so each risk is a refusal, and only one
 member may be away at a time: with five voters, one that is down is enough to refuse.
 
 A single check cannot ensure that, because two machines may check at the same moment. So the others are checked again
@@ -36,13 +36,6 @@ def check_the_others(admin: ClusterAdmin, node: Member) -> None:
     if objections := list(_objections(admin, node)):
         advice = f"Try again later. If this lasts, run `{shell_command('dqshell', 'health')}`."
         raise _refusal(node, "; ".join(objections), advice)
-
-
-def check_that_it_is_proven(admin: ClusterAdmin, node: Member) -> None:
-    """Raise Refused if the plan lacks a quorum check that it needs."""
-    if not admin.is_proven:
-        advice = "The notice above says why the quorum check is skipped. To go on without the check, use --no-proof."
-        raise _refusal(node, "it is not proven that the other voters can commit without it", advice)
 
 
 def check_once_marked(admin: ClusterAdmin, node: Member) -> None:

@@ -7,7 +7,7 @@ undraining 10.0.0.1:9001 gives both their roles back, in this order:
     1. make 10.0.0.1:9001 a voter       the leader confirms that only when the node has caught up
     2. make 10.0.0.4:9001 a stand-by
 
-If the node gets no vote back, a test write shows whether it has caught up (see catch_up_check.py). Where an application
+If the node gets no vote back, a roll call shows whether it has caught up (see catch_up_check.py). Where an application
 chooses the roles, only those that the drain itself has changed are restored. The rolling restart uses this, too.
 
 A member `is_managed` if an application runs it, because all known applications choose the roles themselves. Some of
@@ -33,7 +33,7 @@ from ..status.drain_marker import read_marker
 from ..status.kept_connections import borrow
 from ..status.quorum import Member
 from ..status.waiting import wait_until_followed
-from .catch_up_check import CatchUpCheck
+from .catch_up_check import check_caught_up
 
 _log = logging.getLogger(__name__)
 
@@ -82,9 +82,7 @@ class Undrain:
     is_early       the node has not restarted since it was drained
     unaware        the addresses of voters that have got their vote from the drain, and cannot safely give it back.
                    Their application may not know that they vote
-    has_caught_up  True   the node leads, or the plan makes it a voter, or it has received the test write
-                   False  it has not received the test write in time
-                   None   unknown: there was no test write, or dqshell could not look for it on the node
+    has_caught_up  the node leads, or the plan makes it a voter, or it has passed the check. Otherwise that is unknown
     """
 
     def __init__(
@@ -113,9 +111,8 @@ class Undrain:
         else:
             self.plan = self._take_votes_back(roles)
         self.role = next(member.role for member in self.plan.after if member.id == node.id)
-        # A promotion proves that the node has caught up, because the leader confirms it only then. Without such a proof
-        # the value is None, not False, until `carry_out` has run its check.
-        self.has_caught_up: bool | None = node.leads or (self.role == VOTER and node.role != VOTER) or None
+        # A promotion proves that the node has caught up, because the leader confirms it only then.
+        self.has_caught_up = node.leads or (self.role == VOTER and node.role != VOTER)
 
     def _take_votes_back(self, roles: Mapping[int, int]) -> plans.Plan:
         """The plan that only demotes the members to which the drain has given a vote.
@@ -147,13 +144,13 @@ class Undrain:
 
     @property
     def may_lag(self) -> bool:
-        """Whether only a test write can show that the node has caught up. A spare gets no data at all."""
+        """Whether only a check can show that the node has caught up. A spare gets no data at all."""
         return not self.has_caught_up and self.role != SPARE
 
-    def carry_out(self, admin: ClusterAdmin, check: CatchUpCheck | None, awaits_application: bool = False) -> None:
-        """Undrain the node. Raises as `change.carry_out` does.
+    def carry_out(self, admin: ClusterAdmin, awaits_application: bool = False) -> None:
+        """Undrain the node. Raises as `change.carry_out` and `check_caught_up` do.
 
-        `check`: None for no test write. `awaits_application`: also wait until the application is back on the node.
+        `awaits_application`: also wait until the application is back on the node.
         If a managed node does not get its former role back, its application gets time to choose another voter.
         """
         address = self.node.address
@@ -167,12 +164,14 @@ class Undrain:
                 wait_for_heartbeat(address, admin.target, admin.listener)
             if self.node.is_managed and self.role != _role_before(self.node, self.record):
                 wait_for_voters(admin.target, admin.listener)
-            if check is not None:
-                self.has_caught_up = check.run(admin.target, admin.listener)
+            if self.may_lag:
+                self.has_caught_up = check_caught_up(admin, address)
         if not self.plan.steps:
             self._restore_weight(admin)  # last, so that the node stays drained if it does not catch up
         if self.record is not None:
             self.record.forget()
+        if not self.is_early:
+            drain_records.forget_early_undrain(self.node, self.members)
         _log.info("%s is undrained", address)
 
     def _restore_roles(self, admin: ClusterAdmin) -> None:

@@ -1,7 +1,7 @@
 """Carry out a plan, step by step. If a step fails, the error tells which ones were done.
 
-A plan (see planning/plan.py) has steps that move the leadership, run a quorum check, or change one member. They are no
-transaction, so a failure leaves the earlier ones in effect. For example:
+A plan (see planning/plan.py) has steps that move the leadership, or change one member, and roll calls between them.
+They are no transaction, so a failure leaves the earlier ones in effect. For example:
 
     1. move the leadership to 10.0.0.2:9001     done
     2. make 10.0.0.4:9001 a voter               the answer is lost, and there is no leader to ask: unknown
@@ -27,20 +27,18 @@ from ...system.progress import ignore
 from ...wording import joined, listed
 from ..leadership import transfer
 from ..leadership.old_leader import TransferWithheld
-from ..leadership.quorum_check import QuorumCheckStep, check_without
-from ..leadership.transfer_guards import databases_to_await
 from ..planning.approval import TRY_AGAIN, Approval, ApprovalLapsed
 from ..planning.choice import best_leader
-from ..planning.plan import AddStep, AssignStep, Plan, TransferStep, in_prose
+from ..planning.plan import AddStep, AssignStep, ElectionsStep, Plan, RollCallCheck, TransferStep, in_prose
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again, under_approval
-from ..readiness.write_probe import check_writes_without
+from ..readiness.roll_call import remove_leftover
+from ..status.elections_result import CHECK_THE_NETWORK, IF_NOT_ELECTED
 from ..status.node import View
 from ..status.poller import ClusterPoller
-from ..status.quorum import Member
-from ..status.quorum_check_result import CHECK_THE_NETWORK, IF_NOT_ELECTED
 from ..status.target import Target
 from .member_change import MemberChange
+from .quorum_check import NotProven, check_by_elections, check_by_roll_call
 
 _log = logging.getLogger(__name__)
 
@@ -58,7 +56,7 @@ def carry_out(
     approval: Approval | None = None,
     note: Callable[[str], object] = ignore,
 ) -> bool:
-    """Do all steps. Returns False if a quorum check was withheld, or has failed under `force`.
+    """Do all steps and roll calls. Returns False if a check has failed under `force`.
 
     Each step may take `target.patience` seconds, or longer if nodes that were asked in time take longer to answer. The
     listener hears about each step.
@@ -67,39 +65,45 @@ def carry_out(
     The `approval` "lapses" if the cluster is no longer as the plan assumes. That raises Refused before the first step,
     and PartlyDone before a later one. Also raises OperationalError if the leader rejected a request, TimedOut,
     NoLeader, and OutcomeUnknown if the result of a step cannot be found out.
-
-    A quorum check is "withheld" if its transfers of the leadership might harm the leader, and so are not made.
     """
     everyone = target.reached_through([*(member.address for member in plan.before), *target.addresses])
     policy = policy or Policy()
     approval = approval or Approval(plan, force=force)
     runner = _StepRunner(everyone, listener, policy, approval, force)
     texts = [in_prose(step) for step in plan.steps]
-    for number, step in enumerate(plan.steps):
-        _log.info("step %d of %d: %s", number + 1, len(texts), step)
+    for number in range(len(plan.steps) + 1):
+        step = plan.steps[number] if number < len(plan.steps) else None
         begun = clock.monotonic()
         try:
             with under_approval(approval, everyone, listener, policy):
+                if number in plan.roll_calls:
+                    runner.call_roll(plan.roll_calls[number])
+                if step is None:
+                    break
+                _log.info("step %d of %d: %s", number + 1, len(texts), step)
                 result = runner.run(step, is_first=number == 0)
         except (Error, Cancelled) as error:
             _log.info("step %d has failed: %s", number + 1, type(error).__name__)
-            if number == 0:
-                raise
-            raise with_progress(error, texts[:number], texts[number:]) from None
+            raise _after_steps(error, plan.steps[:number], texts) from None
         _log.info("step %d is done: %s", number + 1, result)
-        # A later error lists `texts` as done, so they must say what really happened.
-        if isinstance(step, QuorumCheckStep) and not runner.is_proven:
-            texts[number] = f"{result}, without the quorum check"
-        elif isinstance(step, QuorumCheckStep):
-            texts[number] = (
-                f"passed the quorum check without {step.node.address}, which left {step.findings.leader} as the leader"
-            )
-        elif result != str(step):
-            texts[number] = result
+        if result != str(step):
+            texts[number] = result  # a later error lists `texts` as done, so they must say what really happened
         approval.advance_to(number + 1)
         note(result)
         listener.detail(f"done after {clock.monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
+
+
+def _after_steps(error: Error | Cancelled, done: Sequence[object], texts: Sequence[str]) -> Error | Cancelled:
+    """The error of a plan whose first steps are `done`. `texts` describe all its steps.
+
+    A check that fails after mere handovers stays a refusal, because nothing is left to undo.
+    """
+    if not done:
+        return error
+    if isinstance(error, NotProven) and all(isinstance(step, TransferStep) for step in done):
+        return error.amended(detail="the leadership has moved, but the members are as they were")
+    return with_progress(error, texts[: len(done)], texts[len(done) :])
 
 
 def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[str] = ()) -> Error:
@@ -108,7 +112,7 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
     The error belongs to the first step of `left`, and may itself say that a part of that step was done.
     """
     done = [_with_verb_form(text, _PAST) for text in done]
-    left = [_with_verb_form(text.partition(": ")[0], _GERUND) for text in left]  # cut a quorum check's text at ":"
+    left = [_with_verb_form(text.partition(": ")[0], _GERUND) for text in left]  # without the details of a check
     inner = Partial("")
     if isinstance(error, Error) and error.partial is not None:
         inner = error.partial
@@ -127,7 +131,7 @@ def _with_verb_form(step: str, forms: Mapping[str, str]) -> str:
 
 
 class _StepRunner:
-    """Carries out the steps of one plan. `is_proven`: False once a quorum check has not passed."""
+    """Carries out the steps of one plan. `is_proven`: False once a check has failed under --force."""
 
     def __init__(self, target: Target, listener: Listener, policy: Policy, approval: Approval, force: bool) -> None:
         self._target = target
@@ -142,8 +146,8 @@ class _StepRunner:
 
         A node that this command has restarted has its own time limit for catching up, in `policy.restarted`.
         """
-        if isinstance(step, QuorumCheckStep):
-            return self._check_quorum(step)
+        if isinstance(step, ElectionsStep):
+            return check_by_elections(step, self._target, self._listener, self._policy)
         if isinstance(step, TransferStep):
             leader = self._move_leadership(step)
             if leader == step.address:
@@ -152,6 +156,8 @@ class _StepRunner:
             return f"{leader} leads"
         if isinstance(step, AssignStep) and step.role != VOTER:
             self._free_from_leadership(step)
+        if isinstance(step, AssignStep) and step.role is None:
+            remove_leftover(self._target, self._listener)  # the application would count it in place of that member
         check = partial(self._check_before_request, step)
         target = copy(self._target)
         if isinstance(step, AssignStep) and step.role == VOTER:  # a promotion ends only when the node has caught up
@@ -169,40 +175,16 @@ class _StepRunner:
                 advice=TRY_AGAIN,
             )
 
-    def _check_quorum(self, step: QuorumCheckStep) -> str:
-        """Run a quorum check, and return what was done.
-
-        The plan may go on without a passed check in two cases: it was withheld and the policy does not need it, or it
-        failed under --force. The leadership is then still moved as the step says.
-        """
+    def call_roll(self, check: RollCallCheck) -> None:
+        """Raises NotProven if the check fails, except under --force."""
+        self._probe_again()
         try:
-            return check_without(step, self._target, self._listener, self._policy)
-        except ApprovalLapsed:
-            raise
-        except TransferWithheld as error:
-            if self._policy.needs_proof:
-                raise error.amended(advice=f"{error.advice} To go on without the check, use --no-proof.") from None
-            self._check_writes_without(step.node)
-            self._listener.caveat(f"{step.failure}. {error.advice}")
-        except Refused as error:
+            check_by_roll_call(check, self._target, self._listener, self._policy)
+        except NotProven as error:
             if not self._force:
                 raise
-            self._listener.caveat(f"--force overrides a safety check: {step.failure}")
-            self._listener.detail(error.advice)
-        self.is_proven = False
-        return f"{self._move_leadership(step)} leads"
-
-    def _check_writes_without(self, node: Member) -> None:
-        """Try a test write in place of a withheld quorum check. Raises Refused if the write fails.
-
-        This is done only if the plan takes the vote of a node that does not answer, and not under --force. A node that
-        answers might help to commit the write, which would then prove nothing about the others. The write needs a
-        database that is known to exist. If no test write is possible, the plan goes on without one.
-        """
-        if node.answers or self._force or not self._approval.plan.takes_vote_of(node):
-            return
-        if databases := databases_to_await(self._probe_again(), self._target.network, self._policy):
-            check_writes_without(node.address, databases[0], self._target, self._listener)
+            self._listener.caveat(f"--force overrides a safety check: {error.reason.removeprefix('not done: ')}")
+            self.is_proven = False
 
     def _free_from_leadership(self, step: AssignStep) -> None:
         """Move the leadership away from a node that is about to lose its vote.
@@ -229,17 +211,19 @@ class _StepRunner:
         if view.leader.id != step.source:
             return view.leader.address
         self._approval.begin_transfers()
-        # If the planned node has failed since, any other voter will do.
-        is_able = any(one.id == step.id and one.role == VOTER and one.online for one in view.members())
-        planned = transfer.plan(view, step.address if is_able else None, policy=self._policy)
-        if step.is_optional:
-            planned.may_stay = [view.leader.address]  # it keeps the leadership if handing over might harm it
+        # If the planned node has failed since, or lags, any other voter will do.
+        able = [one.address for one in view.members() if one.id == step.id and one.role == VOTER and one.online]
+        is_fit = bool(able) and step.address not in self._policy.lagging
+        planned = transfer.plan(view, step.address if is_fit else None, policy=self._policy)
+        planned.is_optional = step.is_optional
         try:
             leader, _ = transfer.move(
                 planned, self._target, self._listener, anywhere=True, policy=self._policy, few_elections=True
             )
-        except TransferWithheld as error:  # raised only for an optional step, because of `may_stay`
-            self._listener.warning(f"the leadership was not moved, because {error.message}")
+        except TransferWithheld as error:
+            if not step.is_optional:
+                raise
+            self._listener.warning(error.message)
             return view.leader.address
         except LeaderElsewhere as error:
             if error.leader != view.leader.address:
@@ -274,7 +258,10 @@ class _StepRunner:
         )
         if old in self._policy.former_leaders:
             raise partly_done(error, Partial(f"moved the leadership to {leader}"))
-        transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)
+        try:
+            transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)
+        except Refused:  # for example, because the old leader was marked for a restart
+            raise partly_done(error, Partial(f"moved the leadership to {leader}")) from None
         raise error.amended(detail=f"{old} leads again")
 
     def _probe_again(self) -> View:

@@ -27,6 +27,7 @@ from ..planning import drain_records
 from ..planning.approval import Approval
 from ..planning.plan import Plan
 from ..planning.policy import Policy
+from ..readiness.roll_call import remove_leftover
 from ..status.countdown import Countdown
 from ..status.drain_marker import DrainMarker, read_marker, this_user
 from ..status.kept_connections import borrow
@@ -44,6 +45,7 @@ class ClusterAdmin:
     """Probes the cluster `target`, and changes it.
 
     force      ignore safety checks
+    dry_run    change nothing
     view       the result of the latest probe
     taken      the steps that were really done, in words
     done       those of them that belong to finished plans. The error of a failed plan names that plan's steps itself
@@ -51,16 +53,23 @@ class ClusterAdmin:
     is_proven  False once a plan has taken a node away, and no quorum check has shown that the others can commit
     """
 
-    def __init__(self, target: Target, listener: Listener, policy: Policy, force: bool = False) -> None:
+    def __init__(
+        self, target: Target, listener: Listener, policy: Policy, force: bool = False, dry_run: bool = False
+    ) -> None:
         self.target = target
         self.listener = listener
         self.policy = policy
         self.force = force
+        self.dry_run = dry_run
         self.view = View([])
         self.done: list[str] = []
         self.taken: list[str] = []
         self.approval: Approval | None = None
         self.is_proven = True
+
+    def running_directory(self, address: str) -> str:
+        """The data directory that this member runs on; "" unless it is known to be readable on this machine."""
+        return ""
 
     def probe_with_leader(self, patient: bool = False) -> View:
         """The cluster, with a leader that a majority names.
@@ -86,7 +95,17 @@ class ClusterAdmin:
             self.policy.report_unknown_names(self.view, self.listener)
             for warning in drain_records.warnings():
                 self.listener.notice(warning)
+            self._remove_leftover()
         return self.view
+
+    def _remove_leftover(self) -> None:
+        """Remove the temporary spare of an earlier roll call. A failure does not stop the command that may mend it."""
+        assert self.view.leader is not None
+        if self.view.leader.temporary_spare is not None and not self.dry_run:
+            try:
+                remove_leftover(self.target, self.listener)
+            except Refused as error:
+                self.listener.warning(error.message)
 
     def _first_probe(self, patient: bool) -> View:
         """As `wait_for_confirmed_leader`, but also wait for members that still have an old list of members.

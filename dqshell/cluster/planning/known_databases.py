@@ -14,11 +14,14 @@ These functions tell whether one database exists:
     is_there      tries `_is_known`, then `has_database`, and caches a name that the nodes have confirmed
     _is_found     is `is_there` for a database that the user has not asked for, and takes an error for a no
 
-If no database is configured, and none is getting writes, a transfer locks the application's database, or else the one
-that was last found in this cluster.
+A leader that is marked for a restart is never asked to open a database, because that may crash it (see
+releases.DIES_OF_READERS).
 """
 
 from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
 
 from ...driver import SPARE, Connection, Network
 from ...driver.node.crashes import may_ask_another
@@ -26,7 +29,7 @@ from ...driver.quirks.refusals import check_database
 from ...driver.quirks.releases import CRASHES_ON_DUMP, MIXES_DATABASES, identify
 from ...driver.routing.databases import found_by
 from ...driver.routing.member_releases import members_that_may
-from ...errors.classes import DatabaseError, EndangersServer, Interrupted
+from ...errors.classes import DatabaseError, EndangersServer, Interrupted, OperationalError, ProgrammingError
 from ..status.kept_connections import borrow
 from ..status.node import View
 from .policy import Policy
@@ -44,9 +47,37 @@ def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
     return policy.existing
 
 
-def all_known_databases(view: View, network: Network, policy: Policy) -> list[str]:
-    """As `known_databases`, but with those that were used before even if the settings name a database."""
-    return list(dict.fromkeys([*known_databases(view, network, policy), *_surely_existing(view, network, policy)]))
+def databases_to_lock(view: View, network: Network, policy: Policy) -> list[str] | None:
+    """The databases that may get writes during a handover, the configured one first. Never fails.
+
+    Returns None if the configured database is not found, or if no database is known although the cluster may have
+    some. Other databases that were found earlier count, too, and so do the models of Juju.
+    """
+    assert view.leader is not None
+    if (everything := policy.all_databases(view.leader)) is not None:
+        return sorted(everything, key=lambda database: database != policy.database)
+    known = known_databases(view, network, policy)
+    if not known:
+        return None
+    databases = [*known, *_surely_existing(view, network, policy)]
+    if not view.leader.restart_reason:
+        databases += _models(databases, view.leader.address, network)
+    return list(dict.fromkeys(databases))
+
+
+def _models(databases: Sequence[str], leader: str, network: Network) -> list[str]:
+    """The further databases that an application lists in one of these `databases`; empty if they cannot be read."""
+    from ... import applications  # slow to import
+    from ..status.application_members import tables_of, tables_sql
+
+    for application in applications.ALL:
+        if application.model_tables and application.database in databases:
+            with suppress(OperationalError, ProgrammingError), network.connect(leader) as connection:
+                connection.open(application.database)
+                tables = tables_of(connection.query(tables_sql(application.model_tables)).fetchall())
+                if sql := application.models_sql(tables):
+                    return [str(database) for _, _, database in connection.query(sql).fetchall()]
+    return []
 
 
 def _look_up(view: View, network: Network, policy: Policy) -> list[str]:
@@ -151,6 +182,8 @@ def has_database(database: str, view: View, network: Network, is_asked_for: bool
     # not yet known to run 1.18.3 or later.
     can_do_without = has_one_denied or not is_asked_for
     would_open = not _tells_without_opening(leader.address, network)
+    if would_open and leader.restart_reason and not is_asked_for:
+        return False
     others = [member for member in leader.members if member.address not in {leader.address, *newest}]
     if would_open and can_do_without and members_that_may(MIXES_DATABASES, others, network):
         return False

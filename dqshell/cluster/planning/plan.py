@@ -127,14 +127,14 @@ class AddStep:
 class TransferStep:
     """Move the leadership from the member `source` to the voter `id`.
 
-    `is_optional`: leave the step out if handing over might harm `source`.
+    `is_optional`: `source` stays in service, so the step is left out if handing over might harm it.
     """
 
     id: int
     address: str
     source: int
     is_optional: bool = False
-    is_check: ClassVar[bool] = False  # True in the subclass QuorumCheckStep, which moves the leadership as a test
+    is_check: ClassVar[bool] = False  # True in the subclass ElectionsStep, which moves the leadership as a test
 
     def __str__(self) -> str:
         return f"move the leadership to {self.address}"
@@ -155,6 +155,38 @@ class TransferStep:
         return []
 
 
+class ElectionsStep(TransferStep):
+    """Make the `turns` the leader, one after the other, to show that they can commit without `node`."""
+
+    is_check = True
+
+    def __init__(self, node: Member, leader: Member, turns: Members) -> None:
+        last = [leader, *turns][-1]
+        super().__init__(last.id, last.address, leader.id, is_optional=True)
+        self.node = node
+        self.first_leader = leader.address
+        self._turns = [one.address for one in turns]
+
+    def __str__(self) -> str:
+        return (
+            f"check that the other voters can commit without {self.node.address}: move the leadership to "
+            f"{', then to '.join(self._turns)}"
+        )
+
+    @property
+    def next_leaders(self) -> list[str]:
+        return self._turns
+
+
+@dataclass(frozen=True)
+class RollCallCheck:
+    """Of the `voters` (addresses), `needed` must answer a roll call, to show that they can commit without `node`."""
+
+    node: Member
+    voters: Sequence[str]
+    needed: int
+
+
 if TYPE_CHECKING:
     Step = AssignStep | AddStep | TransferStep
 
@@ -165,6 +197,9 @@ class Plan:
     before  the present members
     leaves  the id of a member that goes down after the steps
     again   plans the same change for another state of the members, to find out what would make a refused plan safe
+
+    `roll_calls` has each check with the number of steps that come before it. A roll call is no step, because it leaves
+    the cluster as it was, and needs no consent.
     """
 
     def __init__(
@@ -173,10 +208,12 @@ class Plan:
         steps: Sequence[Step],
         leaves: int | None = None,
         again: Callable[[Members], Plan] | None = None,
+        roll_calls: Mapping[int, RollCallCheck] | None = None,
     ) -> None:
         self.before = list(before)
         self.steps = list(steps)
         self.leaves = leaves
+        self.roll_calls = roll_calls or {}
         self.again = again or (lambda members: Plan(members, steps, leaves))
 
     @property
@@ -243,6 +280,12 @@ class Plan:
         return leaders[:-1]
 
     @property
+    def leaders_that_must_go(self) -> list[str]:
+        """The addresses of those `former_leaders` whose handover is not optional."""
+        sources = {step.source for step in self.steps if isinstance(step, TransferStep) and not step.is_optional}
+        return [member.address for member in self.before if member.id in sources]
+
+    @property
     def has_check(self) -> bool:
         return any(step.is_check for step in self.steps if isinstance(step, TransferStep))
 
@@ -256,6 +299,8 @@ class Plan:
         terminal, a line that would only repeat the numbers of its neighbour is left out.
         """
         lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
+        if self.roll_calls:
+            lines.append(about_roll_call("that the other voters can commit"))
         before, after, meanwhile = (str(QuorumState(members)) for members in (self.before, self.after, self.meanwhile))
         leaving = next((one.address for one in self.before if one.id == self.leaves), "")
         when = _while_down(self.after, self.leaves, leaving if on_terminal else "it")
@@ -434,6 +479,10 @@ def _relies_on_replaced(members: Members) -> bool:
     we do not count its vote.
     """
     return not QuorumState(members).works and any(member.replaced and member.role == VOTER for member in members)
+
+
+def about_roll_call(what: str) -> str:
+    return f"a roll call checks {what}: dqshell adds a temporary spare, and removes it again"
 
 
 def in_prose(step: Step) -> str:

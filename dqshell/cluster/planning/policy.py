@@ -11,7 +11,7 @@ from leading by the setting never_lead", so choice.py ranks it behind the others
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -36,10 +36,12 @@ class Policy:
     databases       the databases that earlier commands have found
     database        the application's database according to the settings, which need not exist; or ""
     existing        the databases that may be opened (see known_databases.py); None until they are looked up
-    awaits_writes   let a running write transaction end before the leadership moves
-    needs_proof     refuse a change if its quorum check is skipped because it might harm the leader
+    all_databases   lists every database of the cluster that a node leads; returns None if it cannot, as is usual
+    own_locks       the database in which our own open transaction has written, by the address of its node
+    unsafe          hand over even without the write lock (--unsafe)
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
+    lagging         the addresses of voters that were absent at the latest roll call
     restarted       the seconds that each node which this command has restarted may take to catch up, by address
     approval        that of the plan which is being carried out; see recheck.py
     """
@@ -49,10 +51,12 @@ class Policy:
     databases: Databases | None = None
     database: str = ""
     existing: list[str] | None = None
-    awaits_writes: bool = True
+    all_databases: Callable[[Node], list[str] | None] = lambda _leader: None
+    own_locks: dict[str, str] = field(default_factory=dict)
+    unsafe: bool = False
     awaited: set[str] = field(default_factory=set)
     former_leaders: set[str] = field(default_factory=set)
-    needs_proof: bool = False
+    lagging: set[str] = field(default_factory=set)
     approval: Approval | None = None
     restarted: dict[str, float] = field(default_factory=dict)
     # The address for each name in the settings. It is cached, because asking the application for names takes a query.
@@ -87,6 +91,8 @@ class Policy:
     def _why_avoided(self, node: Node, view: View) -> str:
         if node.address in self.former_leaders:
             return FORMER_LEADER
+        if node.address in self.lagging:
+            return "has not caught up"
         if any(self._address(name, view) == node.address for name in self.never):
             return "is barred from leading by the setting never_lead"
         if node.application_state is not None and node.is_evacuated:

@@ -24,15 +24,18 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
     sentences: list[list[str]] = [[]]  # the clauses of each
     for step in plan.steps:
         if isinstance(step, TransferStep) and step.is_check:
-            if leaders := ", then to ".join(step.next_leaders):
-                sentences += [[f"move the leadership to {leaders}, to check that the other voters can commit"], []]
+            leaders = ", then to ".join(step.next_leaders)
+            sentences += [[f"move the leadership to {leaders}, to check that the other voters can commit"], []]
         else:
             is_removal = isinstance(step, AssignStep) and step.role is None
             clause = f"remove {step.address} permanently" if is_removal else in_prose(step)
             sentences[-1].append(clause.replace(subject, "it") if step.address == subject else clause)
         subject = step.address
     texts = [", then ".join(clauses) for clauses in sentences if clauses]
-    return [f"It will then {text}." if number else f"{actor} will {text}." for number, text in enumerate(texts)]
+    texts = [f"It will then {text}." if number else f"{actor} will {text}." for number, text in enumerate(texts)]
+    if plan.roll_calls:
+        texts.append("A temporary spare is added and removed, to check that the other voters can commit.")
+    return texts
 
 
 def about_tolerance(plan: Plan) -> str:

@@ -6,9 +6,7 @@ test write needs a quorum like any other, but changes no data:
     PRAGMA user_version;       -- gives 7, say
     PRAGMA user_version = 7;
 
-`prove_write` is for `health --write`, and describes a failure with advice. `check_writes_without` is for a change that
-gives up a voter which is down, and refuses that change if the write fails. If the database is locked or missing, it
-leaves the decision to its caller.
+`prove_write` is for `health --write`, and describes a failure with advice.
 """
 
 from __future__ import annotations
@@ -17,17 +15,18 @@ import logging
 
 from ...driver import Listener, Session
 from ...driver.quirks.releases import (
-    HANGS_ON_CUT_RESULTS,
     KEEPS_TRANSACTIONS,
     KINDS,
     WAITS_FOR_STATEMENTS,
     Releases,
     identify,
+    needs_lock_for_handover,
 )
+from ...driver.quirks.write_lock import despite_lock
 from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import which_databases
-from ...errors import Abandoned, Busy, DatabaseError, Interrupted, NoLeader, OutcomeUnknown, Refused
+from ...errors import Busy, DatabaseError, NoLeader, OutcomeUnknown, Refused
 from ...shell_command import shell_command
 from ...system import clock
 from ..planning.known_databases import is_there
@@ -35,7 +34,6 @@ from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node
 from ..status.node import View
 from ..status.target import Target
-from .hanging_write import PendingWrite, noted_if_it_hangs
 
 _log = logging.getLogger(__name__)
 
@@ -91,48 +89,9 @@ def prove_write(
     return (clock.monotonic() - begun) * 1000, problem
 
 
-def check_writes_without(stopped: str, database: str, target: Target, listener: Listener) -> str:
-    """Make a test write, to show that the other voters can commit without the voter `stopped`.
-
-    There are three results:
-
-        returns ""        the write was committed
-        returns a reason  the database is locked or missing, so nothing is proven; the caller decides what follows
-        raises Refused    the write has failed, or the test write of an earlier dqshell command still hangs
-
-    In the last case, a change of the members would hang, too, and starting the voter would then no longer help.
-
-    A lock may also come from another client whose commit hangs. But a long transaction is far more common, so a lock
-    counts as a failure only if `PendingWrite` has a note that our own earlier test write got no answer.
-    """
-    try:
-        with target.session(database, listener, create=False) as session:
-            try:
-                _write_nothing(session, target)
-                return ""
-            except Busy:
-                if not PendingWrite.of(session).hangs():
-                    return f"another transaction is holding the write lock of {database!r}"
-        problem = (
-            f"Commits in {database!r} seem to hang: the test write of an earlier dqshell command got no answer, and "
-            "the database is still locked"
-        )
-    except Refused as error:  # from the session, not our verdict: the database may have been deleted meanwhile
-        return error.reason
-    except (Interrupted, Abandoned, NoLeader):
-        raise
-    except DatabaseError as error:
-        problem = f"The test write has failed: {error.reason}"
-    raise Refused(
-        f"not done: it is not proven that the other voters can commit without {stopped}. {problem}",
-        advice=f"Check that the other voters answer, and check their disks. Start {stopped} if it is down, because the "
-        "cluster may need its vote. --force goes on anyway, which may stop all writes.",
-    )
-
-
 def _write_nothing(session: Session, target: Target) -> None:
     session.limits.statement = target.patience  # a leader with a full disk may never answer
-    with noted_if_it_hangs(session):
+    with session.atomic(write=True):
         [(version,)] = session.run("PRAGMA user_version").fetchall()
         session.run(f"PRAGMA user_version = {version!r}")
 
@@ -156,8 +115,7 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
     """The advice to append to the problem. It begins with a full stop, and does not end with one.
 
     `may_restart` is False if a restart of the leader would stop the cluster. KEEPS_TRANSACTIONS is dqlite 1.18.2, where
-    a former leader keeps its transactions open. With HANGS_ON_CUT_RESULTS, the transaction of a client that dies in the
-    middle of a result lasts until the node is restarted.
+    a former leader keeps its transactions open.
     """
     if release.may(KEEPS_TRANSACTIONS):
         when = "" if may_restart else " once the cluster tolerates a failure"
@@ -166,7 +124,8 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
             f"{leader}{when}. Do not transfer the leadership, because that may crash {leader}, which runs dqlite "
             "1.18.2"
         )
-    transfer = shell_command("dqshell", "transfer", "--away-from", leader)  # harmless if it is run a second time
+    # With --away-from, the command is harmless if it is run a second time.
+    transfer = shell_command("dqshell", "transfer", *despite_lock(release), "--away-from", leader)
     lead = "End"
     if release.may(WAITS_FOR_STATEMENTS):
         lead = (
@@ -177,7 +136,7 @@ def _how_to_end_it(leader: str, release: Releases, may_restart: bool) -> str:
         f". {lead} the transaction in the program that began it. If you cannot, transfer the leadership, which "
         f"rolls the transaction back: `{transfer}`"
     )
-    if release.may(HANGS_ON_CUT_RESULTS):
+    if needs_lock_for_handover(release):
         when = "" if may_restart else "once the cluster tolerates a failure, and "
-        advice += f". If that program has crashed or was killed, also restart {leader} {when}before it leads again"
+        advice += f". Then restart {leader} {when}before it leads again"
     return advice

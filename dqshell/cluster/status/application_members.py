@@ -110,6 +110,8 @@ def ask(view: View, network: Network) -> Membership:
         return Membership(application)
     if view.leader is None or not view.leader_is_confirmed:
         return Membership(application, unchecked="there is no leader")
+    if view.leader.restart_reason:  # opening a database may crash it (see releases.DIES_OF_READERS)
+        return Membership(application, unchecked="the leader must be restarted")
     try:
         with network.connect(view.leader.address, network.brief(_STEP_TIMEOUT_SECONDS)) as connection:
             open_for_reading(connection, application.database)
@@ -130,7 +132,8 @@ def recent_members(view: View, target: Target) -> Sequence[ListedMember]:
     is_recent = known.asked_at is not None and clock.monotonic() - known.asked_at < _MAX_LIST_AGE_SECONDS
     if is_recent or not view.leader_is_confirmed:
         return known.members
-    if known.members or _has_database(view, target.network):
+    assert view.leader is not None
+    if not view.leader.restart_reason and (known.members or _has_database(view, target.network)):
         known.members = ask(view, target.network).members or known.members
     known.asked_at = clock.monotonic()
     return known.members

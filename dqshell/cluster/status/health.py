@@ -44,10 +44,10 @@ from .absences import (
     how_to_wait_for_a_vote,
 )
 from .agreement import about, about_several_clusters, contradictions, outdated
+from .elections_result import ElectionsResult
 from .health_findings import HealthFindings
 from .node import Node, View
 from .quorum import Member, QuorumState, without_drained
-from .quorum_check_result import QuorumCheckResult
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 
@@ -67,19 +67,21 @@ class Health:
         max_latency: float | None,
         leaderless: float = 0.0,
         write_problem: str = "",
-        proof: QuorumCheckResult | None = None,
+        proof: ElectionsResult | None = None,
         *,
         gathered: HealthFindings | None = None,
         names: Mapping[str, str] | None = None,
+        lagging: Collection[str] = (),
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
         `proof`: the result of the quorum check of --prove. `gathered`: what was found beyond the answers of the
-        nodes. `names`: the application's names for the nodes, by address."""
+        nodes. `names`: the application's names for the nodes, by address. `lagging`: the nodes that were absent at
+        a roll call."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
-        self.quorum_state = _quorum_state(view, proof)
+        self.quorum_state = _quorum_state(view, [*lagging, *(proof.failed if proof else ())])
         self._numbers = _numbers(view, self.quorum_state)
         self._may_have_quorum = self.quorum_state.works or _quorum_is_unknown(view) or _needs_lone_voter(view)
         self._is_known = view.authority is not None
@@ -288,17 +290,16 @@ def _named_by_a_majority(view: View) -> str | None:
     return leader.address
 
 
-def _quorum_state(view: View, proof: QuorumCheckResult | None) -> QuorumState:
+def _quorum_state(view: View, failed: Collection[str]) -> QuorumState:
     """Count the votes that help to commit.
 
-    A voter that failed to take the leadership in the quorum check (`proof`) does not count, although it answers.
+    A voter that has `failed` in a roll call or an election does not count, although it answers.
     Normally, a voter counts only if it follows the leader. Without a leader, the count would then be 0, which hides how
     many voters must come back. So without a leader, all voters that answer are counted in two cases: there is certainly
     no quorum, or too few voters can be asked.
     """
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)
-    failed = proof.failed if proof else {}
     return QuorumState(one.changed(online=one.online and one.address not in failed) for one in view.members())
 
 

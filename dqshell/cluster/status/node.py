@@ -57,6 +57,7 @@ class Node:
     named_leader      the address of the leader that it names; "" if it knows none
     named_id          that leader's id
     members           its own list of members
+    temporary_spare   the id of a roll call's spare, which that list leaves out; None if the node lists none
     is_stranger       that list is not of the cluster that is meant (see driver/routing/known_cluster.py)
     certificate_days  how long its certificate is valid; None without one
     restart_mark      why it must be restarted, if a client has noted that on it (see driver/node/restart_marker.py)
@@ -85,6 +86,7 @@ class Node:
     application_state: MemberState | None = None
     drain_marker: DrainMarker | None = None
     release: Releases | None = None
+    temporary_spare: int | None = None
 
     @property
     def is_drained(self) -> bool:

@@ -32,6 +32,7 @@ from ...errors import Error, InterfaceError, NodeUnreachable
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.threads import Inbox, start_question
+from ...temporary_spare import without_temporary_spare
 from ...wire.messages import Cluster, Describe, ServerInfo
 from .drain_marker import marker_in
 from .kept_connections import borrow
@@ -74,7 +75,9 @@ class NodeProbe:
                 about_release = QUESTIONS if self._with_release and connection.release is None else ()
                 begun = clock.monotonic()
                 connection.foresee((Cluster(), 0), (Describe(), 0), *about_release)
-                node.members = connection.cluster()
+                servers = connection.all_servers()
+                node.members = without_temporary_spare(servers)
+                node.temporary_spare = next((one.id for one in servers if one not in node.members), None)
                 node.latency = (clock.monotonic() - begun) * 1000
                 metadata = connection.describe()
                 node.named_leader, node.named_id = named.address, named.id

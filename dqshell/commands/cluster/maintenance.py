@@ -9,10 +9,8 @@ dqshell/cluster/maintenance does the work. With the voters A (the leader), B and
 A drain leaves two traces. The drain marker is on the node, so that other machines see that it may go down. The drain
 record is a file on this machine with the former roles, which `undrain` needs.
 
-A drain is "proven" if the other voters are known to commit without the node. If the steps do not show that by
-themselves, a quorum check does, by moving the leadership through these voters. If the node is stopped already, a test
-write, which changes no row, takes the place of that check. `undrain` also uses a test write, to see that a node has
-caught up.
+A drain is "proven" if the other voters are known to commit without the node. A roll call shows that, and `undrain`
+uses one to see that the node has caught up (see cluster/readiness/roll_call.py).
 
 The decisions depend on these attributes:
 
@@ -21,7 +19,7 @@ The decisions depend on these attributes:
     record.roles         each member's role before and after the drain, as a pair, by id
     admin.conditions     what a dry run must assume, because only a real run checks it
     undraining.is_early  the node has not restarted since it was drained
-    undraining.may_lag   only a test write can show that the node has caught up
+    undraining.may_lag   only a check can show that the node has caught up
 """
 
 from __future__ import annotations
@@ -33,34 +31,27 @@ import click
 
 from ...cluster.maintenance import drain as draining
 from ...cluster.maintenance import reboot_gate
-from ...cluster.maintenance.catch_up_check import (
-    CatchUpCheck,
-    choose_check,
-    how_to_check,
-    needs_only_database,
-    not_checked,
-)
+from ...cluster.maintenance.catch_up_check import not_checked
 from ...cluster.maintenance.rolling.resume import give_up, stopped_at
 from ...cluster.maintenance.rolling.state import RunState, TurnPhase, is_running
 from ...cluster.maintenance.undrain import Undrain, wait_until_back
 from ...cluster.membership.cluster_admin import still_present
+from ...cluster.membership.quorum_check import with_elections
 from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
 from ...cluster.planning.approval import Assumptions
 from ...cluster.planning.drain_records import DrainRecord
-from ...cluster.planning.known_databases import is_there
-from ...cluster.planning.plan import AssignStep, Members, Plan
-from ...cluster.readiness.catch_up import about_test_write
+from ...cluster.planning.plan import AssignStep, Members, Plan, about_roll_call
+from ...cluster.readiness import roll_call
 from ...cluster.readiness.upgrade import MemberVersions
 from ...cluster.status.drain_marker import DrainMarker
 from ...cluster.status.quorum import Member, QuorumState
-from ...driver.routing.database_names import names_at, which_databases
 from ...errors import ConfigurationError, Error, Refused
 from ...shell_command import shell_command
 from ...wire.messages import ROLE_NAMES, SPARE, VOTER
-from ...wording import counted, listed, plural
+from ...wording import counted, listed
 from ..framework.call import Call
-from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option
+from ..framework.interactive_admin import InteractiveAdmin, database_option, member, no_proof_option, unsafe_option
 from ..framework.options import change_options
 from ..framework.parsing import Command, ValueKind
 from ..framework.result import CommandResult
@@ -74,13 +65,14 @@ _OLD_RECORD_SECONDS = 86400.0  # seconds after which a record may belong to an e
 @click.option(
     "--strict",
     is_flag=True,
-    help="refuse with exit code 7, unless the cluster can commit without NODE and all other members are in service",
+    help="also require that all other members are in service, and that the other voters can elect each other",
 )
 @no_proof_option
+@database_option
+@unsafe_option
 def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandResult:
     """Prepare NODE for maintenance. If NODE leads, the leadership moves away. A stand-by or spare takes its vote, if
-    there is one. The result says "can go down" only if dqshell has checked that the other voters can commit without
-    NODE.
+    there is one. The exit code is 0 only if NODE can go down, or if you have waived the check for that.
 
     When NODE is back, run `undrain` on this machine. To restart several nodes, use `rolling-restart`.
 
@@ -92,24 +84,20 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     In LXD, MicroK8s and similar applications, `drain` changes no roles, because these applications manage the roles
     themselves.
 
-    If NODE stays a voter, dqshell makes a quorum check: it makes the other voters the leader in turn, until enough of
-    them have led. If the check fails, the exit code is 7. A voter may fail the check because it is still catching up
-    after a restart. To let dqshell try such a voter again, give a long wait, such as `--wait 300`.
+    Before a voter may go down, dqshell makes a quorum check. It adds a temporary spare, removes it again, and sees
+    whether enough of the other voters store both changes. If they do not, the exit code is 7. A voter may fail the
+    check because it is still catching up after a restart. To give it time, use a long wait, such as `--wait 300`.
 
-    If dqshell skips the quorum check, the result says "not proven", which means that the cluster might lose its quorum
-    without NODE. With `-f json`, the key "proven" tells you whether NODE can go down. The check is skipped in three
-    cases:
-    - You have given --no-proof.
-    - The command runs in a script, and you have not given --yes.
-    - Moving the leadership might harm the leader.
+    With --no-proof, dqshell skips the check, and with --force, it goes on after a failure. The result then says "not
+    proven", and with `-f json`, the key "proven" is false.
 
-    If NODE has already stopped, dqshell makes a test write instead of the quorum check, so the leadership does not
-    move. The test write needs a database whose name dqshell knows, and whose write lock is free.
+    If NODE leads, dqshell holds the write lock during the handover, as `transfer` does. If it knows no database of the
+    cluster, name your application's database with --database.
 
     Before an unattended reboot, use --strict. The drain is then refused if any other member does not answer or is
-    drained, or if the quorum check is not possible. In LXD and Incus, the drain is also refused if the application
-    counts another member as offline or evacuated. If several machines run `drain --strict` at the same time, at most
-    one of them succeeds.
+    drained. In LXD and Incus, it is also refused if the application counts another member as offline or evacuated. If
+    several machines run `drain --strict` at the same time, at most one of them succeeds. --strict also makes other
+    voters the leader in turn. Only that finds a link which has begun to lose the answers of a running follower.
 
     dqshell records the changes of a drain on the machine where you run it, so run `undrain` on the same machine. On
     other machines, dqshell shows NODE as drained only until NODE restarts.
@@ -117,16 +105,20 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     admin = call.admin()
     if strict and admin.force:
         raise ConfigurationError("--strict and --force exclude each other")
-    admin.policy.needs_proof = strict
     node, members = _probe_before_drain(admin, wanted)
+    admin.use_database(call.values["database"], call.which_databases)
     if strict:
         reboot_gate.check_the_others(admin, node)
-    plan = _show_drain(admin, plans.drain(members, node), node, no_proof)
-    if strict and not no_proof:
-        reboot_gate.check_that_it_is_proven(admin, node)
+    plan = admin.with_quorum_check(plans.drain(members, node), node, no_proof)
+    if strict and not (no_proof or plan.dangers):
+        plan = with_elections(plan, node, admin.target.network)
+    admin.show_plan(plan)
+    if plan.has_check:
+        admin.check_handovers(plan.former_leaders, is_optional=True)
+    _report_lost_tolerance(admin, plan, node)
+    _check_certain(admin, plan, is_waived=no_proof or admin.force)
     _warn_of_offline_members(admin, node)
     MemberVersions(admin.view, admin.target, admin.console).warn_if_half_done([node.address])
-    condition = _warn_of_uncertain_voters(admin, plan)
     # The marker of a node that is down cannot be read, so its drain record counts instead.
     is_marked = node.marker is not None or (node.drained and not node.answers)
     marking = [] if is_marked else [f"mark {node.address} as drained"]
@@ -138,9 +130,9 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
         if strict and not node.answers:  # it could not get the marker, which --strict requires
             return foreseen.real_run_is_refused(node.absence)
         return foreseen
-    plan = admin.approve_loss(plan, _question(admin, plan, node), node, no_proof)
+    admin.approve(plan, _question(admin, plan, node), admin.summary(plan, None if node.answers else node))
     result = draining.drain(admin, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
-    text = f"{node.address} is drained, {_verdict(result, condition)}"
+    text = f"{node.address} is drained, {_verdict(result)}"
     if admin.console.on_terminal:
         admin.console.detail(f"right now: {result.quorum_state}")
         text += f". When it is back, run:\n  {shell_command('dqshell', 'undrain', node.address)}"
@@ -166,12 +158,12 @@ def _probe_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, M
 def _question(admin: InteractiveAdmin, plan: Plan, node: Member) -> str | None:
     """The question before a drain; None if there is none.
 
-    A drain that has steps, or that relies on a test write, always has a question. Any other drain only sets the marker.
+    A drain that has steps always has a question. Any other drain only sets the marker.
     For such a drain of an online voter, a person is still asked, because the cluster may tolerate one failure less. A
     script is not asked, because without --yes, a question would end it with a refusal.
     """
     lowers_tolerance = node.role == VOTER and node.online
-    if plan.steps or admin.relies_on_test_write or (lowers_tolerance and admin.console.environment.interactive):
+    if plan.steps or (lowers_tolerance and admin.console.environment.interactive):
         return f"Drain {node.address}"
     return None
 
@@ -187,26 +179,6 @@ def _drain_result(
 ) -> CommandResult:
     fields = {"node": node.address, "proven": is_proven, **QuorumState(after).numbers}
     return admin.result(*text, steps=steps, before=before, after=after, **fields).wrapped()
-
-
-def _show_drain(admin: InteractiveAdmin, plan: Plan, node: Member, no_proof: bool) -> Plan:
-    """Add the quorum check to the plan, show it, and return it. Raises Refused if it is dangerous."""
-    declined = ""
-    if no_proof:
-        declined = "you gave --no-proof"
-    elif not (plan.steps or admin.dry_run or admin.console.can_confirm):
-        # A script may drain without --yes if the plan has no steps. A quorum check would add steps that need it.
-        declined = "it would move the leadership, which you must allow with --yes"
-    plan = admin.with_quorum_check(plan, node, declined)
-    admin.show_plan(plan)
-    if node.role == VOTER and admin.is_proven and not (plan.has_check or admin.relies_on_test_write):
-        demoted = ". The drained node is a spare by then, and not counted above" if plan.takes_vote_of(node) else ""
-        admin.explain(
-            "no separate quorum check is needed, because the steps of the drain already show that the other voters "
-            f"can commit without {node.address}{demoted}"
-        )
-    _report_lost_tolerance(admin, plan, node)
-    return plan
 
 
 def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) -> None:
@@ -244,31 +216,20 @@ def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
             admin.console.warning(f"{application.title} counts {other.address} as offline. Wait until it is back")
 
 
-def _warn_of_uncertain_voters(admin: InteractiveAdmin, plan: Plan) -> str:
-    """Warn of voters that may be shutting down, and return the condition under which the drained node can go down.
-
-    Such voters were undrained a short while ago without having restarted. They matter only if the quorum depends on
-    them while the drained node is down; otherwise the condition is "".
-    """
-    doubts = draining.perhaps_shutting_down(plan.before)
-    uncertain = [one.address for one in plan.meanwhile if one.role == VOTER and one.online and one.address in doubts]
-    tolerated = max(QuorumState(plan.meanwhile).tolerates, 0)
-    if len(uncertain) <= tolerated:
-        return ""
-    warning = draining.warning_of_shutdown({address: doubts[address] for address in uncertain})
-    admin.console.warning(f"{warning}, or the cluster {'may' if tolerated else 'will'} lose its quorum")
-    if tolerated:
-        return f"at most {tolerated} of {listed(uncertain)} {plural(tolerated, 'is', 'are')} about to restart"
-    if len(uncertain) == 1:
-        return f"{uncertain[0]} is not about to restart"
-    return f"neither {' nor '.join(uncertain)} is about to restart"
+def _check_certain(admin: InteractiveAdmin, plan: Plan, is_waived: bool) -> None:
+    """Refuse if the drain relies on voters that may be shutting down. If the check `is_waived`, only warn."""
+    try:
+        draining.check_certain(plan, draining.perhaps_shutting_down(plan.before))
+    except Refused as error:
+        if not is_waived:
+            raise
+        admin.console.warning(error.reason.removeprefix("not done: "))
+        admin.is_proven = False
 
 
-def _verdict(result: draining.DrainResult, condition: str) -> str:
+def _verdict(result: draining.DrainResult) -> str:
     if not result.is_proven:
         return "but it is not proven that the others can commit without it, so stopping the node might stop the cluster"
-    if condition:
-        return f"and can go down only if {condition} (check that first, because dqshell cannot tell)"
     return "and can go down"
 
 
@@ -276,11 +237,12 @@ def _verdict(result: draining.DrainResult, condition: str) -> str:
 @click.argument("node", type=ValueKind("NODE"))
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
 @change_options
+@unsafe_option
 def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResult:
     """Put NODE back into service after maintenance. Run this command on the machine where you ran `drain`.
 
-    dqshell waits until the node and its application are back, and restores the roles that `drain` has changed. Where
-    possible, it also checks that the node has caught up, with a test write in DATABASE.
+    dqshell waits until the node and its application are back, and restores the roles that `drain` has changed. It also
+    checks that the node has caught up, and exits with 124 if that takes longer than --wait seconds.
 
     Examples:
       dqshell undrain --yes --wait 600 10.0.0.1:9001
@@ -292,24 +254,19 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     If a rolling restart has stopped at NODE, `undrain` cancels that rolling restart. The next `rolling-restart` then
     starts from the beginning.
 
-    If NODE stayed a voter during the drain, dqshell uses a test write to check that NODE has caught up. The test write
-    raises the schema version of DATABASE, or of the configured database. On NODE's machine, dqshell then waits until
-    the write is in NODE's log. On any other machine, dqshell looks for the write in a copy of the database that it
-    requests from NODE.
+    To see whether NODE has caught up, dqshell adds a temporary spare and removes it again, and waits until NODE has
+    stored both changes. A cluster of two members gets no such check. There, dqshell makes a test write in DATABASE, or
+    in the configured database, and looks for it in NODE's log, which is possible only on NODE's machine.
 
-    dqshell skips the test write if no database is named or configured, or if the request for a copy might crash NODE.
-    It then tells you another way to check that NODE has caught up.
+    If the roles can be restored only after a handover, dqshell holds the write lock of DATABASE, as `transfer` does.
     """
-    if database is None and not call.readonly and call.has_database():  # the database is only for a test write
-        database = call.database
     admin = call.admin()
     view, members = admin.members(patient=not admin.dry_run)
     node = member(view, members, wanted)
     stopped = stopped_at(node, members)
     undraining = _decide_undrain(admin, node, members, stopped)
-    directory = admin.running_directory(node.address) if undraining.may_lag else ""
-    check = _choose_check(admin, undraining, database, directory)
-    _show_undrain(admin, undraining, check)
+    admin.use_database(database, call.which_databases)
+    _show_undrain(admin, undraining)
     if stopped is not None:
         admin.tell(
             f"this undrain cancels the rolling restart that has stopped at {node.address}. The next rolling restart "
@@ -320,39 +277,25 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     if admin.dry_run:
         steps = [*undraining.plan.steps, *unmarking]
         return admin.result(steps=steps, before=members, after=undraining.plan.after, node=node.address, caught_up=None)
-    _approve_undrain(admin, undraining, check)
-    undraining.carry_out(admin, check, awaits_application=not undraining.is_early and not admin.force)
+    if undraining.plan.steps:
+        summary = admin.summary(undraining.plan)
+        admin.approve(undraining.while_marked, f"Undrain {node.address}", summary, Assumptions(needed=[node.address]))
+    undraining.carry_out(admin, awaits_application=not undraining.is_early and not admin.force)
     if stopped is not None:
         give_up(stopped, undraining.is_early)
     if undraining.record is not None:
         _report_lost_vote(admin, undraining.record, undraining)
     planned = None if node.is_managed else undraining.plan.after  # an application is free to choose other roles
     text, caught_up = _result_of(admin, undraining)
-    if was_drained and caught_up is not False and admin.console.on_terminal:
+    if was_drained and admin.console.on_terminal:
         text += ", so it is back in service"
-    result = admin.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up)
-    if check is None and not caught_up and (notice := _about_untested(admin, undraining, database, directory)):
-        step = how_to_check([undraining.node.changed(role=undraining.role)], database or "", says_what=True)
-        return admin.with_next_step(result, notice, step)
-    return result
+    if undraining.may_lag and not caught_up and not roll_call.is_possible(members):
+        admin.console.notice(not_checked([node.address], admin.policy.database))
+    return admin.conclude(text, members, *unmarking, planned=planned, node=node.address, caught_up=caught_up or None)
 
 
-def _approve_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCheck | None) -> None:
-    """Ask before the changes. A check that can only warn is just announced, so a script needs no --yes for it."""
-    address = undraining.node.address
-    if undraining.plan.steps or (check is not None and check.is_required):
-        summary = admin.summary(undraining.plan)
-        if check is not None:
-            summary.append(
-                f"A test write in {check.database!r} checks that {address} has caught up. It changes no row."
-            )
-        admin.approve(undraining.while_marked, f"Undrain {address}", summary, Assumptions(needed=[address]))
-    elif check is not None:
-        admin.tell(f"a test write in {check.database!r} checks that {address} has caught up; it changes no row")
-
-
-def _result_of(admin: InteractiveAdmin, undraining: Undrain) -> tuple[str, bool | None]:
-    """The text of the result, and whether the node has caught up: True, False if it lags, or None if unknown."""
+def _result_of(admin: InteractiveAdmin, undraining: Undrain) -> tuple[str, bool]:
+    """The text of the result, and whether the node is known to have caught up."""
     node, role, caught_up = undraining.node, undraining.role, undraining.has_caught_up
     if node.is_managed:  # the application may have changed the role meanwhile
         role = still_present(admin.probe_with_leader().members(), node.id, node.address).role
@@ -433,7 +376,7 @@ def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], reco
         )
 
 
-def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCheck | None) -> None:
+def _show_undrain(admin: InteractiveAdmin, undraining: Undrain) -> None:
     """Show the plan and its warnings. Raises Refused if the plan is dangerous."""
     if undraining.record is not None and not undraining.node.is_managed:
         _report_changed_roles(admin, undraining.record, undraining.plan)
@@ -447,30 +390,14 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain, check: CatchUpCh
         )
     for address in undraining.unaware:  # voters whose application may not know that they vote
         admin.warn_of_unknown_vote(address)
-    if check is not None:
-        admin.explain(f"to check that {check.address} has caught up, {about_test_write(check.database)}")
-        if check.is_required:
-            admin.conditions.append("the test write succeeds")
+    if undraining.may_lag and roll_call.is_possible(undraining.members):
+        admin.explain(about_roll_call(f"that {undraining.node.address} has caught up"))
+        admin.conditions.append(f"{undraining.node.address} has caught up")
     if undraining.is_early:
         admin.console.warning(
             f"{undraining.node.address} has not restarted since it was {undraining.marker}. If its machine is "
             f"still shutting down, take no other node down until {undraining.node.address} is back"
         )
-
-
-def _choose_check(
-    admin: InteractiveAdmin, undraining: Undrain, database: str | None, directory: str
-) -> CatchUpCheck | None:
-    """The test write that shows whether the node has caught up, or None. Raises Error for a missing database."""
-    if database is None or not undraining.may_lag:
-        return None
-    if not is_there(database, admin.view, admin.target.network, admin.policy):
-        advice = which_databases(names_at(admin.target.addresses), database)
-        raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice)
-    check = choose_check(undraining.node.address, database, directory, admin.target, admin.console)
-    if check is None and admin.dry_run:  # a real run gives this notice at its end
-        admin.tell(not_checked([undraining.node.changed(role=undraining.role)], database))
-    return check
 
 
 def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Plan) -> None:
@@ -489,27 +416,6 @@ def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Pl
             admin.console.notice(
                 f"{found.address} stays a voter, because the cluster has changed since the drain and needs that vote"
             )
-
-
-def _about_untested(admin: InteractiveAdmin, undraining: Undrain, database: str | None, directory: str) -> str:
-    """The notice about a node that had no test write; "" if it needs none.
-
-    If no database is named, there is a notice only for a node that this machine has drained, and that stayed a voter.
-    """
-    node, record = undraining.node.changed(role=undraining.role), undraining.record
-    if not undraining.may_lag:
-        return ""
-    if database is not None:
-        return not_checked([node], database)
-    if record is None or node.role != VOTER:
-        return ""
-    has_kept_vote = record.roles.get(node.id) in (None, (VOTER, VOTER))  # older records omit a role that has stayed
-    if not has_kept_vote:
-        return ""
-    text = f"dqshell cannot tell whether the voter {node.address} has caught up"
-    if needs_only_database(node.address, directory, admin.target):
-        text += ", because no database is named for a test write"
-    return f"{text}. {how_to_check([node], '')}"
 
 
 def _report_lost_vote(admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain) -> None:

@@ -15,8 +15,10 @@ from collections.abc import Sequence
 
 import click
 
+from ... import temporary_spare
 from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
+from ...cluster.readiness.roll_call import remove_leftover
 from ...cluster.status.agreement import possible_former_selves
 from ...cluster.status.lookup import find_node
 from ...cluster.status.node import Node, View
@@ -30,7 +32,7 @@ from ...shell_command import shell_command
 from ...wire.messages import ROLE_NAMES, SPARE
 from ..framework.call import Call
 from ..framework.catalog import plannable
-from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option
+from ..framework.interactive_admin import InteractiveAdmin, member, no_proof_option, unsafe_option
 from ..framework.options import change_options, dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, ValueKind
 from ..framework.result import CommandResult
@@ -64,11 +66,12 @@ def identity(text: str) -> int:
 @click.argument("role", type=ValueKind("voter|standby|spare"))
 @change_options
 @no_proof_option
+@unsafe_option
 def assign(call: Call, node: str, role: str, *, no_proof: bool) -> CommandResult:
     """Make NODE a voter, a stand-by or a spare. If you demote the leader, the leadership moves to another node first.
 
-    Before dqshell demotes a voter, it may make a quorum check. That check moves the leadership, to find out whether the
-    remaining voters can commit.
+    Before dqshell demotes a voter, it checks that the remaining voters can commit. For that, it adds a temporary
+    spare, and removes it again. If the check fails, the exit code is 7. --force skips the check.
 
     Examples:
       dqshell assign 10.0.0.3:9001 standby
@@ -96,9 +99,9 @@ def _assign(
             raise must_be_replaced(node.address, admin.view)
         return admin.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
     admin.check_new_role(node, new)
-    plan = admin.with_quorum_check(plan, node, "you gave --no-proof" if no_proof else "")
+    plan = admin.with_quorum_check(plan, node, no_proof)
     question = f"Make {node.address} a {ROLE_NAMES[new]} (it is a {ROLE_NAMES[node.role]} now)"
-    if not admin.carry_out(plan, question, node, no_proof):
+    if not admin.carry_out(plan, question, node):
         return admin.planned(plan, node=node.address)
     return admin.conclude(f"{node.address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=node.address)
 
@@ -123,6 +126,8 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
     new = SPARE if role is None else _role(role)
     node_id = None if id is None else identity(id)
     check_address(address)
+    if address == temporary_spare.ADDRESS:
+        raise Refused(f"not done: dqshell reserves the address {address} for the temporary spare of its quorum check")
     admin = call.admin()
     admin.check_addition()
     view, members = admin.members()
@@ -263,28 +268,44 @@ def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
 @click.argument("node", type=ValueKind("NODE"))
 @change_options
 @no_proof_option
+@unsafe_option
 def remove(call: Call, node: str, *, no_proof: bool) -> CommandResult:
     """Remove NODE from the cluster. If NODE is the leader, the leadership moves to another node first.
 
-    Before dqshell removes a voter, it may make a quorum check. That check moves the leadership, to find out whether the
-    remaining voters can commit.
+    Before dqshell removes a voter, it checks that the remaining voters can commit. For that, it adds a temporary
+    spare, and removes it again. If the check fails, the exit code is 7. --force skips the check.
 
     Examples:
       dqshell remove 10.0.0.3:9001
     """
     admin = call.admin()
     view, members = admin.members()
+    if node == temporary_spare.ADDRESS:
+        return _remove_temporary_spare(admin, members)
     found = view.find(node)
     if found.role is None:
         return admin.planned(plans.Plan(members, []), f"{found.address} is not a member", node=found.address)
     leaving = member(view, members, node)
     admin.check_removal(leaving)
     question = f"Remove {leaving.address} (a {ROLE_NAMES[leaving.role]}) permanently"
-    plan = admin.with_quorum_check(plans.remove(members, leaving), leaving, "you gave --no-proof" if no_proof else "")
-    if not admin.carry_out(plan, question, leaving, no_proof):
+    plan = admin.with_quorum_check(plans.remove(members, leaving), leaving, no_proof)
+    if not admin.carry_out(plan, question, leaving):
         return admin.planned(plan, node=leaving.address)
     _forget_drain(admin, leaving)
     return admin.conclude(f"{leaving.address} is no longer a member", members, planned=plan.after, node=leaving.address)
+
+
+def _remove_temporary_spare(admin: InteractiveAdmin, members: Sequence[Member]) -> CommandResult:
+    """Finish the removal that the first probe has tried, if it has found the spare. Raises Refused."""
+    assert admin.view.leader is not None
+    address = temporary_spare.ADDRESS
+    if admin.view.leader.temporary_spare is None:
+        return admin.planned(plans.Plan(members, []), f"{address} is not a member", node=address)
+    step = f"remove the temporary spare {address}"
+    if admin.dry_run:
+        return admin.result(f"dqshell would {step}", steps=[step], before=members, after=members, node=address)
+    remove_leftover(admin.target, admin.console)
+    return admin.conclude(f"{address} is no longer a member", members, step, node=address)
 
 
 def _forget_drain(admin: InteractiveAdmin, node: Member) -> None:

@@ -238,16 +238,17 @@ def health(
     - `-f json` prints an array that contains one object. Its key write_succeeded has the result of --write.
     - `-f prometheus` prints metrics for the textfile collector of node_exporter.
 
-    To find out whether one node keeps up with the leader, run `health --write` on that node's machine. dqshell then
-    reads the node's log, and reports how soon the node has stored the test write (in JSON, under the key local_write).
-    You get a warning if the node needs more than 2 seconds. To allow another time, give --wait.
+    After its test write, --write also says whether each voter and stand-by has caught up (in JSON, under the key
+    caught_up). For that, dqshell adds a temporary spare, and removes it again. A voter that needs more than --timeout
+    seconds is a problem. To allow another time, give --wait. This check is left out with -q and for Prometheus. In a
+    cluster of two members, dqshell reads the log of the node on this machine instead (see the key local_write).
 
-    Use --prove to find voters that lag behind, or that cannot connect to the other voters. Without --prove, such a
-    voter counts as online as long as it follows the leader.
+    Use --prove to find voters that cannot connect to the other voters, or whose answers are lost. Without --prove, such
+    a voter counts as online as long as it follows the leader.
 
     The quorum check of --prove pauses writes briefly, rolls back open transactions, and may leave another voter as the
-    leader. If dqshell cannot make the check safely, the exit code is 7 although the cluster is healthy. On dqlite
-    1.18.2, the check needs the write lock of a database, so give DATABASE if no database is configured.
+    leader. If dqshell cannot make the check safely, the exit code is 7 although the cluster is healthy. From dqlite
+    1.18.2 on, the check needs the write lock of a database, so give DATABASE if no database is configured.
 
     If a database is configured, `health` also reports whether a restore into that database was left unfinished.
 
@@ -306,6 +307,7 @@ def health(
         text = [checked.examination.line(on_terminal=False)]
     else:
         text = health_check.in_words(checked, console, bool(verbose))
-    row["write_succeeded"] = checked.write_time is not None if write else None
-    row["local_write"] = checked.local_write.as_json() if checked.local_write else None
+    row["write_succeeded"] = checked.write.milliseconds is not None if write else None
+    row["local_write"] = checked.write.local.as_json() if checked.write.local else None
+    row["caught_up"] = checked.write.caught_up
     return CommandResult([row], list(row), text, wraps=not quiet, exit_code=exit_code, red=BAD_VERDICT)

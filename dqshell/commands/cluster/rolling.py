@@ -5,9 +5,8 @@ it restarted, and undrains it when it is back. `RollingRestart` in dqshell/clust
 keeps the state from which an interrupted run continues. This module turns the options into `RollingOptions`, shows the
 schedule, asks once for the whole run, and reports what became of each node.
 
-Two checks appear in the schedule. Before a restart, a quorum check moves the leadership through the other voters, to
-prove that they can commit without the node. After the restart, a test write, which changes no row, shows that the node
-has caught up. The nodes for which that could not be checked are `untested`.
+Before a restart, a roll call shows that the other voters can commit without the node. After the restart, another one
+shows that the node has caught up. The nodes for which that could not be checked are `untested`.
 
 `schedule.drains` has the plan for each node that is still to be restarted, by address. `admin.tell` shows a line in
 every run, and `admin.explain` only in a dry run or with -v.
@@ -21,28 +20,31 @@ from functools import partial
 
 import click
 
-from ...cluster.leadership import quorum_check
-from ...cluster.leadership.old_leader import without_database
 from ...cluster.leadership.transfer import consequences
-from ...cluster.leadership.transfer_guards import databases_to_await
-from ...cluster.maintenance.catch_up_check import how_to_check, needs_only_database, not_checked
+from ...cluster.maintenance.catch_up_check import not_checked
 from ...cluster.maintenance.rolling.options import RollingOptions
 from ...cluster.maintenance.rolling.planner import await_members
 from ...cluster.maintenance.rolling.report import NodeReport, NodeState
 from ...cluster.maintenance.rolling.run import RollingRestart
 from ...cluster.maintenance.rolling.state import only_run
-from ...cluster.planning.known_databases import is_there
-from ...cluster.planning.plan import Members, Plan, drain
+from ...cluster.planning.plan import Members, Plan, about_roll_call
 from ...cluster.planning.summary import others_may_fail
-from ...cluster.readiness.catch_up import about_test_write
+from ...cluster.readiness import roll_call
 from ...config.schema import SECONDS
 from ...errors import Error
 from ...errors.classes import Cancelled
 from ...output.wrapping import wrapped
-from ...wire.messages import ROLE_NAMES, SPARE
+from ...wire.messages import ROLE_NAMES
 from ...wording import counted, listed, plural
 from ..framework.call import Call
-from ..framework.interactive_admin import CHECK_SUCCEEDS, InteractiveAdmin, member, no_proof_option
+from ..framework.interactive_admin import (
+    CHECK_SUCCEEDS,
+    InteractiveAdmin,
+    database_option,
+    member,
+    no_proof_option,
+    unsafe_option,
+)
 from ..framework.options import connection_options, dry_run_option, format_option, yes_option
 from ..framework.parsing import Command, ValueKind
 from ..framework.result import CommandResult
@@ -70,11 +72,7 @@ def _command(text: str) -> str:
     type=ValueKind("SHELL", _command),
     help="after each restart, repeat this shell command until it succeeds, before going on",
 )
-@click.option(
-    "--database",
-    type=ValueKind("DATABASE"),
-    help="name the application's database, if it is not the configured database",
-)
+@database_option
 @click.option(
     "--stable",
     type=ValueKind("SECONDS", SECONDS.parse),
@@ -82,6 +80,7 @@ def _command(text: str) -> str:
 )
 @click.option("--start-over", is_flag=True, help="start from the first node, instead of resuming an interrupted run")
 @no_proof_option
+@unsafe_option
 @yes_option
 @click.option(
     "--force", is_flag=True, help="skip nodes that are down or drained, provided that the cluster keeps its quorum"
@@ -105,8 +104,11 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
     address, and $NODE_HOST is its host. $NODE_NAME is the application's name for the node, or the host if the node has
     no name.
 
-    dqshell undrains a node when the node has restarted, it has stayed up for --stable seconds, and its application is
-    back. To add a check of your own, give --ready. dqshell repeats that command until it succeeds.
+    dqshell undrains a node when the node has restarted, it has stayed up for --stable seconds, it has caught up, and
+    its application is back. To add a check of your own, give --ready. dqshell repeats that command until it succeeds.
+
+    The leader comes last, so the leadership moves once, and then perhaps to a preferred leader. For a handover, dqshell
+    holds the write lock, as `transfer` does. If it knows no database of the cluster, name one with --database.
 
     dqshell finds out from the node itself whether it has restarted, and does not rely on the exit code of the --exec
     command. If that command fails, dqshell prints a warning. Unless you have given --yes, it also asks whether to
@@ -129,30 +131,29 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
     admin.force = False  # here, --force only leaves nodes out
     members = await_members(admin)
     named = list(dict.fromkeys(member(admin.view, members, one).address for one in wanted))
-    admin.policy.database = _database(call, admin)
+    admin.use_database(call.values["database"], call.which_databases)
     with ExitStack() as stack:
         if not admin.dry_run:
             stack.enter_context(only_run(members))
-        options = _options(call, admin, checks=not no_proof and _allows_checks(admin, members, named))
+        options = _options(call, admin, checks=not no_proof)
         rolling = RollingRestart(admin, members, named, options)
         if not (admin.dry_run and call.has_format):
             _show_schedule(admin, rolling, no_proof)
+        plans = rolling.schedule.drains.values()
+        admin.check_handovers([address for plan in plans for address in plan.leaders_that_must_go])
         rolling.versions.warn_if_half_done(named or [one.address for one in members])
         if admin.dry_run:
-            if any(plan.has_check for plan in rolling.schedule.drains.values()):
+            if any(plan.roll_calls for plan in plans):
                 admin.conditions.append(CHECK_SUCCEEDS)
             rows = _node_rows(admin, rolling, members, _planned_members(rolling, members), text=[])
             return rows.real_run_would(admin.forecast)
         _run(call, admin, rolling, members)
+    if rolling.untested:
+        admin.console.notice(not_checked(rolling.untested, admin.policy.database))
     if call.has_format:
-        result = _node_rows(admin, rolling, members, admin.members_afterwards())
-    else:
-        text = _summary(rolling)
-        result = admin.conclude(text.capitalize() if admin.console.on_terminal else text, members)
-    if not rolling.untested:
-        return result
-    step = how_to_check(rolling.untested, admin.policy.database, says_what=True)
-    return admin.with_next_step(result, _about_untested(admin, rolling.untested), step)
+        return _node_rows(admin, rolling, members, admin.members_afterwards())
+    text = _summary(rolling)
+    return admin.conclude(text.capitalize() if admin.console.on_terminal else text, members)
 
 
 def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: Members) -> None:
@@ -178,41 +179,6 @@ def _question(rolling: RollingRestart) -> str:
     return "Finish the rolling restart, without another restart"
 
 
-def _database(call: Call, admin: InteractiveAdmin) -> str:
-    """The application's database; "" if none is known to exist. Raises Error if --database names a missing one."""
-    policy, network = admin.policy, admin.target.network
-    database: str = call.values["database"] or policy.database
-    if not database:
-        return ""
-    if is_there(database, admin.view, network, policy):
-        policy.existing = [database]
-        return database
-    problem = f"the cluster has no database {database!r}, or nothing in it"
-    if call.values["database"]:
-        raise Error(problem, advice=call.which_databases(database))
-    admin.console.notice(problem)
-    return ""
-
-
-def _allows_checks(admin: InteractiveAdmin, members: Members, named: list[str]) -> bool:
-    """Whether quorum checks may be made. If not, the user is told why.
-
-    A check makes the leader hand over. On dqlite 1.18.2, that is safe only while we hold the write lock of a database.
-    So the checks are skipped if one is needed, the leader runs that release, and no database is known.
-    """
-    nodes = [one for one in members if not named or one.address in named]
-    if not any(quorum_check.is_needed(drain(members, one), one) for one in nodes):
-        return True
-    leaders = [one.address for one in members if one.leads]
-    lack = without_database(leaders, admin.view, admin.target.network, admin.policy)
-    if lack is not None:
-        admin.console.caveat(
-            f"the quorum checks are skipped, because {lack.against_check}. It is therefore not proven that the "
-            "other voters can commit while a node is down. To allow the checks, name your database with --database."
-        )
-    return lack is None
-
-
 def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOptions:
     values = call.values
     wait = values["wait"]
@@ -231,7 +197,6 @@ def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOption
         skips_absent=bool(values["force"]),
         start_over=bool(values["start_over"]),
         is_dry_run=bool(values["dry_run"]),
-        directory_of=admin.running_directory,
         narrate=call.console.narrate,
         instruct=partial(call.console.narrate, is_needed=True),
         confirm=call.console.confirm,
@@ -268,7 +233,7 @@ def _show_schedule(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: b
     admin.explain(f"each node is drained, {restart}, and it is undrained when it is {back}")
     if application := admin.target.network.application:
         admin.explain(f"{application.title} chooses the voters itself, so the later steps may change")
-    for remark in _about_the_cost(admin, rolling):
+    for remark in _about_the_cost(rolling):
         admin.explain(remark)
     _show_the_limits(admin, rolling, no_proof)
 
@@ -288,6 +253,8 @@ def _short_schedule(admin: InteractiveAdmin, rolling: RollingRestart) -> list[st
         lines.append(f"The leadership moves {_times(schedule.elections)}. {effects}")
     if any(plan.takes_vote_of(rolling.reports[address].node) for address, plan in schedule.drains.items()):
         lines.append("A voter may be made a spare for its restart. It becomes a voter again afterwards.")
+    if roll_call.is_possible(admin.view.members()):
+        lines.append("A temporary spare is added and removed, to check that the nodes have caught up.")
     return [*lines, f"While a node is down, {others_may_fail(schedule.at_worst)}."]
 
 
@@ -300,73 +267,33 @@ def _steps(rolling: RollingRestart, report: NodeReport) -> list[str]:
     plan = rolling.schedule.drains.get(report.node.address)
     if plan is None:
         return []
-    return [_in_short(step) for step in plan.steps]
+    return [str(step) for step in plan.steps]
 
 
-def _in_short(step: object) -> str:
-    if not isinstance(step, quorum_check.QuorumCheckStep):
-        return str(step)
-    if not step.next_leaders:
-        return "quorum check: covered by the earlier ones"
-    return f"quorum check: move the leadership to {', then to '.join(step.next_leaders)}"
-
-
-def _about_the_cost(admin: InteractiveAdmin, rolling: RollingRestart) -> Iterator[str]:
+def _about_the_cost(rolling: RollingRestart) -> Iterator[str]:
     at_worst = rolling.schedule.at_worst
     if at_worst.online == at_worst.voters:
         yield "no node is a voter during its own restart, so all voters stay online"
     yield f"while a node is down: {at_worst}"
-    elections = rolling.schedule.elections
-    if not elections:
-        return
-    moves = f"the leadership moves {_times(elections)}"
-    if databases := databases_to_await(admin.view, admin.target.network, admin.policy):
-        yield (
-            f"{moves}. Before a move, dqshell waits up to 5 s for write transactions in "
-            f"{' or '.join(map(repr, databases))} to end"
-        )
-    else:
-        yield (
-            f"{moves}, which may roll back open transactions. To let running writes finish first, name their "
-            "database with --database"
-        )
+    if elections := rolling.schedule.elections:
+        yield f"the leadership moves {_times(elections)}, which may roll back open transactions"
 
 
 def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: bool) -> None:
-    """Say what the run checks only partly or not at all, and whether it restarts the node of this machine."""
+    """Say what the run checks, and whether it restarts the node of this machine."""
     drains = rolling.schedule.drains
-    nodes = [rolling.reports[address].node for address in drains]
-    if no_proof and any(quorum_check.is_needed(drains[one.address], one) for one in nodes):
-        admin.tell(
-            "the quorum checks are skipped, because you gave --no-proof. So it is not proven that the other voters "
-            "can commit while a node is down"
-        )
-    may_lag = [one for one in nodes if one.role != SPARE and not drains[one.address].takes_vote_of(one)]
-    if may_lag and admin.policy.database:
-        admin.explain(
-            f"to check, where possible, that a restarted node has caught up, {about_test_write(admin.policy.database)}"
-        )
-    elif may_lag and admin.dry_run:  # a real run says it at its end
-        admin.tell(_about_untested(admin, may_lag))
+    if roll_call.is_possible(admin.view.members()):
+        admin.explain(about_roll_call("each node after its restart" + ("" if no_proof else ", and the others before")))
+        if no_proof:
+            admin.tell(
+                "the quorum checks are skipped, because you gave --no-proof. So it is not proven that the other "
+                "voters can commit while a node is down"
+            )
     if rolling.planner.own in drains:
         admin.tell(
             f"{rolling.planner.own} is on this machine. If this machine reboots, run the rolling restart here again "
             "to finish it"
         )
-
-
-def _about_untested(admin: InteractiveAdmin, nodes: Members) -> str:
-    """Say that it is not checked whether these nodes have caught up. Mention --database only if it would help."""
-    database = admin.policy.database
-    if not database and all(
-        needs_only_database(node.address, admin.running_directory(node.address), admin.target) for node in nodes
-    ):
-        text = (
-            "not checked: whether the nodes have caught up. With --database, the rolling restart would check that "
-            "itself"
-        )
-        return f"{text}. {how_to_check(nodes, '', says_what=True)}"
-    return not_checked(nodes, database)
 
 
 def _planned_members(rolling: RollingRestart, members: Members) -> Members:

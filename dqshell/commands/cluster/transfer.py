@@ -17,14 +17,13 @@ import click
 
 from ...cluster.leadership import transfer as moving
 from ...cluster.leadership.handover import TransferPlan
-from ...cluster.leadership.transfer_guards import report_choice_of_database
 from ...cluster.planning.approval import TRY_AGAIN
 from ...cluster.planning.plan import Plan, TransferStep
 from ...cluster.planning.recheck import under_approval
 from ...driver import VOTER
 from ...errors import Refused
 from ..framework.call import Call
-from ..framework.interactive_admin import InteractiveAdmin
+from ..framework.interactive_admin import InteractiveAdmin, database_option, unsafe_option
 from ..framework.options import dry_run_option, show_options, yes_option
 from ..framework.parsing import Command, ValueKind
 from ..framework.result import CommandResult
@@ -44,6 +43,8 @@ _NOTICEABLE_GAP_MS = 1000.0
     type=ValueKind("NODE"),
     help="move the leadership only if NODE is the leader now; otherwise do nothing, and succeed",
 )
+@database_option
+@unsafe_option
 @yes_option
 @dry_run_option
 @show_options
@@ -65,12 +66,17 @@ def transfer(
     describes. Otherwise, dqshell prefers a voter that answers quickly, and that is in another failure domain than the
     leader. If the chosen voter cannot take over, dqshell tries the next one.
 
+    From dqlite 1.18.2 on, a handover during a write can damage the leader's data. So dqshell holds the write lock while
+    the leadership moves, and exits with 7 if it does not get the lock within --wait seconds. It locks each database
+    that it knows. If it knows none, name your application's database with --database.
+
     The command waits until the new leader and a majority of the voters have confirmed the transfer, but for at most
     --wait seconds.
     """
     admin = call.admin()
     console, target = admin.console, admin.target
     view = admin.probe_with_leader()
+    admin.use_database(call.values["database"], call.which_databases)
     plan = moving.plan(view, voter, expected=expect_leader, away_from=away_from, policy=admin.policy)
     before, chosen = admin.known_members(), plan.next_leader.address
     result = partial(admin.result, before=before, leader=chosen, leaderless_ms=None)
@@ -81,13 +87,12 @@ def transfer(
     text = f"{move}; {moving.consequence(plan.leader.address, target.network, admin.dry_run)}"
     step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
     risk = moving.risk_to_quorum(Plan(before, [step]), target.network)
+    admin.check_handovers([plan.leader.address])
     if admin.dry_run:
         if risk:
             text += f". {risk}"
         planned = [one.changed(leads=one.address == chosen) for one in before]
         return result(text, steps=[f"move the leadership to {chosen}"], after=planned).wrapped()
-    if console.can_confirm:
-        report_choice_of_database(plan.view, target.network, admin.policy, console)
     # The transfer is bound to the chosen voter if the user has named it, or is asked. With only --yes, any will do.
     is_bound = voter is not None or console.will_ask
     summary = []

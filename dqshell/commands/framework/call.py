@@ -309,15 +309,18 @@ class Call:
         admin = InteractiveAdmin(
             console, target, policy=self.policy(), force=force, dry_run=dry_run, has_format=self.has_format
         )
+        admin.policy.unsafe = bool(self.values.get("unsafe"))
         admin.servers = self.chosen.text("servers") or ""
         return admin
 
     def policy(self) -> Policy:
         """Which nodes should lead, and which database is the application's, according to the settings."""
         from .interactive_admin import policy_of
+        from .sandbox_databases import databases_of_sandbox
 
         policy = policy_of(self.chosen, self.known_databases())
         policy.database = self.database or ""
+        policy.all_databases = databases_of_sandbox
         return policy
 
     @property
@@ -470,8 +473,11 @@ class PromptCall(Call):
         Before the leadership moves, the writers of the databases in `policy.existing` are awaited.
         `creation.is_settled` means that the session no longer has to check whether its database exists.
         """
+        from ...driver.sessions.transaction import Lock
+
         policy = super().policy()
-        policy.awaits_writes = not self._session.transaction.is_open  # our open transaction could not end meanwhile
+        if self._session.transaction.lock is Lock.WRITE and self._session.node and self.database:
+            policy.own_locks = {self._session.node: self.database}
         if self.database and self._session.members and self._session.creation.is_settled:
             policy.existing = [self.database]  # the session has opened it, even if it is cut off now
             configured = self.chosen.text("database")

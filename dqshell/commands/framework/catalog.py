@@ -30,6 +30,7 @@ class Action(Enum):
     CREATE = "create a database"
     WEIGHT = "change a weight"
     ROLE = "change a role"  # or add or remove a member
+    ROLL_CALL = "add and remove a temporary spare"
     LEADERSHIP = "move the leadership"
     COPY = "make a node copy a database"
 
@@ -38,8 +39,7 @@ _WRITING = {Action.LOCK, Action.WRITE}
 _CREATING = {*_WRITING, Action.CREATE}
 _HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # a handover takes the lock, to wait for a running write
 _CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
-_TAKING_A_VOTE = {*_HANDING_OVER, Action.ROLE, Action.WRITE}  # demoting a voter; if it is stopped, with a test write
-_DRAINING = {*_TAKING_A_VOTE, Action.WEIGHT}
+_DRAINING = {*_HANDING_OVER, Action.ROLE, Action.ROLL_CALL, Action.WEIGHT}
 
 
 class CommandEntry(NamedTuple):
@@ -86,7 +86,7 @@ _ENTRIES = (
         "cluster.nodes",
         "check whether the cluster is healthy",
         short="heal",
-        may_with={"--write": _WRITING, "--prove": _HANDING_OVER},
+        may_with={"--write": _WRITING | {Action.ROLL_CALL}, "--prove": _HANDING_OVER},
     ),
     CommandEntry("Look", "nodes", "cluster.nodes", "list the nodes, including those that are down", short="no"),
     CommandEntry("Look", "leader", "cluster.nodes", "print the leader's address", short="le"),
@@ -102,7 +102,7 @@ _ENTRIES = (
         "cluster.rolling",
         "restart the nodes, one at a time",
         short="ro",
-        may=_DRAINING | _CATCHING_UP,
+        may=_DRAINING | _WRITING,  # a test write, in a cluster of two members
     ),
     CommandEntry(
         "Maintain", "drain", "cluster.maintenance", "prepare a node for maintenance", short="dr", may=_DRAINING
@@ -113,7 +113,7 @@ _ENTRIES = (
         "cluster.maintenance",
         "put a drained node back into service",
         short="un",
-        may=_DRAINING | _CATCHING_UP,
+        may=_DRAINING | _WRITING,  # a test write, in a cluster of two members
     ),
     CommandEntry(
         "Maintain",
@@ -121,7 +121,7 @@ _ENTRIES = (
         "cluster.transfer",
         "move the leadership to another voter",
         short="tr",
-        may=_HANDING_OVER,
+        may=_HANDING_OVER | {Action.WEIGHT},  # --unsafe marks the former leader
     ),
     # For a node that is a member already, `add --role` does what `assign` does. Both `add` and `remove` end a drain.
     CommandEntry("Maintain", "add", "cluster.membership", "add a node to the cluster", short="ad", may=_DRAINING),
@@ -134,7 +134,7 @@ _ENTRIES = (
         "cluster.membership",
         "make a node a voter, a stand-by or a spare",
         short="as",
-        may=_TAKING_A_VOTE,
+        may=_DRAINING,
     ),
     CommandEntry(
         "Maintain",

@@ -8,10 +8,8 @@ such as "move the leadership", and give it to an `InteractiveAdmin`. For `dqshel
     carry_out          show the plan, refuse it if it is dangerous and not forced, ask, and perform its steps
     conclude           probe the cluster again, and make the result
 
-A voter that answers may still lag behind, or be unable to reach the others. The quorum check rules that out by moving
-the leadership through the voters that remain (see cluster/leadership/quorum_check.py). If the node is stopped already,
-a test write, which changes no row, takes its place. If a check is needed and cannot be made, the user is told that the
-quorum is "not proven".
+A voter that answers may still lag behind, or have a full disk. The quorum check rules that out with a roll call (see
+cluster/membership/quorum_check.py). If the user waives the check, the quorum is "not proven".
 
 The decisions depend on these attributes:
 
@@ -30,36 +28,36 @@ With --dry-run, nothing is performed, and the result names the `conditions` that
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import click
 
-from ...cluster.leadership import quorum_check
-from ...cluster.leadership.old_leader import without_database
-from ...cluster.leadership.transfer import consequence, consequences, risk_to_quorum
-from ...cluster.leadership.transfer_guards import must_not_lead_again, report_choice_of_database
+from ...cluster.leadership.old_leader import no_database
+from ...cluster.leadership.transfer import consequence, consequences, risk_to_quorum, without_database
 from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
+from ...cluster.membership.quorum_check import with_roll_calls
 from ...cluster.planning.approval import Approval, Assumptions
 from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
-from ...cluster.planning.known_databases import known_databases
+from ...cluster.planning.known_databases import is_there
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import lacks_voters, remedy, voters_in_the_way
 from ...cluster.planning.summary import about_steps, about_tolerance
-from ...cluster.readiness.write_probe import check_writes_without
 from ...cluster.status.absences import how_a_vote_returns, how_to_wait_for_a_vote, if_gone_for_good
+from ...cluster.status.elections_result import UNLESS_RESTARTED
 from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, QuorumState, absences
-from ...cluster.status.quorum_check_result import UNLESS_RESTARTED
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
 from ...driver.routing.cluster_cache import Databases
+from ...errors import Error
 from ...errors.classes import NoLeader, Refused, Unavailable
 from ...output.console import Console
 from ...output.question import confirm_plan
 from ...wire.messages import SPARE, VOTER, role_name
 from ...wording import joined, listed
+from .parsing import ValueKind
 from .result import CommandResult, Row
 
 if TYPE_CHECKING:
@@ -67,19 +65,24 @@ if TYPE_CHECKING:
     from ...cluster.status.application_members import Membership
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
-_NOT_CHECKED = "dqshell skips its test write, because"
-_GOES_AHEAD = "The command goes on, although dqshell has not checked that the other voters can commit"
 
 no_proof_option = click.option(
-    "--no-proof", is_flag=True, help="skip the quorum check, which makes the other voters the leader in turn"
+    "--no-proof", is_flag=True, help="skip the quorum check, which shows that the other voters can commit"
+)
+unsafe_option = click.option(
+    "--unsafe", is_flag=True, help="hand over even without the write lock. The former leader must then be restarted"
+)
+database_option = click.option(
+    "--database",
+    type=ValueKind("DATABASE"),
+    help="name the application's database, whose writes are held back while the leadership moves",
 )
 
 
 class InteractiveAdmin(ClusterAdmin):
     """An administrator who shows plans on the `console`, and asks there.
 
-    dry_run     only show the plan
-    has_format  a program reads the result
+    `has_format` means that a program reads the result.
     """
 
     def __init__(
@@ -92,92 +95,66 @@ class InteractiveAdmin(ClusterAdmin):
         dry_run: bool = False,
         has_format: bool = False,
     ) -> None:
-        super().__init__(target, console, policy or Policy(), force)
+        super().__init__(target, console, policy or Policy(), force, dry_run)
         self.console = console
-        self.dry_run = dry_run
         self.has_format = has_format
         self.conditions: list[str] = []  # what only a real run checks, such as "the quorum check succeeds"
-        self.relies_on_test_write = False  # a test write takes the place of a quorum check that the plan would need
+        self._unprotected: list[str] = []  # the nodes that will hand over without a lock, if a person agrees
         self.servers = ""  # the setting "servers", which may name a cluster.yaml
 
     def running_directory(self, address: str) -> str:
-        """The data directory that this member runs on; "" unless it can be read on this machine."""
         from ...tools.recovery.running_directory import running_directory  # slow to import
 
         return running_directory(self.view, address, self.servers)
 
-    def with_quorum_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
+    def use_database(self, database: str | None, advice: Callable[[str], str]) -> None:
+        """Take the application's database from --database, if it is given. Raises Error if that database is missing.
+
+        A leader that is marked for a restart is not asked, and needs no database to hand over.
+        """
+        assert self.view.leader is not None
+        if database is None:
+            return
+        self.policy.database, self.policy.existing = database, None
+        if not (self.view.leader.restart_reason or is_there(database, self.view, self.target.network, self.policy)):
+            raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice(database))
+
+    def with_quorum_check(self, plan: Plan, node: Member, no_proof: bool) -> Plan:
         """Add the check that the other voters can commit without `node`, if the plan needs one.
 
-        `declined`: why the user wants no check, such as "--no-proof". If the check is declined or impossible, this says
-        so, and returns the same plan.
-
-        If `node` is stopped, any write that commits may prove as much as the check (`write_suffices`). The plan then
-        stays the same, and `relies_on_test_write` is set, so that `approve_loss` makes a test write.
+        --force skips it before a change of the members, because a roll call that cannot be committed would block that
+        change. A dangerous plan gets no check, because it will be refused or forced.
         """
-        if plan.dangers:  # the plan will be refused or forced, so it gets no check
+        checked = with_roll_calls(plan, node)
+        is_forced = self.force and plan.leaves is None
+        if plan.dangers or (checked.roll_calls and (no_proof or is_forced)):
             self.is_proven = False
+            if not plan.dangers:
+                self.tell(
+                    f"the quorum check is skipped, because you gave {'--no-proof' if no_proof else '--force'}. It is "
+                    f"therefore not proven that the other voters can commit without {node.address}"
+                )
             return plan
-        if not quorum_check.is_needed(plan, node):
-            if self._wants_test_write(plan, node, no_proof=bool(declined)):
-                self._announce_test_write()
-            return plan
-        if not declined and quorum_check.write_suffices(plan.before, node) and self._known_database():
-            self.relies_on_test_write = True
-            self._announce_test_write()
-            return plan
-        return self._with_needed_check(plan, node, declined)
+        return checked
 
-    def _with_needed_check(self, plan: Plan, node: Member, declined: str = "") -> Plan:
-        if not declined:
-            leader = next(member for member in plan.before if member.leads)
-            # On dqlite 1.18.2, the check must not give the leadership back to a voter that has handed it over.
-            may_return = not must_not_lead_again(leader.address, self.target.network)
-            checked = quorum_check.with_check(plan, node, may_return=may_return)
-            if checked is not None:
-                return checked if self._has_database_for(checked, node) else plan
-        self.is_proven = False
-        why = declined or quorum_check.why_impossible(plan.before, node)
-        self.tell(quorum_check.not_proven(node, why))
-        return plan
+    def check_handovers(self, leaders: Sequence[str], is_optional: bool = False) -> None:
+        """Refuse before the first step if these nodes cannot hand over safely, because no database is known.
 
-    def _wants_test_write(self, plan: Plan, node: Member, no_proof: bool) -> bool:
-        """Whether to make a test write before a plan that needs no quorum check.
-
-        It is made if the plan takes the vote from a stopped node and moves no leadership, unless the user has given
-        --no-proof or --force.
+        A person may accept the risk instead, unless the handovers are optional. `approve` then names it.
         """
-        lacks_check = node.is_stopped and plan.takes_vote_of(node) and not plan.next_leaders
-        return lacks_check and not (no_proof or self.force)
+        lacking = without_database(leaders, self.view, self.target.network, self.policy)
+        if lacking and (is_optional or not (self.policy.unsafe or self.console.will_ask)):
+            raise no_database(self.policy).refusal(lacking[0], is_optional)
+        self._unprotected += lacking
+        if lacking and self.dry_run:
+            self.tell(self._about_unprotected())
 
-    def _announce_test_write(self) -> None:
-        """Say that a test write will be made, or why it cannot. Without one, the change still goes ahead."""
-        if database := self._known_database():
-            self.explain(f"first, a test write in {database!r} checks that the other voters can commit")
-            self.conditions.append("the test write succeeds")
-        elif self.policy.database:
-            self.tell(
-                f"{_NOT_CHECKED} the configured database {self.policy.database!r} is not known to exist. {_GOES_AHEAD}"
-            )
-        else:
-            self.tell(f"{_NOT_CHECKED} no database is known (see the setting `database`). {_GOES_AHEAD}")
-
-    def _known_database(self) -> str:
-        return next(iter(known_databases(self.view, self.target.network, self.policy)), "")
-
-    def _has_database_for(self, checked: Plan, node: Member) -> bool:
-        """Whether the voters that hand over for the check can get the write lock that they need. If not, say so.
-
-        `checked` is the plan with the quorum check. The lock can only be taken in a database that is known to exist.
-        `node` is left out, because it must hand over in any case, even without the lock.
-        """
-        staying = [address for address in checked.former_leaders if address != node.address]
-        lack = without_database(staying, self.view, self.target.network, self.policy)
-        if lack is not None:
-            self.is_proven = False
-            tell = self.tell if self.dry_run else self.console.caveat
-            tell(f"{quorum_check.not_proven(node, lack.against_check)}. {lack.remedy}")
-        return lack is None
+    def _about_unprotected(self) -> str:
+        obstacle = no_database(self.policy)
+        return (
+            f"dqshell cannot hold back running writes, because {obstacle.reason}, so the handover may damage the data "
+            f"on {listed(self._unprotected)}, which you must then restart. {obstacle.remedy}"
+        )
 
     def _explain_plan(self, plan: Plan) -> None:
         for line in plan.lines(self.console.on_terminal):
@@ -194,7 +171,7 @@ class InteractiveAdmin(ClusterAdmin):
     def show_plan(self, plan: Plan) -> None:
         """Explain the plan, and warn of its risks. Raises Refused if it is dangerous."""
         self._explain_plan(plan)
-        if plan.has_check:
+        if plan.has_check or plan.roll_calls:
             self.conditions.append(CHECK_SUCCEEDS)
         if plan.dangers and not self.force:
             first, *others = plan.dangers
@@ -205,8 +182,7 @@ class InteractiveAdmin(ClusterAdmin):
         for danger in plan.dangers:
             self.console.caveat(f"--force overrides a safety check: {danger}")
         self.warn_if_taken_back(plan.new_roles)
-        if plan.next_leaders and self.console.can_confirm and not self.dry_run:
-            report_choice_of_database(self.view, self.target.network, self.policy, self.console)
+        self.check_handovers(plan.leaders_that_must_go)
 
     def _advice_on_dangers(self, plan: Plan) -> str:
         """The advice for a dangerous plan. The safe ways come first."""
@@ -267,18 +243,6 @@ class InteractiveAdmin(ClusterAdmin):
         else:
             self.console.detail(line)
 
-    def with_next_step(self, result: CommandResult, notice: str, step: str) -> CommandResult:
-        """Tell the user what is left to check.
-
-        On a terminal, the sentence `step` is appended to the last line of the result, and `notice` is shown only with
-        -v. Without a terminal, with -f, or if the console is quiet, the result stays as it is, and `notice` is used.
-        """
-        if self.has_format or self.console.is_quiet or not (self.console.on_terminal and result.text):
-            self.console.notice(notice)
-            return result
-        self.console.detail(notice)
-        return result._replace(text=[*result.text[:-1], f"{result.text[-1]} {step}"])
-
     def summary(self, plan: Plan, node: Member | None = None) -> list[str]:
         """The lines that say what the plan changes, and what that costs. They begin with the state of `node`."""
         if node is None:
@@ -325,70 +289,17 @@ class InteractiveAdmin(ClusterAdmin):
         self.policy.awaited.update(voter.address for voter in plan.new_voters if voter.online)
         was_asked = question is not None and self.console.will_ask
         self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
+        if self._unprotected and was_asked:
+            summary = [*summary, self._about_unprotected()]
+            self.policy.unsafe = True  # it takes effect only after a yes
         self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy, summary)
         return self.approval
 
-    def approve_loss(self, plan: Plan, question: str | None, node: Member, no_proof: bool) -> Plan:
-        """`approve` for a plan that may take the vote from `node`. If that node is stopped, a test write follows.
-
-        Returns the plan to carry out. That is `plan`, unless the test write stands in for a quorum check and proves
-        nothing. In that case, the quorum check is added after all.
-
-        `check_writes_without` makes the test write, and raises Refused if that fails. It returns "" if the write has
-        committed, and otherwise the `obstacle` that kept it from being tried. An obstacle does not stop the change.
-        """
-        is_usual_drain = plan.leaves is not None and node.answers
-        summary = self.summary(plan, None if is_usual_drain else node)
-        has_test_write = self.relies_on_test_write or self._wants_test_write(plan, node, no_proof)
-        database = self._known_database() if has_test_write else ""
-        if database:
-            summary.append(f"Beforehand, a test write runs in {database!r}.")
-        self.approve(plan, question, summary)
-        if self.relies_on_test_write:
-            return self._proven_or_with_check(plan, question, node, database)
-        if database and (obstacle := check_writes_without(node.address, database, self.target, self.console)):
-            self.console.caveat(f"{_NOT_CHECKED} {obstacle}. {_GOES_AHEAD}")
-        return plan
-
-    def _proven_or_with_check(self, plan: Plan, question: str | None, node: Member, database: str) -> Plan:
-        """Make the test write. If it proves nothing, add a quorum check, and return the plan to carry out.
-
-        The user is then asked again, because the check moves the leadership.
-        """
-        try:
-            obstacle = check_writes_without(node.address, database, self.target, self.console)
-        except Refused as error:
-            if not self.force:
-                raise
-            self.console.caveat("--force overrides a safety check: the test write has failed")
-            self.console.detail(error.advice)
-            self.is_proven = False
-            return plan
-        if not obstacle:
-            _, members = self.members()
-            if quorum_check.write_suffices(members, still_present(members, node.id, node.address)):
-                return plan
-            leaving = [one for one in members if one.id == node.id or (one.role == VOTER and one.drained)]
-            running = [one.address for one in leaving if not one.is_stopped]
-            verb = "is" if len(running) == 1 else "are"
-            obstacle = f"{listed(running)} {verb} running now, and may have helped to commit the write"
-        self.console.notice(f"the test write has proved nothing, because {obstacle}. dqshell tries a quorum check next")
-        checked = self._with_needed_check(plan, node)
-        if checked.has_check:
-            self.show_plan(checked)
-            said = self.summary(plan)
-            self.approve(checked, question, [line for line in self.summary(checked) if line not in said])
-        return checked
-
-    def carry_out(self, plan: Plan, question: str, node: Member, no_proof: bool) -> bool:
-        """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run.
-
-        The plan that `approve_loss` returns can be ignored here. It differs from `plan` only if a stopped voter keeps
-        its vote, which happens in a drain, but not in `assign` or `remove`.
-        """
+    def carry_out(self, plan: Plan, question: str, node: Member) -> bool:
+        """Show a plan that changes `node`, ask, and perform it. Returns False if that was only a dry run."""
         self.show_plan(plan)
         if not self.dry_run:
-            self.approve_loss(plan, question, node, no_proof)
+            self.approve(plan, question, self.summary(plan, node))
             self.perform(plan)
         return not self.dry_run
 

@@ -86,6 +86,8 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
         if name in _DIRECTORY_WORDS and not (wanted.get("directory") or _is_profile(own.get("cluster", chosen.name))):
             return list(_DIRECTORY_WORDS[name])
         wanted["no_readonly"] = repairs and chosen.is_configured("read_only") and not choices.options.get("readonly")
+    if name in ("transfer", "drain"):  # they take its write lock
+        wanted["database"] = choices.options.get("database")
     if name.startswith("kube"):
         wanted["database"] = _database_of_kubernetes(choices)
     added = [option for option in wanted if option in takes and option not in own]

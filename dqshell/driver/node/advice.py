@@ -18,9 +18,9 @@ def is_only_voter(members: Sequence[ServerInfo]) -> bool:
     return sum(member.role == VOTER for member in members) == 1
 
 
-def how_to_transfer(node: str) -> str:
+def how_to_transfer(node: str, *options: str) -> str:
     """The advice to move the leadership away from `node`. It stays right if the node loses the leadership meanwhile."""
-    return f"run `{shell_command('dqshell', 'transfer', '--away-from', node)}`"
+    return f"run `{shell_command('dqshell', 'transfer', *options, '--away-from', node)}`"
 
 
 def how_to_restart(node: str, members: Sequence[ServerInfo]) -> str:

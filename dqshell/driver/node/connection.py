@@ -45,6 +45,7 @@ from ...errors.server_codes import from_failure
 from ...errors.short_form import with_mismatch
 from ...system import clock
 from ...system.deadline import Deadline
+from ...temporary_spare import without_temporary_spare
 from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
 from ...wire.rows import Page, RowDecoder, Rows
@@ -194,6 +195,10 @@ class Connection(Exchange, ABC):
 
     def cluster(self) -> list[messages.ServerInfo]:
         """The members as this node knows them, each with id, address and role."""
+        return without_temporary_spare(self.all_servers())
+
+    def all_servers(self) -> list[messages.ServerInfo]:
+        """As `cluster`, but with the temporary spare of a roll call, if this node lists one."""
         return self._question(messages.Servers, messages.Cluster()).servers
 
     def describe(self) -> messages.Metadata:

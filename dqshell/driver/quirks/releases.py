@@ -186,8 +186,13 @@ def needs_cleanup(kind: Releases) -> bool:
 
 
 def is_harmed_by_transfers(kind: Releases) -> bool:
-    """Whether a write can damage such a leader while it hands over (see cluster/leadership/old_leader.py)."""
+    """Whether even an idle write transaction, such as our own lock, can damage such a leader after its handover."""
     return kind.may(KEEPS_TRANSACTIONS, MIXES_PAGES)
+
+
+def needs_lock_for_handover(kind: Releases) -> bool:
+    """Whether such a leader may hand over only while no write is running (see cluster/leadership/old_leader.py)."""
+    return kind.may(KEEPS_TRANSACTIONS, MIXES_PAGES, KEEPS_LOST_COMMITS)
 
 
 def identify(connection: Connection) -> Releases:

@@ -1,4 +1,7 @@
-"""Wait for the write lock on one connection, by retrying. A server does not wait for it, but answers Busy at once.
+"""Wait for the write lock on one connection, by retrying.
+
+A server answers Busy at once, unless its application has set a busy timeout, as LXD from 6.7 on and Juju do. Then the
+request waits in the node.
 
 This is for code that works on a plain connection to the leader, such as a backup. A session has its own rules for
 waiting, because it also follows the leader (see sessions/outcome.py).
@@ -17,7 +20,7 @@ from ...system.deadline import Deadline
 from ...wire.messages import ServerInfo
 from ..node.advice import is_only_voter
 from ..node.connection import Connection
-from .releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, Releases
+from .releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, Releases, needs_lock_for_handover
 
 _T = TypeVar("_T")
 
@@ -65,12 +68,17 @@ def _for_this_release(error: Busy, leader: Connection) -> Busy:
     return error.amended(advice=how_to_get_the_lock(leader.address, (), leader.release))
 
 
+def despite_lock(kind: Releases) -> list[str]:
+    """The options that `transfer` needs if it is to end a transaction, whose lock it would otherwise wait for."""
+    return ["--unsafe"] if needs_lock_for_handover(kind) else []
+
+
 def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releases) -> str:
     """The advice for Busy on a leader of this `kind`. `members` is empty if they are not known."""
     if is_only_voter(members) or kind.may(KEEPS_TRANSACTIONS):
         return f"{how_to_wait()} If the transaction never ends, because its client is gone, restart {leader}."
     afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
-    transfer = f"{afterwards}:\n  {shell_command('dqshell', 'transfer')}"
+    transfer = f"{afterwards}:\n  {shell_command('dqshell', 'transfer', *despite_lock(kind))}"
     if not members:
         transfer += f"\nIf there is no other voter, only restart {leader}."
     if_gone = "If the transaction never ends, because its client is gone,"

@@ -17,7 +17,7 @@ from ...errors import Busy
 from ...system import directories
 from ...wire.messages import ServerInfo
 from ..node.advice import how_to_transfer, is_only_voter
-from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
+from ..quirks.releases import KEEPS_TRANSACTIONS, Releases, needs_lock_for_handover
 
 _MAX_LOSS_AGE_SECONDS = 24 * 3600.0  # seconds after which a loss is no likely cause any more
 
@@ -30,7 +30,11 @@ def needs_restart(members: Sequence[ServerInfo], kind: Releases) -> bool:
 
 
 def how_to_release(node: str, members: Sequence[ServerInfo], kind: Releases) -> str:
-    return f"restart {node}" if needs_restart(members, kind) else how_to_transfer(node)
+    if needs_restart(members, kind):
+        return f"restart {node}"
+    if needs_lock_for_handover(kind):  # a plain transfer would wait for that very transaction
+        return f"{how_to_transfer(node, '--unsafe')}, and then restart {node}"
+    return how_to_transfer(node)
 
 
 class LostLocks:

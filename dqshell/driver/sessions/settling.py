@@ -44,7 +44,7 @@ from ...sqltext.statement import ROLLBACK
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
-from ..quirks.write_lock import how_to_get_the_lock
+from ..quirks.write_lock import despite_lock, how_to_get_the_lock
 from ..quirks.wrong_types import is_wrong_type
 from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
@@ -135,7 +135,9 @@ class Settlement:
         # A transfer can block a node that is still running the statement. That is no concern for a COMMIT, which is
         # short. And a COMMIT that was lost leaves the lock held, so no test write would succeed without a transfer.
         transfer_may_block = not self._sender.statement.control and link.kind.may(WAITS_FOR_STATEMENTS)
-        return how_to_find_out(shell_command, may_arrive, link.database, node, by_restart, transfer_may_block)
+        return how_to_find_out(
+            shell_command, may_arrive, link.database, node, by_restart, transfer_may_block, despite_lock(link.kind)
+        )
 
     def _after_busy(self, verdict: Busy) -> Busy:
         """Add advice on how to get the write lock, and the cause if it is known. Subclasses have their own advice."""

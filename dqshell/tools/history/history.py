@@ -306,7 +306,7 @@ def _cluster_steps(
     if event.elected:
         change = Change("", ELECTION, None, {"term": event.previous_term}, {"term": event.term})
         yield HistoryEntry(event, clock.time(event), "", [change], clock.is_exact)
-    if event.members is not None and members is not None:
+    if event.members is not None and members is not None and list(event.members) != list(members):  # or a roll call
         yield HistoryEntry(event, clock.time(event), "", list(_changed_members(members, event.members)))
 
 

@@ -29,6 +29,7 @@ from ...driver.routing.advice.last_resort import how_to_recover
 from ...errors.classes import reason_of
 from ...shell_command import shell_command
 from ...system import small_files
+from ...temporary_spare import is_temporary
 from .data_owner import APP, CLUSTER, INFO, Owner, read
 from .diagnosis import Diagnosis
 from .placing import COPIED
@@ -222,7 +223,8 @@ def _read_nodes(files: Folder, name: str) -> list[_Node]:
             raise _Flawed(f"its {key} is not a number")
     if name == INFO and not nodes[0].get("ID"):
         raise _Flawed("it has no ID")
-    return [_Node(node.get("ID") or 0, str(node["Address"])) for node in nodes]
+    members = [node for node in nodes if not is_temporary(node["Address"], node.get("Role"))]
+    return [_Node(node.get("ID") or 0, str(node["Address"])) for node in members]
 
 
 def new_app_files(files: Folder, members: Sequence[StoredMember]) -> dict[str, str | None]:

@@ -6,11 +6,11 @@ from functools import partial
 from itertools import combinations, permutations
 
 import pytest
-
-from dqshell import errors
 from dqshell.cluster.leadership.leadership_round import LONG_REST_SECONDS, SHORT_REST_SECONDS
 from dqshell.cluster.leadership.quorum_check import check_all
-from dqshell.cluster.status.quorum_check_result import CHECK_THE_NETWORK, likely_causes
+
+from dqshell import errors
+from dqshell.cluster.status.elections_result import CHECK_THE_NETWORK, likely_causes
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.errors.classes import AdministrationFailed, LeaderElsewhere
 from tests.cluster.verdicts.voters import Voters, address, number_of

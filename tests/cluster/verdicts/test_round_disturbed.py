@@ -3,12 +3,12 @@
 from functools import partial
 
 import pytest
-
 from dqshell.cluster.leadership.leadership_round import LeadershipRound
+
 from dqshell.cluster.leadership.old_leader import TransferWithheld
 from dqshell.cluster.planning.approval import Approval, ApprovalLapsed
 from dqshell.cluster.planning.plan import Plan
-from dqshell.cluster.status.quorum_check_result import NotAnswering, QuorumCheckResult, StoppedAnswering, WithheldCheck
+from dqshell.cluster.status.elections_result import ElectionsResult, NotAnswering, StoppedAnswering, WithheldCheck
 from dqshell.errors.classes import AdministrationFailed
 from tests.cluster.verdicts.voters import Voters
 from tests.driver.simulated import N1, N2, N3
@@ -51,7 +51,7 @@ def test_a_leader_that_dies_after_its_turn_is_not_blamed_on_the_network(cluster_
 def test_the_death_of_a_voter_replaces_only_a_vaguer_finding(sim, cluster_of, heard, failure, expected):
     cluster = cluster_of(3)
     cluster.slow = {3}
-    findings = QuorumCheckResult()
+    findings = ElectionsResult()
     leadership = LeadershipRound(findings, cluster.target, sim.told, cluster.policy)
     leadership.pass_around(list)
     findings.heard, findings.failed = heard, {N3: failure} if failure else {}
@@ -105,7 +105,7 @@ def test_a_withheld_check_of_all_voters_keeps_what_it_has_found(cluster_of):
 
 
 def test_a_node_that_fell_silent_by_a_transfer_is_told_from_one_that_died():
-    findings = QuorumCheckResult(failed={N1: StoppedAnswering("silent"), N2: NotAnswering("refused")})
+    findings = ElectionsResult(failed={N1: StoppedAnswering("silent"), N2: NotAnswering("refused")})
     assert [findings.failure(N1), findings.failure(N2)] == [
         Facts("since the check took the leadership from it"),
         Facts("any more"),

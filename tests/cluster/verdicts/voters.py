@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.leadership import transfer
 from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, check_all, check_without, with_check
+
+from dqshell.cluster.leadership import transfer
 from dqshell.cluster.planning.plan import drain
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.status.poller import ClusterPoller
@@ -22,8 +23,8 @@ if TYPE_CHECKING:
     import pytest
 
     from dqshell.cluster.leadership.handover import TransferPlan
+    from dqshell.cluster.status.elections_result import ElectionsResult
     from dqshell.cluster.status.node import View
-    from dqshell.cluster.status.quorum_check_result import QuorumCheckResult
     from dqshell.driver.node.restart_marker import RestartMark
     from dqshell.errors import Error
     from tests.driver.simulated import SimulatedCluster
@@ -119,5 +120,5 @@ class Voters:
     def check(self, without: int, **options: object) -> Refused | None:
         return self.run(self.step(without, **options))
 
-    def check_all(self, *numbers: int) -> QuorumCheckResult:
+    def check_all(self, *numbers: int) -> ElectionsResult:
         return check_all([address(number) for number in numbers], self.target, self.sim.told, self.policy)

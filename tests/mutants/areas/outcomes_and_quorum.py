@@ -31,7 +31,7 @@ AREAS = {
             "dqshell/cluster/status/quorum.py": "* -*.__str__ -*.maintenance",
             "dqshell/cluster/leadership/quorum_check.py": "*",
             "dqshell/cluster/leadership/leadership_round.py": "*",
-            "dqshell/cluster/status/quorum_check_result.py": "*",
+            "dqshell/cluster/status/elections_result.py": "*",
             "dqshell/cluster/readiness/write_probe.py": "*",
             "dqshell/cluster/readiness/catch_up.py": "*",
             "dqshell/cluster/leadership/transfer_guards.py": "*",

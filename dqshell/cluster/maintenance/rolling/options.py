@@ -22,7 +22,6 @@ class RollingOptions:
     skips_absent  leave out nodes that are down or drained at the start, instead of refusing
     start_over    ignore which nodes an earlier run has restarted
     is_dry_run    only the schedule is wanted
-    directory_of  the data directory of the node with an address, if it runs on this machine; otherwise ""
     narrate       tells how far the run has come
     instruct      tells a person to do something
     confirm       asks a person whether to go on, and raises Refused if not; with --yes, it does nothing
@@ -40,7 +39,6 @@ class RollingOptions:
     skips_absent: bool
     start_over: bool
     is_dry_run: bool
-    directory_of: Callable[[str], str]
     narrate: Callable[[str], None]
     instruct: Callable[[str], None]
     confirm: Callable[[str], None]

@@ -6,10 +6,7 @@ before each turn, the Planner probes the nodes again, and reacts to what it find
 
     another node is down or drained         the run stops
     a pending node has left the cluster     the run stops
-    the leadership has moved by itself      the remaining nodes get a new order, and the quorum checks begin anew
-
-A quorum check makes voters lead in turn, to show that they can commit together. `state.heard` keeps its results (for
-each node that has led, the voters that named it), so that later turns need fewer transfers.
+    the leadership has moved by itself      the remaining nodes get a new order
 """
 
 from __future__ import annotations
@@ -19,7 +16,6 @@ from collections.abc import Collection
 from ....driver import VOTER
 from ....errors import Refused, TimedOut
 from ....system.deadline import Deadline
-from ...leadership.quorum_check import QuorumCheckStep
 from ...leadership.transfer_guards import must_not_lead_again
 from ...membership.cluster_admin import ClusterAdmin
 from ...planning import drain_records
@@ -28,9 +24,9 @@ from ...planning.differences import DifferenceKind
 from ...planning.plan import Members, Plan
 from ...readiness.application import wait_until_online
 from ...status.absences import how_a_vote_returns
+from ...status.elections_result import IF_CUT_OFF
 from ...status.quorum import Member
-from ...status.quorum_check_result import IF_CUT_OFF
-from ..drain import perhaps_shutting_down, warning_of_shutdown
+from ..drain import check_certain, perhaps_shutting_down
 from ..undrain import Undrain, has_lent_vote
 from .schedule import Schedule, as_restarted, foresee, order_nodes, plan_drain
 from .state import RunState, TurnPhase
@@ -67,7 +63,7 @@ def await_restarted(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[M
 
 
 class Planner:
-    """Keeps the order and the findings in `state` up to date. Its methods raise Refused.
+    """Keeps the order and the leader in `state` up to date. Its methods raise Refused.
 
     A node goes down only while all others are up and undrained. That is more than the quorum needs. But a node that is
     down may be in its turn of another rolling restart, which we could not notice in any other way.
@@ -88,8 +84,7 @@ class Planner:
         others = self._others(members)
         if not skips_absent:
             _demand_all_up(others, "--force skips nodes that are down or drained, as long as the quorum holds.")
-        if uncertain := perhaps_shutting_down(others):
-            admin.listener.warning(warning_of_shutdown(uncertain))
+        self._doubts = perhaps_shutting_down(others) if checks and not skips_absent else {}
         self.absent = {one.address for one in others if not one.online or one.drained}
         online = [one.address for one in members if one.online]
         self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
@@ -107,22 +102,24 @@ class Planner:
         state, turn = self._state, self._state.turn
         self._notice_other_leader()
         members = self._admin.known_members()
-        self._forget_checks_without_new_voters(members)
         done = list(state.restarted)
         if turn is not None and turn.phase is not TurnPhase.DRAINING:
-            state.heard.pop(turn.address, None)
             members = _after_return(turn.address, members)
             if turn.counts:  # otherwise it is left from an earlier rolling restart
                 done.append(turn.address)
         wanted = set(state.named or [one.address for one in members])
         self._put_in_order(members, wanted.difference(done, self.absent))
         try:
-            return foresee(members, state.order, done, self._earlier_checks(), self.lead_once)
+            schedule = foresee(members, state.order, self._checks, self.lead_once)
         except Refused as error:
             lacks_a_voter = sum(one.role == VOTER for one in members) < 3  # LXD 6 demotes an evacuated member
             if lacks_a_voter and (way_back := how_a_vote_returns(self._admin.view)):
                 raise error.amended(advice=way_back) from None
             raise
+        for address, plan in schedule.drains.items():
+            self._doubts.pop(address, None)  # its restart ends the doubt
+            check_certain(plan, self._doubts)
+        return schedule
 
     def next_drain(self) -> tuple[Member, Plan]:
         """The node whose turn it is, and the plan to drain it as the cluster is now."""
@@ -137,13 +134,12 @@ class Planner:
         _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
         self._notice_other_leader()
         members = self._admin.known_members()
-        self._forget_checks_without_new_voters(members)
         by_address = {one.address: one for one in members}
         self._put_in_order(members, pending)
         node = by_address[state.order[0]]
         if not node.online:
             raise Refused(f"not done: {node.absence}", advice=node.how_to_get_back)
-        return node, plan_drain(members, state.order, state.restarted, self._earlier_checks())
+        return node, plan_drain(members, state.order, self._checks)
 
     def _wait_for_application(self) -> None:
         """A node goes down only while the application counts all others as online."""
@@ -156,17 +152,10 @@ class Planner:
         except TimedOut as error:
             raise error.amended(advice=f"{error.advice} --force does not wait for other members.") from None
 
-    def learn_from(self, plan: Plan) -> None:
-        """Keep the leader and the results of the quorum check from a drain, even a failed one, for the next drains."""
-        state, leader = self._state, self._admin.view.leader
-        if leader is not None:
-            state.leader = leader.address
-        for step in plan.steps:
-            if isinstance(step, QuorumCheckStep) and step.findings.leaders:
-                state.leader = step.findings.leader
-                state.heard = step.findings.heard
-                if step.failure:
-                    self._forget_checks()
+    def note_leader(self) -> None:
+        """Remember who leads after a drain, even a failed one, so that a later change of the leader is noticed."""
+        if (leader := self._admin.view.leader) is not None:
+            self._state.leader = leader.address
 
     def check_before_restart(self, node: Member) -> None:
         """Check the other members once more, between the node's drain and its restart.
@@ -192,29 +181,20 @@ class Planner:
         turn = self._state.turn
         return [one for one in members if turn is None or one.address != turn.address]
 
-    def _earlier_checks(self) -> dict[str, set[str]] | None:
-        return self._state.heard if self._checks else None
-
     def _put_in_order(self, members: Members, pending: set[str]) -> None:
-        """Set `state.order` for the `pending` nodes. A node whose drain is unfinished comes first.
-
-        A new order is made only if the old one lacks a pending node, or if a pending node `needs_restart`. No quorum
-        check can use such a node until it has restarted, so it may need an earlier turn.
-        """
+        """Set `state.order` for the `pending` nodes. A node whose drain is unfinished comes first."""
         state, turn = self._state, self._state.turn
         first = []
         if turn is not None and turn.phase is TurnPhase.DRAINING:
             first = [turn.address]
         pending = pending.difference(first)
-        # Keep the old order if possible, because it fits the quorum checks that were already made.
-        order = [address for address in state.order if address in pending]
-        has_urgent = any(one.needs_restart and one.address in pending for one in members)
-        if has_urgent or set(order) != pending:
-            order = order_nodes(members, pending, self._checks, self.own)
+        order = [address for address in state.order if address in pending]  # as the user has seen it
+        if set(order) != pending:
+            order = order_nodes(members, pending, self.own)
         state.order = [*first, *order]
 
     def _notice_other_leader(self) -> None:
-        """If the leadership has moved without us, the earlier checks and the order no longer hold."""
+        """If the leadership has moved without us, the order no longer holds."""
         state, leader = self._state, self._admin.view.leader
         assert leader is not None
         expected = state.leader
@@ -226,24 +206,7 @@ class Planner:
         )
         if must_not_lead_again(expected, self._admin.target.network):  # it may have been upgraded since the start
             state.former_leaders.add(expected)
-        self._forget_checks()
         state.order = []
-
-    def _forget_checks_without_new_voters(self, members: Members) -> None:
-        """Forget the checks that were made before the application promoted one of the present voters.
-
-        A check records only the voters that named its leader, so it says nothing about a node that was promoted later.
-        So a check is kept only if every online voter has named its leader. This applies only where an application
-        chooses the roles (`is_managed`); in other clusters, all checks are kept.
-        """
-        state = self._state
-        voters = {one.address for one in members if one.is_managed and one.role == VOTER and one.online}
-        state.heard = {leader: heard for leader, heard in state.heard.items() if voters <= heard}
-
-    def _forget_checks(self) -> None:
-        """Drop the results of the quorum checks, except those of former leaders on 1.18.2, which cannot lead again."""
-        state = self._state
-        state.heard = {one: heard for one, heard in state.heard.items() if one in state.former_leaders}
 
 
 def _demand_all_up(members: Members, last_resort: str = "") -> None:

@@ -40,7 +40,7 @@ from .command import running_pid
 from .options import RollingOptions
 from .state import AGENT, RunState, Turn, TurnPhase, why_start_over
 
-_MAX_QUORUM_CHECK_AGE_SECONDS = 600.0  # seconds for which the earlier run's quorum checks count
+_RECENT_RUN_SECONDS = 600.0  # for which a run that starts over relies on what the earlier one knew about the leaders
 
 
 def resume(
@@ -83,15 +83,8 @@ def resume(
         listener.notice(f"starting over, because the rolling restart that stopped {ago(age)} {obstacle}")
     state.leader = earlier.leader
     state.former_leaders = earlier.former_leaders
-    # `heard` has the results of quorum checks. A former leader on 1.18.2 must not lead again, so its result stays.
-    state.heard = {
-        one: heard
-        for one, heard in earlier.heard.items()
-        if age < _MAX_QUORUM_CHECK_AGE_SECONDS or one in state.former_leaders
-    }
-    if not goes_on and age >= _MAX_QUORUM_CHECK_AGE_SECONDS:
+    if not goes_on and age >= _RECENT_RUN_SECONDS:
         state.leader = ""
-        state.heard = {}
         state.former_leaders = set()  # the former leaders may well have restarted since
     if earlier.turn is not None:
         state.turn = _resume_turn(earlier.turn, members, state, options, goes_on, listener, behind)

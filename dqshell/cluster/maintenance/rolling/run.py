@@ -25,16 +25,15 @@ from ....errors.classes import Cancelled
 from ....errors.facts import ExitCode
 from ....system import clock
 from ....wording import counted, joined
-from ...leadership.quorum_check import is_needed, not_proven, why_impossible
 from ...membership.cluster_admin import ClusterAdmin, still_present
 from ...planning import drain_records
 from ...planning.approval import Assumptions
 from ...planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ...planning.plan import Members, Plan
+from ...readiness import roll_call
 from ...readiness.upgrade import MemberVersions
 from ...status.drain_marker import DrainMarker
 from ...status.quorum import Member
-from ..catch_up_check import CatchUpCheck, choose_check
 from ..drain import drain
 from ..undrain import Undrain, has_lent_vote, wait_until_back
 from .command import may_have_worked
@@ -62,7 +61,7 @@ class RollingRestart:
     schedule  what is expected to happen, after the turn that an earlier run has left unfinished
     reports   the state of each node, by address; true at any time, also after an error
     versions  those of the application's members at the start
-    untested  the restarted nodes that may lag, and for which no test write was possible
+    untested  the addresses of restarted nodes that may lag, because they could not be checked
     """
 
     def __init__(self, admin: ClusterAdmin, members: Members, named: Sequence[str], options: RollingOptions) -> None:
@@ -71,7 +70,7 @@ class RollingRestart:
         self._replans = 0
         self._roles_before: dict[int, int] = {}  # the roles before the present turn, by id, for its undrain
         self.options = options
-        self.untested: list[Member] = []
+        self.untested: list[str] = []
         self.versions = MemberVersions(admin.view, admin.target, admin.listener)
         self._state = resume(members, named, options, admin.listener, {one.address for one in self.versions.behind})
         admin.policy.restarted = dict.fromkeys(self._state.restarted, options.wait)
@@ -110,7 +109,7 @@ class RollingRestart:
             _log.info("the rolling restart stops: %s", type(error).__name__)
             self._keep_state()
             raise stopped_by(error, state) from None
-        if self.options.checks and (self._has_moved_leadership or self.schedule.last_transfer):
+        if self._has_moved_leadership or self.schedule.last_transfer:
             self._end_on_best_leader()
         # Delete the state last. If we were interrupted after deleting it, the next run would restart all nodes again.
         state.forget()
@@ -134,8 +133,6 @@ class RollingRestart:
         if not node.drained:
             self._roles_before = {one.id: one.role for one in plan.before if one.online}
         self._announce(report, "draining")
-        if self.options.checks and is_needed(plan, node) and not plan.has_check:
-            self._admin.listener.warning(not_proven(node, why_impossible(plan.before, node)))
         try:
             turn = self._drain(node, plan, report)
         except Error as error:
@@ -166,7 +163,7 @@ class RollingRestart:
             state.save()
             drain(self._admin, plan, node, DrainMarker(turn.marker))
         finally:
-            self.planner.learn_from(plan)
+            self.planner.note_leader()
             if drain_records.find(node, plan.before) is None:
                 state.turn = None  # the drain has failed, and has taken everything back
             else:
@@ -200,16 +197,14 @@ class RollingRestart:
     def _bring_back(self, restart: Restart, turn: Turn, report: NodeReport) -> None:
         """Wait for the node, and undrain it.
 
-        What earlier quorum checks have shown about this node (`state.heard`, `state.former_leaders`) no longer counts.
-
         Usually, the application is awaited first. But another member may hold this node's vote without the
         application's knowledge, and such a member sends no heartbeats as the leader. Then the roles are restored first
         (`roles_first`).
         """
         restart.wait(self.options.wait)
         self._announce(report, "has restarted")
-        self._state.heard.pop(report.node.address, None)  # it may lag now, or have another firewall
         self._state.former_leaders.discard(report.node.address)
+        self._admin.policy.lagging.discard(report.node.address)  # its undrain decides that anew
         self._admin.policy.restarted[report.node.address] = self.options.wait
         roles_first = has_lent_vote(report.node, self._admin.view.members())
         with self._patiently():
@@ -223,10 +218,11 @@ class RollingRestart:
         self._roles_before = {}
         if back.plan.next_leaders:
             self._state.leader = back.plan.next_leaders[-1]
-        if report.node.address in [one.address for one in self.untested]:
-            self._announce(report, "is back")  # the end of the run says how to check all of them
+        if back.may_lag and not roll_call.is_possible(back.members):
+            self.untested.append(report.node.address)
+            self._announce(report, "is back")  # the end of the run says how to check it
         else:
-            self._announce(report, "is back, but may still be catching up" if back.may_lag else "is back in service")
+            self._announce(report, "is back in service")
 
     def _end_turn(self, turn: Turn, report: NodeReport) -> None:
         """End the turn. If the user stops the run because the command has failed, the node is not done.
@@ -261,10 +257,7 @@ class RollingRestart:
         while True:
             back = self._plan_undrain(node, turn)
             try:
-                check = self._choose_check(back)
-                back.carry_out(self._admin, check)
-                if check is None and back.may_lag:
-                    self.untested.append(back.node.changed(role=back.role))
+                back.carry_out(self._admin)
                 return back
             except Error as error:
                 if not self._may_replan(back.plan, error):
@@ -339,14 +332,6 @@ class RollingRestart:
             message = f"{node.address} cannot be undrained: {joined(*back.plan.dangers)}"
             raise Refused(message, advice="Check the nodes.")
         return back
-
-    def _choose_check(self, back: Undrain) -> CatchUpCheck | None:
-        """How to check that the node has caught up; None if that is needless or impossible."""
-        admin, address = self._admin, back.node.address
-        if not back.may_lag or not admin.policy.database:
-            return None
-        directory = self.options.directory_of(address)
-        return choose_check(address, admin.policy.database, directory, admin.target, admin.listener)
 
     def _end_on_best_leader(self) -> None:
         """Move the leadership to the best voter. All nodes are done, so a failure here is only a warning."""

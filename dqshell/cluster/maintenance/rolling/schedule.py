@@ -1,44 +1,24 @@
 """Order the nodes of a rolling restart, and plan the drain of each, with pure functions over plain data.
 
-To drain a node is to prepare the cluster for its absence. Before a voter goes down, a quorum check may have to show
-that the others can commit without it, by making them lead in turn (see leadership/quorum_check.py). A node that gets
-elected has all committed changes, and it reaches each voter that then names it as the leader. Each election pauses the
-writes, so the order is chosen to need few of them. Where no quorum checks are needed, the leader comes last, so the
-leadership moves once.
+To drain a node is to prepare the cluster for its absence. Each election pauses the writes, so the leader comes last,
+and the leadership moves once. The best voter restarts first among the followers, because it is to take over in the end.
+A node notices that another has restarted only when it sends to it, and loses that message. In this order, no vote for
+the next leader is sent over such a dead connection.
 
-A check needs a majority of voters that have led, and have not restarted since. To save elections, each check reuses
-this group from the check before. If a member of the group goes down next, a node that has already restarted takes its
-place, and only that node has to lead. With five voters, of which a leads:
-
-    restart  group    the leadership moves
-    e        a b c    a -> b -> c
-    d        a b c
-    a        b c e    c -> e
-    b        c e d    e -> d
-    c        e d a    d -> a
-
-That is one election for each voter, and no node leads twice without a restart in between, as dqlite 1.18.2 demands.
-The member that has led longest ago always leaves the group first, so what is known about the group stays recent.
-
-The node of this machine comes last even if it leads, because its reboot ends the run. With three voters, it then has to
-lead again in the second check, except on 1.18.2 (see `plan_drain`).
-
-The order also avoids dead connections. A node notices that another has restarted only when it sends to it, and loses
-that message. If the lost message is a vote, nobody leads for seconds. In this order, each next leader can be elected by
-a majority that has no dead connection to it.
+The node of this machine comes last even if it does not lead, because its reboot ends the run.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from ....driver import VOTER
 from ....errors import Refused
 from ....wording import joined
-from ...leadership import quorum_check
+from ...membership.quorum_check import with_roll_calls
 from ...planning import plan as plans
-from ...planning.choice import best_leader, leader_class, possible_leaders, substitute
+from ...planning.choice import best_leader, leader_class, possible_leaders
 from ...planning.plan import Members, Plan, TransferStep
 from ...planning.policy import FORMER_LEADER
 from ...planning.remedy import remedy
@@ -63,106 +43,39 @@ class Schedule:
         return min((QuorumState(plan.meanwhile) for plan in self.drains.values()), key=lambda one: one.tolerates)
 
 
-def order_nodes(members: Members, pending: Collection[str], checks: bool, own: str = "") -> list[str]:
-    """The order in which the `pending` nodes restart. `checks` is whether quorum checks are made.
+def order_nodes(members: Members, pending: Collection[str], own: str = "") -> list[str]:
+    """The order in which the `pending` nodes restart. `own` is the node on this machine, or "".
 
-    `own` is the node on this machine, whose restart may end the run. It comes last, unless it is marked
-    for a restart (`needs_restart`) and checks are needed, because the checks cannot use it until it has restarted.
+    Nodes without a vote come first, so that a command which ruins its node meets one of them. Then come the voters that
+    must not lead before their restart.
     """
-    leader = next(one for one in members if one.leads)
-    needs_checks = checks and quorum_check.is_needed(plans.drain(members, leader), leader)
-    # These come first, because no quorum check can use them as they are. Besides, a command that ruins its node should
-    # meet one that has no vote.
-    unusable = [one.address for one in members if one.role != VOTER]
-    unusable += [one.address for one in members if one.role == VOTER and not one.leads and _must_not_lead(one)]
-    followers = [one.address for one in possible_leaders(members) if one.address not in unusable]
-    followers = [address for address in followers if address in pending]
-    if not needs_checks:
-        order = _with_last([*unusable, *followers, leader.address], own)
-    else:
-        # The best leaders form the first group. They restart last, so even on 1.18.2 they may lead in the end.
-        followers = _with_last(followers[::-1], own)
-        # The first group is the leader and the last `quorum - 1` followers. The other followers restart before it.
-        outside_group = max(len(followers) - (QuorumState(members).quorum - 1), 0)
-        order = [*unusable, *followers[:outside_group], leader.address, *followers[outside_group:]]
-        if not any(one.needs_restart and one.address == own for one in members):
-            order = _with_last(order, own)
-    return [address for address in order if address in pending]
+    ranked = [one for one in members if one.role != VOTER]
+    ranked += [one for one in members if not one.leads and (one.needs_restart or one.avoided == FORMER_LEADER)]
+    ranked += [*possible_leaders(members), *(one for one in members if one.leads)]
+    order = dict.fromkeys(one.address for one in ranked if one.address in pending)
+    return sorted(order, key=lambda address: address == own)
 
 
-def _must_not_lead(member: Member) -> bool:
-    return member.needs_restart or member.avoided == FORMER_LEADER
-
-
-def _with_last(addresses: Sequence[str], last: str) -> list[str]:
-    return sorted(addresses, key=lambda address: address == last)
-
-
-def plan_drain(
-    members: Members, order: Sequence[str], restarted: Sequence[str], heard: Mapping[str, set[str]] | None
-) -> Plan:
-    """The drain of the first node in `order`. `heard`: what earlier quorum checks have shown; None to make no check.
-
-    Raises Refused if it is dangerous, or if a check is impossible.
-
-    `heard` maps each node that has led in a check to the voters that named it as their leader. A node in `heard` need
-    not lead again, so removing it from there makes it lead if the check needs it. A member is `avoided` if it should
-    not lead (again), and `is_managed` if its application chooses the roles.
-    """
+def plan_drain(members: Members, order: Sequence[str], checks: bool) -> Plan:
+    """The drain of the first node in `order`, with a quorum check if `checks`. Raises Refused if it is dangerous."""
     node = next(one for one in members if one.address == order[0])
     plan = plans.drain(members, node, later=[one.id for one in members if one.address in order])
     if plan.dangers:
         raise Refused(f"not done: {node.address} cannot go down: {joined(*plan.dangers)}", advice=remedy(plan))
-    if heard is None or not quorum_check.is_needed(plan, node):
-        return plan
-    if node.leads:
-        # The leader goes down, and it is the only node that is known to reach the node that restarted last. So forget
-        # the earlier results, which makes the other voters lead again. Only the results of `avoided` voters stay.
-        heard = {one.address: heard[one.address] for one in members if one.avoided and one.address in heard}
-    # Choose for the check the voters that will stay up longest: first the restarted ones, then those that are not to
-    # restart (`untouched`), and then those whose turn comes last. Among the restarted ones, the earliest comes first.
-    # The others have started after it, so none has a dead connection to it, on which a vote would be lost.
-    untouched = [one.address for one in possible_leaders(members) if one.address not in (*restarted, *order)]
-    checked = quorum_check.with_check(plan, node, earlier=heard, order=[*restarted, *untouched, *reversed(order)])
-    if checked is None and node.is_managed and substitute(members, node) is not None:
-        return plan  # the application can give the vote to another member, as it does without us
-    if checked is None:
-        raise Refused(
-            f"not done: dqshell cannot check that the other voters can commit without {node.address}, because "
-            + quorum_check.why_impossible(members, node),
-            advice="--no-proof restarts the nodes without the quorum checks.",
-        )
-    return checked
+    return with_roll_calls(plan, node) if checks else plan
 
 
-def foresee(
-    members: Members,
-    order: Sequence[str],
-    restarted: Sequence[str],
-    heard: Mapping[str, set[str]] | None,
-    lead_once: Collection[str],
-) -> Schedule:
-    """Plan all drains, assuming that each goes as planned. Raises Refused.
+def foresee(members: Members, order: Sequence[str], checks: bool, lead_once: Collection[str]) -> Schedule:
+    """Plan the drains of the nodes in `order`, assuming that each goes as planned. Raises Refused.
 
-    `order` has the nodes that are still to restart, and `restarted` those that are done. `heard` is explained in
-    `plan_drain`. `lead_once` has the nodes on dqlite 1.18.2, which must restart before they lead a second time.
+    `lead_once` has the nodes on dqlite 1.18.2, which must restart before they lead a second time.
     """
-    everyone = {one.address for one in members}
-    known = None if heard is None else dict(heard)
     drains = {}
     for done, address in enumerate(order):
-        plan = drains[address] = plan_drain(members, order[done:], [*restarted, *order[:done]], known)
-        leaders = [one.address for one in members if one.leads] + plan.next_leaders
-        if known is not None:
-            if plan.has_check:
-                # Assume that the check passes, so that all nodes name each of its leaders.
-                known.update(dict.fromkeys(leaders, everyone))
-            known.pop(address, None)
-        members = _after_restart(plan, former_leaders=set(leaders[:-1]).intersection(lead_once))
+        plan = drains[address] = plan_drain(members, order[done:], checks)
+        members = _after_restart(plan, former_leaders=set(plan.former_leaders).intersection(lead_once))
     moves = any(plan.next_leaders for plan in drains.values())
-    if heard is None or not moves:
-        return Schedule(drains, None)
-    return Schedule(drains, transfer_to_best(members))
+    return Schedule(drains, transfer_to_best(members) if moves else None)
 
 
 def _after_restart(plan: Plan, former_leaders: Collection[str]) -> list[Member]:

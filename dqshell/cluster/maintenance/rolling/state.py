@@ -80,7 +80,6 @@ class RunState:
     restarted       the nodes that are done, in their order
     turn            the node that is being drained, restarted or undrained; None between two nodes
     leader          the node that was last seen to lead
-    heard           for each node that has led in a quorum check, the voters that named it as their leader
     former_leaders  the nodes on dqlite 1.18.2 from which the run has taken the leadership. They must not lead again
                     until they have restarted
     is_given_up     the user has undrained the node at which the run stopped
@@ -98,7 +97,6 @@ class RunState:
     restarted: list[str] = field(default_factory=list)
     turn: Turn | None = None
     leader: str = ""
-    heard: dict[str, set[str]] = field(default_factory=dict)
     former_leaders: set[str] = field(default_factory=set)
     is_given_up: bool = False
     updated: float = 0.0
@@ -118,7 +116,6 @@ class RunState:
             "restarted": self.restarted,
             "turn": self.turn and {**vars(self.turn), "phase": self.turn.phase.value},
             "leader": self.leader,
-            "heard": {leader: sorted(voters) for leader, voters in self.heard.items()},
             "former_leaders": sorted(self.former_leaders),
             "is_given_up": self.is_given_up,
             "updated": self.updated,
@@ -276,7 +273,6 @@ def _parse(path: Path, facts: Any) -> RunState:
         restarted=list(map(str, facts["restarted"])),
         turn=_parse_turn(facts["turn"]),
         leader=str(facts["leader"]),
-        heard={leader: set(map(str, voters)) for leader, voters in facts["heard"].items()},
         former_leaders=set(map(str, facts["former_leaders"])),
         updated=float(int(facts["updated"])),  # int() refuses infinity and NaN
     )

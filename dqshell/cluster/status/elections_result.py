@@ -1,8 +1,8 @@
-"""Hold what a quorum check has found, and put it into words.
+"""Hold what a round of elections has found, and put it into words.
 
-A voter that answers may still lag behind, or be unable to reach the other voters. The quorum check finds that out by
-making the voters lead in turn, and asking each voter who leads. A voter that names the present leader must have got its
-messages (see leadership/quorum_check.py). For example:
+A voter that answers may still be unable to reach the other voters. `health --prove` and `drain --strict` find that out
+by making the voters lead in turn, and asking each voter who leads. A voter that names the present leader must have got
+its messages (see leadership/elections.py). For example:
 
     heard = {a: {a, b, c}, b: {a, b}}
 
@@ -13,7 +13,6 @@ result, too.
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from dataclasses import dataclass, field
 from itertools import permutations
 
@@ -44,22 +43,21 @@ class NotAnswering(Error):
     """A voter has stopped answering during the check."""
 
 
-class StoppedAnswering(NotAnswering):
-    """A node has given up the leadership, and has not answered since."""
-
-
 @dataclass
-class QuorumCheckResult:
+class ElectionsResult:
     """What passing the leadership around has shown, by address.
 
     heard    for each node that has led, the voters that named it
     failed   why each of these nodes did not take the leadership, or could not keep it
     leaders  who led at each probe of the cluster, in order
+
+    `withheld` says why the round has ended early, if a handover might have damaged a leader.
     """
 
     heard: dict[str, set[str]] = field(default_factory=dict)
     failed: dict[str, Error] = field(default_factory=dict)
     leaders: list[str] = field(default_factory=list)
+    withheld: Error | None = None
 
     @property
     def leader(self) -> str:
@@ -78,8 +76,6 @@ class QuorumCheckResult:
     def failure(self, address: str) -> str:
         """What happened to a node that has `failed`."""
         error = self.failed[address]
-        if isinstance(error, StoppedAnswering):
-            return f"{address} has not answered since the check took the leadership from it ({error.reason})"
         if isinstance(error, NotAnswering):
             return f"{address} does not answer any more ({error.reason})"
         if isinstance(error, AdministrationFailed):
@@ -110,11 +106,3 @@ class QuorumCheckResult:
         return [
             f"{other} got no messages from the leader {one}" for one, other in pairs if other not in self.heard[one]
         ]
-
-    def are_connected(self, group: Collection[str]) -> bool:
-        """Whether each node of the `group` that has led was named as the leader by the whole group."""
-        return all(self.heard[one].issuperset(group) for one in group if one in self.heard)
-
-
-class WithheldCheck(QuorumCheckResult):
-    """The result of a check that was not made, because a transfer might have harmed the leader."""

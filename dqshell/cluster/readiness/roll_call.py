@@ -1,0 +1,267 @@
+"""The roll call: find out which nodes have caught up and can write, without an election, a database or a lock.
+
+No request tells how far a node is. But a node lists the members from its own log, and shows a change of them only after
+it has stored that change, and with it all earlier ones. So the leader is asked to add a temporary spare, and to remove
+it again. A voter or stand-by that shows both changes is "present". A spare gets no log, and cannot answer.
+
+A temporary spare that is left behind does harm. No application removes it, microcluster refuses new members beside it,
+and go-dqlite counts it when it hands out the votes. Hence these rules:
+
+- A cluster of fewer than three members gets no roll call, because a third member changes who votes there.
+- Each call is short, and removes its spare whatever happens. To wait for a node that lags, the call is repeated.
+- The spare of another call is waited for. If it stays, it counts as a leftover, and is removed.
+- The library, and commands that only look, never call the roll, because nobody would see a leftover.
+
+The roll call misses a link that has begun to lose a follower's answers while that follower was up to date. Only
+elections find that (see leadership/elections.py).
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Sequence, Sized
+from contextlib import suppress
+from dataclasses import dataclass
+from secrets import randbits
+from typing import NamedTuple
+
+from ... import temporary_spare
+from ...driver import SPARE, Connection, Listener
+from ...errors import DatabaseError, Refused
+from ...errors.classes import Cancelled
+from ...shell_command import shell_command
+from ...system import clock
+from ...system.deadline import Deadline
+from ..status.countdown import Countdown
+from ..status.kept_connections import borrow, reusing_connections
+from ..status.leftover import how_to_remove, stays
+from ..status.node import View
+from ..status.poller import ClusterPoller
+from ..status.target import Target
+
+_log = logging.getLogger(__name__)
+
+_MIN_MEMBERS = 3
+_SHOW_SECONDS = 2.0  # for the nodes to show a change. It is so short that no other call takes our spare for a leftover
+_POLL_SECONDS = 0.005
+_REMOVAL_SECONDS = 60.0  # for the removal of our spare, through whichever node leads by then
+_MAX_PAUSE_SECONDS = 10.0  # between two calls, while a node catches up
+_SLOW_CHANGE_SECONDS = 0.25  # a change that takes longer may have waited for the leader's next heartbeat
+
+_HAS_NOT_STORED = "has not stored the latest changes"
+_ANSWERS_ARE_LOST = "gets the leader's messages, but its answers are lost"
+
+
+@dataclass(frozen=True)
+class RollCall:
+    """The result: the nodes that are `present`, and for each `absent` one the words that follow its address."""
+
+    present: list[str]
+    absent: dict[str, str]
+
+
+class _Arrivals(NamedTuple):
+    """When a node was first seen to have stored the two changes, by `clock.monotonic`."""
+
+    added: float
+    removed: float
+
+    @property
+    def interval(self) -> float:
+        return self.removed - self.added
+
+
+def is_possible(members: Sized) -> bool:
+    return len(members) >= _MIN_MEMBERS
+
+
+def call_roll(
+    addresses: Sequence[str],
+    needed: int,
+    target: Target,
+    listener: Listener,
+    seconds: float,
+    awaited: Collection[str] = (),
+) -> RollCall:
+    """Call the roll until `needed` of these nodes are present, for up to `seconds`.
+
+    A node that is a spare by now is neither present nor absent, and is not waited for. The `awaited` nodes get the
+    whole --timeout to answer a probe. Raises NoLeader, and Refused if the cluster does not commit the changes.
+    """
+    countdown = Countdown(seconds, listener)
+    with reusing_connections(target) as reusing:
+        caller = _Caller(reusing, listener, awaited)
+        while True:
+            roll = caller.call(addresses, needed)
+            _log.info("roll call: present %s, absent %s", roll.present, list(roll.absent))
+            if len(roll.present) >= needed or not roll.absent:
+                listener.waiting("")
+                return roll
+            if not countdown.keep_waiting(f"waiting for {', '.join(roll.absent)} to catch up"):
+                return roll
+            countdown.pause(min(countdown.elapsed / 4, _MAX_PAUSE_SECONDS))
+
+
+def remove_leftover(target: Target, listener: Listener) -> bool:
+    """Wait until the leader lists no temporary spare, and remove one that stays. Returns whether one was removed.
+
+    Raises NoLeader, and Refused if one is still listed.
+    """
+    caller = _Caller(target, listener, awaited=())
+    caller.probe_without_spare()
+    return caller.has_removed_leftover
+
+
+class _Caller:
+    """Adds and removes the temporary spare. `_view` is the latest probe of the cluster, and has a leader."""
+
+    def __init__(self, target: Target, listener: Listener, awaited: Collection[str]) -> None:
+        self._target = target
+        self._listener = listener
+        self._awaited = awaited
+        self._view = View([])
+        self.has_removed_leftover = False
+
+    @property
+    def _leader(self) -> str:
+        assert self._view.leader is not None
+        return self._view.leader.address
+
+    def call(self, addresses: Sequence[str], needed: int) -> RollCall:
+        """Call the roll once. If enough nodes are present, but some were slow, find out why."""
+        arrivals = self._add_and_remove(addresses)
+        nodes = [node for node in self._view.nodes if node.address in addresses and node.role not in (None, SPARE)]
+        absent = {
+            node.address: _HAS_NOT_STORED if node.is_online else node.absence
+            for node in nodes
+            if node.address not in arrivals
+        }
+        if len(arrivals) >= needed:
+            for address, times in arrivals.items():
+                if address != self._leader and times.interval > _SLOW_CHANGE_SECONDS and self._loses_answers(address):
+                    absent[address] = _ANSWERS_ARE_LOST
+        return RollCall([address for address in arrivals if address not in absent], absent)
+
+    def _loses_answers(self, address: str) -> bool:
+        """Whether this follower gets the changes only with the leader's heartbeats.
+
+        A leader does that if it has had no answer from a follower since an election, or since the follower's restart.
+        The changes then arrive in the rhythm of the heartbeats, whenever they are made. So the next change is made
+        after 60 % of one interval. It arrives in that rhythm if answers are lost, but later if the line is only slow.
+        """
+        first = self._add_and_remove([address]).get(address)
+        if first is None or first.interval <= _SLOW_CHANGE_SECONDS:
+            return False
+        beat = first.interval
+        clock.sleep(0.6 * beat)
+        second = self._add_and_remove([address]).get(address)
+        if second is None:
+            return False
+        return all(abs(interval - beat) < 0.2 * beat for interval in (second.added - first.removed, second.interval))
+
+    def _add_and_remove(self, addresses: Sequence[str]) -> dict[str, _Arrivals]:
+        """Make both changes. Returns when each node showed them, for the nodes that showed both.
+
+        A change that fails is made again, because the usual causes pass: another change is in progress, another call
+        has just taken the address, or the leadership has moved.
+        """
+        countdown = Countdown(self._target.patience, self._listener)
+        while True:
+            self.probe_without_spare()
+            spare = randbits(63) + 1
+            try:
+                return self._with_spare(spare, addresses)
+            except Cancelled:
+                self._remove_after_interrupt(spare)
+                raise
+            except DatabaseError as error:
+                if not countdown.keep_waiting(f"waiting to call the roll: {error.message}"):
+                    raise Refused(
+                        f"the leader {self._leader} has not committed a change of the members: {error.reason}",
+                        advice=f"Try again. If this repeats, run `{shell_command('dqshell', 'health')}`.",
+                    ) from None
+
+    def _with_spare(self, spare: int, addresses: Sequence[str]) -> dict[str, _Arrivals]:
+        """Raises DatabaseError if the leader has not confirmed the addition, and Refused if the spare stays."""
+        online = [node.address for node in self._view.nodes if node.is_online and node.role not in (None, SPARE)]
+        try:
+            with borrow(self._target.network, self._leader, Connection.cluster) as (connection, members):
+                if not is_possible(members):
+                    raise Refused("the cluster has lost a member while this command was running")
+                connection.add(spare, temporary_spare.ADDRESS)
+        except DatabaseError:
+            self._remove(spare, _REMOVAL_SECONDS)  # it may have been added all the same
+            raise
+        added = self._watch([address for address in addresses if address in online], spare, is_listed=True)
+        self._remove(spare, _REMOVAL_SECONDS)
+        removed = self._watch(added, spare, is_listed=False)
+        return {address: _Arrivals(added[address], when) for address, when in removed.items()}
+
+    def _watch(self, addresses: Collection[str], spare: int, is_listed: bool) -> dict[str, float]:
+        """Wait until these nodes list the spare, or no longer do. Returns when each was first seen to."""
+        network = self._target.network
+        seen: dict[str, float] = {}
+        deadline = Deadline(_SHOW_SECONDS)
+        while True:
+            is_last_round = deadline.has_passed
+            for address in [address for address in addresses if address not in seen]:
+                with (
+                    suppress(DatabaseError),
+                    borrow(network, address, Connection.all_servers, network.brief(_SHOW_SECONDS)) as (_, servers),
+                ):
+                    if any(server.id == spare for server in servers) == is_listed:
+                        seen[address] = clock.monotonic()
+            if is_last_round or len(seen) == len(addresses):
+                return seen
+            clock.sleep(_POLL_SECONDS)
+
+    def probe_without_spare(self) -> None:
+        """Probe the cluster until its leader lists no temporary spare. Raises as `remove_leftover` does."""
+        countdown = Countdown(self._target.patience, self._listener)
+        while (spare := self._probe()) is not None:
+            if stays(self._view, self._target.network):
+                self._remove(spare, self._target.patience)
+                self.has_removed_leftover = True
+                self._listener.notice(
+                    f"dqshell has removed the temporary spare {temporary_spare.ADDRESS}, which an earlier command had "
+                    "left behind"
+                )
+            elif not countdown.keep_waiting("waiting for the roll call of another command"):
+                raise Refused("other commands keep calling the roll", advice="Try again when they have ended.")
+
+    def _probe(self) -> int | None:
+        """Probe the cluster. Returns the id of the temporary spare that its leader lists. Raises NoLeader."""
+        self._view = ClusterPoller(self._target, self._listener, self._awaited).probe_with_leader()
+        assert self._view.leader is not None
+        return self._view.leader.temporary_spare
+
+    def _remove(self, spare: int, seconds: float) -> None:
+        """Remove the spare through whichever node leads, unless it is gone. Raises Refused if that fails."""
+        countdown = Countdown(seconds, self._listener)
+        while True:
+            try:
+                with borrow(self._target.network, self._leader, Connection.all_servers) as (connection, servers):
+                    if any(server.id == spare for server in servers):
+                        connection.remove(spare)
+                self._listener.waiting("")
+                return
+            except DatabaseError as error:
+                _log.info("the temporary spare is not removed yet: %s", error.for_log)
+            if not countdown.keep_waiting("waiting for the cluster to commit the removal of the temporary spare"):
+                raise Refused(
+                    f"the cluster has committed no change of its members for {seconds:g} s, so the temporary spare "
+                    f"{temporary_spare.ADDRESS} of the roll call is still listed",
+                    advice="Start each voter that is down, and check the disks of the other voters. When writes work "
+                    f"again, remove the spare:\n  {how_to_remove()}",
+                )
+            with suppress(DatabaseError):
+                self._probe()
+
+    def _remove_after_interrupt(self, spare: int) -> None:
+        try:
+            self._remove(spare, self._target.network.timeout)
+        except (Refused, Cancelled):
+            self._listener.warning(
+                f"the temporary spare {temporary_spare.ADDRESS} of the roll call may still be listed. To remove it, "
+                f"run:\n  {how_to_remove()}"
+            )

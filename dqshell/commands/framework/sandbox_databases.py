@@ -1,0 +1,25 @@
+"""List the databases of the user's sandbox, so that a handover there needs no --database.
+
+No request lists the databases of a cluster. But the nodes of a sandbox run on this machine, and their logs do.
+"""
+
+from __future__ import annotations
+
+from ...cluster.status.node import Node
+from ...config import sandbox
+from ...errors import Error
+
+
+def databases_of_sandbox(leader: Node) -> list[str] | None:
+    """All databases of the cluster that this node leads; None unless that is the user's sandbox."""
+    from ...tools.history.log import open_newest  # slow to import
+    from ...tools.recovery.data_places import find_data
+
+    try:
+        nodes = {(node.id, node.address): node for node in sandbox.read(sandbox.default_directory()).nodes}
+        if not all((member.id, member.address) in nodes for member in leader.members):
+            return None
+        with find_data([nodes[leader.id or 0, leader.address].home]) as places, open_newest(places) as log:
+            return list(log.databases())
+    except Error:
+        return None
