@@ -1,4 +1,4 @@
-"""On dqlite 1.18.2, a quorum check needs a database whose write lock it can take."""
+"""From dqlite 1.18.2 on, a handover needs a database whose write lock it can take."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.conftest import server_version
 
 def allowing_checks(cluster: Sandbox) -> Sandbox:
     """The cluster, with a known database if its release needs one."""
-    if server_version() == (1, 18, 2):
+    if server_version() >= (1, 18, 2):
         for sql in "CREATE TABLE IF NOT EXISTS t (a)", "SELECT * FROM t":
             done = within("-s", ",".join(cluster.addresses), "--yes", "known", sql, DQSHELL_CREATE="")
             assert done.code == 0, done
