@@ -12,8 +12,9 @@ and go-dqlite counts it when it hands out the votes. Hence these rules:
 - The spare of another call is waited for. If it stays, it counts as a leftover, and is removed.
 - The library, and commands that only look, never call the roll, because nobody would see a leftover.
 
-The roll call misses a link that has begun to lose a follower's answers while that follower was up to date. Only
-elections find that (see leadership/elections.py).
+The roll call misses a link that has begun to lose a follower's answers while that follower was up to date. It also
+misses lost answers if heartbeats come more than ten times a second. Only elections find those (see
+leadership/elections.py).
 """
 
 from __future__ import annotations
@@ -46,7 +47,8 @@ _SHOW_SECONDS = 2.0  # for the nodes to show a change. It is so short that no ot
 _POLL_SECONDS = 0.005
 _REMOVAL_SECONDS = 60.0  # for the removal of our spare, through whichever node leads by then
 _MAX_PAUSE_SECONDS = 10.0  # between two calls, while a node catches up
-_SLOW_CHANGE_SECONDS = 0.25  # a change that takes longer may have waited for the leader's next heartbeat
+# A change that takes longer may have waited for the leader's next heartbeat. dqlite sends one every 500 ms by default.
+_SLOW_CHANGE_SECONDS = 0.1
 
 _HAS_NOT_STORED = "has not stored the latest changes"
 _ANSWERS_ARE_LOST = "gets the leader's messages, but its answers are lost"
