@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell import applications
-from dqshell.cluster.leadership.quorum_check import in_turn
+from dqshell.cluster.leadership.elections import candidates
 from dqshell.cluster.maintenance import reboot_gate
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.choice import best_leader
@@ -65,7 +65,7 @@ def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
         members = Policy().members(observer_for_lxd(lxd.addresses).probe_with_leader())
         evacuated = members[int(name[1]) - 1]
         assert evacuated.avoided == "is evacuated"
-        assert evacuated.address not in [best_leader(members).address, *in_turn(members)]
+        assert evacuated not in [best_leader(members), *candidates(members)]
 
 
 @pytest.mark.slow

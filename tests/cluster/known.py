@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dqshell.cluster.planning.policy import Policy
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.conftest import server_version
@@ -14,3 +15,8 @@ def allowing_checks(cluster: Sandbox) -> Sandbox:
             done = within("-s", ",".join(cluster.addresses), "--yes", "known", sql, DQSHELL_CREATE="")
             assert done.code == 0, done
     return cluster
+
+
+def allowing_handovers() -> Policy:
+    """For a call below the commands: a policy with a database if the release needs one. The lock creates it."""
+    return Policy(existing=["known"] if server_version() >= (1, 18, 2) else [])

@@ -30,6 +30,7 @@ from tests.driver.nodes import Notices, leader_of, leads, named_leader, transfer
 from tests.facts import Facts
 from tests.limits import LIMIT
 
+from .known import allowing_handovers
 from .views import voters
 
 if TYPE_CHECKING:
@@ -286,9 +287,8 @@ def test_a_node_that_is_none_any_more_is_not_taken_for_one_whose_id_begins_alike
         transfer(cluster, 1, 2)
     leader = cluster.nodes[leader_of(cluster) - 1]
     begins_alike = int(str(leader.id)[:8])
-    carry_out(
-        Plan(members(cluster), [TransferStep(begins_alike, "gone.invalid:1", leader.id)]), target_of(cluster), Notices()
-    )
+    plan = Plan(members(cluster), [TransferStep(begins_alike, "gone.invalid:1", leader.id)])
+    carry_out(plan, target_of(cluster), Notices(), policy=allowing_handovers())
     assert cluster.nodes[leader_of(cluster) - 1] != leader, "somebody else leads"
 
 
@@ -588,7 +588,7 @@ def test_a_node_that_got_the_leadership_meanwhile_loses_it_before_its_vote(fresh
     plan = plans.assign(members(cluster), as_member(cluster, cluster.nodes[new - 1]), SPARE)
     transfer(cluster, old, new)
     notices = Notices()
-    carry_out(plan, target_of(cluster), notices)
+    carry_out(plan, target_of(cluster), notices, policy=allowing_handovers())
     assert notices.heard[0] == Facts(f"{cluster.addresses[new - 1]} leads now", "move the leadership")
     assert roles(cluster)[new - 1] == "spare"
     assert leader_of(cluster) != new

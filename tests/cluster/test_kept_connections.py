@@ -23,6 +23,7 @@ from dqshell.system.deadline import Deadline
 from dqshell.wire.messages import Describe
 from tests.aftermath.client import Client
 from tests.cli.program import within
+from tests.cluster.known import allowing_handovers
 from tests.cluster.test_change import pause_and_wait
 from tests.driver.nodes import leader_of
 from tests.driver.proxy import Cut, Wire, through
@@ -92,8 +93,7 @@ def test_a_drain_does_not_count_on_a_voter_that_takes_no_new_connections(
     # In place of the plan, which has no steps.
     monkeypatch.setattr(ClusterAdmin, "perform", lambda *_: setattr(proxies[other], "node", f"127.0.0.1:{free_port}"))
     done = within("-s", leader, "drain", "--no-proof", drained, XDG_STATE_HOME=str(tmp_path))
-    assert within("-s", leader, "weight", drained, "0").code == 0
-    assert (done.code, done.stderr) == (1, Facts("must not go down")), done
+    assert (done.code, done.stderr, weight_of(drained, cluster.network)) == (7, Facts("must not go down"), 0), done
 
 
 def test_an_old_connection_does_not_hide_that_new_ones_fail(leader, proxies, free_port):
@@ -124,7 +124,7 @@ def test_a_dead_connection_leaves_no_change_in_doubt(cluster, target, wires):
     assert told.notices == []
     planned = plan(wait_for_confirmed_leader(target, Listener()), None)
     die_unnoticed(wires)
-    assert hand_over(planned, target) is not None  # so the request was answered
+    assert hand_over(planned, target, policy=allowing_handovers()) is not None  # so the request was answered
 
 
 def test_a_change_whose_answer_is_lost_is_not_sent_again(target, leader, wires):

@@ -41,7 +41,8 @@ def test_no_command_opens_another_database(mixed, tmp_path, monkeypatch):
         (["undrain", "--yes", new, "app"], 0, "is a voter and has caught up"),
         (["undrain", "--yes", new, "typo"], 1, "no database"),
         (["health", "--write", "typo"], 7, "no database"),
-        (["transfer", "-v", "--yes", new], 0, f"not checked: whether {new} serves clients"),
+        (["transfer", "--yes", new], 7, "knows no database"),
+        (["transfer", "--yes", new, "--database", "app"], 0, new),
         (["drain", "--yes", old], 0, "can go down"),
     ]
     for number, (words, code, said) in enumerate(commands):
@@ -49,7 +50,8 @@ def test_no_command_opens_another_database(mixed, tmp_path, monkeypatch):
         assert (done.code, done.stdout + done.stderr) == (code, Facts(said)), done
     mixed.kill(3)
     other = new if leader_of(mixed, [1, 2]) == 1 else first
-    assert run(mixed, "transfer", "--yes", other, DQSHELL_DATABASE="typo").code == 0
+    assert run(mixed, "transfer", "--yes", other, DQSHELL_DATABASE="typo").code == 7
+    assert run(mixed, "transfer", "--yes", "--unsafe", other, DQSHELL_DATABASE="typo").code == 0
     assert opened == {"app"}
 
 
@@ -79,7 +81,7 @@ def test_an_old_spare_stops_a_vacuum_only_if_it_answers(mixed):
         session.run("VACUUM")
     upgrade(mixed, 3, "forky")
     assert run(mixed, "assign", "--yes", mixed.addresses[2], "voter").code == 0
-    assert run(mixed, "transfer", "--yes", mixed.addresses[2]).code == 0
+    assert run(mixed, "transfer", "--yes", "--database", "app", mixed.addresses[2]).code == 0
     assert run(mixed, "app", "PRAGMA integrity_check; PRAGMA page_count").stdout.split() == ["ok", "2"]
 
 

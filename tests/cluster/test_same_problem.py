@@ -37,7 +37,7 @@ def fifty(*down: int) -> Cluster:
 
 
 def shown(health: Health, *, on_terminal: bool = True, verbose: bool = False) -> list[str]:
-    checked = SimpleNamespace(health=health, examination=health, proof=None, write_time=None)
+    checked = SimpleNamespace(health=health, examination=health, proof=None, write=health_check.WriteTest())
     return health_check.in_words(checked, console(on_terminal=on_terminal), verbose)
 
 

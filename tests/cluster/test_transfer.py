@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -21,6 +20,7 @@ from dqshell.errors.classes import AdministrationFailed, Cancelled, LeaderElsewh
 from dqshell.errors.facts import ExitCode
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.addresses import NOBODY
+from tests.cluster.known import allowing_handovers
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import Notices, leader_of, leads, named_leader, wait_until
 from tests.facts import Facts
@@ -36,11 +36,15 @@ if TYPE_CHECKING:
 def carry_out(planned: TransferPlan, wait: float = 15.0) -> float | None:
     """One attempt; the milliseconds without a leader."""
     nodes = [node.address for node in planned.view.nodes]
-    return hand_over(planned, Target(nodes, Network(), wait))
+    return hand_over(planned, Target(nodes, Network(), wait), policy=allowing_handovers())
 
 
-carry_out_somewhere = partial(move, anywhere=True)
-carry_out_there = partial(move, anywhere=False)
+def carry_out_somewhere(planned: TransferPlan, target: Target, heard: Notices) -> tuple[str, float | None]:
+    return move(planned, target, heard, anywhere=True, policy=allowing_handovers())
+
+
+def carry_out_there(planned: TransferPlan, target: Target, heard: Notices) -> tuple[str, float | None]:
+    return move(planned, target, heard, anywhere=False, policy=allowing_handovers())
 
 
 def another(cluster: Sandbox, number: int) -> int:
@@ -92,7 +96,7 @@ def test_the_plan_tells_what_the_server_does_with_open_transactions(
     monkeypatch.setattr(transfer_guards, "identify", lambda _: kind)
     told = consequence(cluster.addresses[0], Network())
     assert ("rolled back" in told) != kind.may(KEEPS_TRANSACTIONS)
-    assert (f"restart {cluster.addresses[0]} before it leads again" in told) == kind.may(MIXES_PAGES)
+    assert ("first waits" in told) == kind.may(MIXES_PAGES)
 
 
 def test_without_a_name_it_moves_to_a_voter_that_answers(fresh_cluster: ClusterFactory) -> None:
@@ -348,11 +352,6 @@ def test_leadership_that_goes_elsewhere_is_noticed_at_once(fresh_cluster: Cluste
     )
 
 
-def retries(heard: Notices) -> list[str]:
-    """The notices, but for those that newer servers get if no database is known."""
-    return [line for line in heard.heard if "no database is known" not in line]
-
-
 def test_it_is_moved_on_to_the_node_that_was_asked_for_and_else_is_left_where_it_is(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -362,11 +361,11 @@ def test_it_is_moved_on_to_the_node_that_was_asked_for_and_else_is_left_where_it
     leader, _ = carry_out_somewhere(planned, target, heard)
     assert leads(leader)
     assert leader not in (planned.leader.address, planned.next_leader.address)
-    assert retries(heard) == []
+    assert heard.heard == []
     planned = misled(cluster)
     carry_out_there(planned, target, heard)
     assert leads(planned.next_leader.address)
-    assert [line.rpartition("; ")[2] for line in retries(heard)] == ["trying again"]
+    assert [line.rpartition("; ")[2] for line in heard.heard] == ["trying again"]
 
 
 @pytest.mark.parametrize("carry", [carry_out_somewhere, carry_out_there])
@@ -383,7 +382,7 @@ def test_the_time_without_a_leader_is_that_of_all_attempts(
 
     monkeypatch.setattr("dqshell.cluster.leadership.transfer.hand_over", taken_back)
     _, gap = carry(planned, Target(cluster.addresses, Network()), heard)
-    assert len(retries(heard)) == 1
+    assert len(heard.heard) == 1
     assert gap is not None
     assert gap > 2000
 

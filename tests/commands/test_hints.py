@@ -45,13 +45,15 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("tools.history.selection.warning_if_later", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given
-    ("cluster.membership.change._StepRunner._check_quorum", "--no-proof"),  # only `drain --strict` needs the check
     ("monitoring.examination._NOT_PROVEN", "--prove"),  # only `report` shows these, too, and names `health`
     ("monitoring.examination._NOT_WRITTEN", "--write"),
     ("monitoring.examination._OPTIONAL_TESTS", "--prove"),  # only `health` shows these
     ("monitoring.examination._OPTIONAL_TESTS", "--write"),
     ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
-    ("cluster.maintenance.catch_up_check.how_to_check", "--write"),  # likewise
+    ("cluster.maintenance.catch_up_check.not_checked", "--write"),  # likewise
+    ("cluster.leadership.old_leader.Obstacle.refusal", "--unsafe"),  # they look at the options of the command
+    ("cluster.leadership.old_leader.no_database", "--database"),
+    ("cluster.membership.quorum_check.check_by_elections", "--strict"),  # only `drain --strict` plans that step
 }
 
 

@@ -222,9 +222,9 @@ def test_the_advice_of_a_class_has_the_options_but_not_in_the_library(cluster: S
     with Session(cluster.addresses, database, create=True) as session:
         session.run("BEGIN IMMEDIATE")
         done = within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)", "--busy-timeout", "0")
-    assert printed(done, "transfer") == ["transfer", "-s", cluster.addresses[0]]
+    assert printed(done, "transfer") == ["transfer", "--unsafe", "-s", cluster.addresses[0]]
     assert within(*printed(done, "transfer"), "--dry-run").code == 0
-    assert "use `dqshell transfer`" in Busy("locked").advice
+    assert "use `dqshell transfer --unsafe`" in Busy("locked").advice
 
 
 def test_advice_follows_the_session_to_another_cluster(cluster: Sandbox, database: str, free_port: int) -> None:

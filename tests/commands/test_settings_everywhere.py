@@ -409,14 +409,14 @@ def test_the_json_of_health_tells_whether_the_write_succeeded(site: Site, monkey
 
     def write_field(*words: str) -> object:
         [row] = json.loads(within("-s", f"dqlite://{site.servers}?busy_timeout=0", "health", "-fjson", *words).stdout)
-        assert row.popitem() == ("local_write", None)
-        return row.popitem()
+        assert list(row)[-3:] == ["write_succeeded", "local_write", "caught_up"]
+        return row["write_succeeded"], row["local_write"], row["caught_up"]
 
-    assert write_field() == ("write_succeeded", None)
-    assert write_field("--write", "d") == ("write_succeeded", True)
+    assert write_field() == (None, None, None)
+    assert write_field("--write", "d") == (True, None, dict.fromkeys(site.addresses, True))
     with Session(site.addresses, "d") as writer:
         writer.run("BEGIN IMMEDIATE")
-        assert write_field("--write", "d") == ("write_succeeded", False)
+        assert write_field("--write", "d") == (False, None, None)
         writer.run("ROLLBACK")
     as_csv = within("-s", site.servers, "health", "--write", "d", "-f", "csv", "-H").stdout
     assert next(csv.DictReader(as_csv.splitlines()))["write_succeeded"] == "yes"

@@ -151,7 +151,8 @@ def test_a_restore_may_block_writes_and_the_advised_command_tells(machine):
         done = machine.dqshell(*words)
     assert (done.code, done.stdout) == (6, Facts("has blocked all writes", "unfinished restore")), done
     assert "whether the restore blocks" not in done.stdout
-    assert "`dqshell transfer --away-from " in done.stdout or "Do not transfer" in done.stdout
+    option = " --unsafe" if server_version() >= (1, 18, 3) else ""
+    assert f"`dqshell transfer{option} --away-from " in done.stdout or "Do not transfer" in done.stdout
 
 
 @pytest.fixture

@@ -69,8 +69,11 @@ def answer_yes(
     """
     values = {**world.addresses, "ID": str(world.id_of("F"))}
     words = [values.get(word, word) for word in line.split()]
+    variables = {**SETTLED, "TERM": "dumb"}
     if at_prompt:
         words = ["db", "-e", "SELECT 1", "-e", f".{' '.join(words)}"]
+    else:
+        variables["DQSHELL_DATABASE"] = "db"
     stdout, stderr = StringIO(), _Screen(world, on_text)
     asked_at = []
 
@@ -79,7 +82,7 @@ def answer_yes(
         meanwhile()
 
     servers = ",".join(world.addresses[letter] for letter in "ABC")
-    environment = Environment(_Keyboard(wait), stdout, stderr, {**SETTLED, "TERM": "dumb"})
+    environment = Environment(_Keyboard(wait), stdout, stderr, variables)
     code = run(["-v", "-s", servers, *words], environment)
     assert len(asked_at) <= 1, stderr.getvalue()
 

@@ -225,7 +225,7 @@ def check_that_it_was_approved(scene: Scene, talk: Talk, planned_for: State, at_
 
 def check_the_result(talk: Talk, at_answer: State, end: State) -> None:
     quorum = len(end.voters) // 2 + 1
-    for group in re.findall(r"check passed: (.*?) can commit", talk.said):
+    for group in re.findall(r"made ([^;]*?) the leader in turn", talk.said):
         proven = set(re.findall(r"<(\w)>", group))
         assert len(proven & end.voters & end.alive) >= quorum, talk
     for letter in re.findall(r"<(\w)> is drained", talk.said):

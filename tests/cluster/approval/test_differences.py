@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster.leadership.quorum_check import with_check
+from dqshell.cluster.membership.quorum_check import with_roll_calls
 from dqshell.cluster.planning.approval import Approval, ApprovalLapsed
 from dqshell.cluster.planning.differences import signs_of_another_cluster
 from dqshell.cluster.planning.plan import drain
@@ -16,9 +16,7 @@ from tests.cluster.views import Cluster
 def drain_in_an_application() -> Approval:
     """Node 3 keeps its vote in the plan, and the voters 1 and 2 are checked."""
     members = [one.changed(is_managed=True) for one in Cluster(VOTER, VOTER, VOTER, STANDBY, SPARE).view.members()]
-    plan = with_check(drain(members, members[2]), members[2])
-    assert plan is not None
-    return Approval(plan)
+    return Approval(with_roll_calls(drain(members, members[2]), members[2]))
 
 
 @pytest.mark.parametrize(

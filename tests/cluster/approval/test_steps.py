@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from dqshell.cluster.readiness import roll_call
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors.classes import Cancelled
 from dqshell.wire import messages
@@ -28,6 +29,11 @@ def just_before(world, kind, event, skipped=0):
                 event()
 
     world.before_request = on_request
+
+
+def after_the_roll_call(monkeypatch, event):
+    call_roll = roll_call.call_roll
+    monkeypatch.setattr(roll_call, "call_roll", lambda *arguments: (call_roll(*arguments), event())[0])
 
 
 @pytest.fixture
@@ -82,10 +88,10 @@ def test_a_dead_voter_is_not_removed_if_a_live_one_has_lost_its_vote(simulated):
 
 def test_a_later_step_is_not_done_after_a_change_of_the_voters(simulated):
     join = once_after("done after", lambda: simulated.add("F", VOTER))
-    talk = answer_yes(simulated, "remove B --yes", on_text=join)
+    talk = answer_yes(simulated, "remove A --yes", on_text=join)
     assert (talk.code, talk.said) == (
         1,
-        Facts("<F> has joined as a voter", "done before: passed the quorum check", "not done: removing"),
+        Facts("<F> has joined as a voter", "done before: moved the leadership", "not done: removing"),
     )
     assert simulated.state().voters == set("ABCF")
 
@@ -130,9 +136,10 @@ def test_a_spare_that_keeps_running_does_not_hide_that_all_voters_were_replaced(
     assert (talk.code, talk.said, "B" in simulated.state().voters) == (7, Facts("rebuilt"), True)
 
 
-def test_a_drain_names_the_voter_that_has_died_after_its_check(three):
-    talk = answer_yes(three, "drain B --yes", on_text=once_after("check passed", lambda: three.kill("C")))
-    assert (talk.code, talk.said) == (1, Facts("must not go down", "<C> does not answer"))
+def test_a_drain_names_the_voter_that_has_died_after_its_check(three, monkeypatch):
+    after_the_roll_call(monkeypatch, lambda: three.kill("C"))
+    talk = answer_yes(three, "drain B --yes")
+    assert (talk.code, talk.said, three.state().drained) == (7, Facts("must not go down", "<C> does not answer"), set())
 
 
 def test_a_transfer_without_a_name_and_with_yes_takes_a_voter_that_is_left(simulated, monkeypatch):
@@ -141,7 +148,7 @@ def test_a_transfer_without_a_name_and_with_yes_takes_a_voter_that_is_left(simul
     assert (talk.code, simulated.leader()) == (0, "C")
 
 
-@pytest.mark.parametrize("line", ["transfer C", "drain B", "remove B", "health --prove"])
+@pytest.mark.parametrize("line", ["transfer C", "drain B --strict", "remove A", "health --prove"])
 @pytest.mark.parametrize(("happening", "fact"), [("kill", "<C> does not answer"), ("remove", "<C> is no longer a")])
 def test_a_voter_that_is_lost_during_a_transfer_is_not_blamed_on_the_network(three, line, happening, fact):
     just_before(three, messages.Transfer, lambda: getattr(three, happening)("C"))
@@ -149,7 +156,7 @@ def test_a_voter_that_is_lost_during_a_transfer_is_not_blamed_on_the_network(thr
     assert talk.code != 0
     assert talk.said == Facts(fact)
     assert not any(word in talk.said for word in ("network", "firewall", "gets no messages", "bug")), talk
-    assert "B" in three.state().voters - three.state().drained
+    assert three.state().voters - three.state().drained >= {"A", "B"}
 
 
 def test_a_spare_that_is_removed_during_its_promotion_is_named_as_the_cause(simulated):
@@ -159,7 +166,7 @@ def test_a_spare_that_is_removed_during_its_promotion_is_named_as_the_cause(simu
     assert talk.said == Facts("<D> is no longer a member")
 
 
-def test_the_quorum_check_gives_the_leadership_to_no_node_that_was_drained_during_it(simulated):
+def test_a_strict_drain_gives_the_leadership_to_no_node_that_was_drained_during_it(simulated):
     simulated.assign("D", VOTER)
     simulated.assign("E", VOTER)
     led = []
@@ -173,8 +180,8 @@ def test_the_quorum_check_gives_the_leadership_to_no_node_that_was_drained_durin
                     simulated.drain(letter)
 
     simulated.before_request = drain_the_others
-    talk = answer_yes(simulated, "remove B --yes")
-    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "may have moved the leadership"), 1)
+    talk = answer_yes(simulated, "drain B --strict --yes")
+    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "leadership has moved"), 1)
 
 
 def test_a_result_tells_the_role_that_was_seen_afterwards(simulated):
@@ -183,9 +190,16 @@ def test_a_result_tells_the_role_that_was_seen_afterwards(simulated):
     assert (talk.code, talk.said) == (0, Facts("no longer holds", "<D> was changed from a stand-by to a spare"))
 
 
-def test_a_drained_node_cannot_go_down_if_a_voter_has_joined_after_the_check(three):
-    talk = answer_yes(three, "drain B --yes", on_text=once_after("check passed", lambda: three.add("F", VOTER)))
-    assert (talk.code, talk.said) == (1, Facts("must not go down", "<F> has joined as a voter"))
+def test_a_drained_node_cannot_go_down_if_a_voter_has_joined_after_the_check(three, monkeypatch):
+    after_the_roll_call(monkeypatch, lambda: three.add("F", VOTER))
+    talk = answer_yes(three, "drain B --yes")
+    assert (talk.code, talk.said) == (7, Facts("must not go down", "<F> has joined as a voter"))
+
+
+def test_a_voter_is_not_removed_if_another_one_has_died_after_the_check(three, monkeypatch):
+    after_the_roll_call(monkeypatch, lambda: three.kill("C"))
+    talk = answer_yes(three, "remove B --yes")
+    assert (talk.code, talk.said, three.state().voters) == (7, Facts("<C> does not answer"), set("ABC"))
 
 
 def test_undrain_leaves_the_marker_that_somebody_else_has_set_meanwhile(simulated):

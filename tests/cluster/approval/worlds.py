@@ -1,6 +1,7 @@
 """A cluster that a bare client changes and examines, on simulated or real nodes.
 
-Its nodes have letters. A, B and C are voters, and A leads. D and E are spares. F runs, but is no member.
+Its nodes have letters. A, B and C are voters, and A leads. D and E are spares. F runs, but is no member. The
+database "db" exists, so that a handover has a write lock to take.
 """
 
 from __future__ import annotations
@@ -170,6 +171,9 @@ class RealWorld(World):
         self.addresses = dict(zip(LETTERS, self._sandbox.addresses, strict=True))
         self.remove("F")
         self.lead("A")
+        with self.connect("A") as connection:
+            connection.open("db")
+            connection.exec("CREATE TABLE known (a)")
 
     def close(self) -> None:
         self._sandbox.down()

@@ -41,6 +41,7 @@ from tests.facts import Facts
 
 TEST_WRITE = "dqshell health --write db"
 TRANSFER = f"dqshell transfer --away-from {N1}"
+TRANSFER_DESPITE_LOCK = f"dqshell transfer --unsafe --away-from {N1}"
 
 
 @pytest.mark.parametrize(("script", "sql"), [([], INSERT), (["BEGIN", INSERT], "COMMIT")])
@@ -62,7 +63,7 @@ def test_a_write_that_may_still_arrive_needs_a_transfer_before_the_test_write(
     ("kind", "script", "sql", "steps"),
     [
         (NEWEST, [], INSERT, [TEST_WRITE, TRANSFER, TEST_WRITE]),
-        (NEWEST, ["BEGIN", INSERT], "COMMIT", [TRANSFER, TEST_WRITE]),
+        (NEWEST, ["BEGIN", INSERT], "COMMIT", [TRANSFER_DESPITE_LOCK, TEST_WRITE]),
         (V1_18_2, [], INSERT, [TEST_WRITE]),
         (V1_18_1, [], INSERT, [TRANSFER, TEST_WRITE]),
     ],

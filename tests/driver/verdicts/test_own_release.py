@@ -38,7 +38,7 @@ def test_the_lock_of_a_plain_connection_has_the_advice_for_its_release(sim, kind
             take_write_lock(leader, 0)
     advice = caught.value.advice
     assert (advice.count("dqshell transfer"), advice.count(f"restart {N1}")) == (transfers, restarts)
-    assert "1.18" not in advice
+    assert ("--unsafe" in advice, "1.18" in advice) == (kind is NEWEST, False)
 
 
 @pytest.mark.parametrize(("kind", "may_be_a_transaction"), [(NEWEST, False), (V1_18_2, True), (None, True)], ids=str)
