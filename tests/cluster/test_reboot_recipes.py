@@ -14,6 +14,7 @@ from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.driver import Connection
 from tests.aftermath.check import check
 from tests.cli.program import within
+from tests.cluster.known import allowing_checks
 from tests.config import machines
 from tests.conftest import ROOT, STEADY_LATENCY_MS, running_sandbox
 from tests.facts import Facts
@@ -76,11 +77,27 @@ def test_the_unit_hands_over_only_on_the_machine_that_leads(microk8s):
     unit, instance = re.fullmatch(r"systemctl enable --now (.+@)(.+)\.service\n", first.run(enable).stdout).groups()
     at_start, at_shutdown = map(shlex.join, commands(UNITS / f"{unit}.service", instance))
     assert first.run(at_start).returncode == 0
+    assert first.run("dqshell -C microk8s transfer --dry-run").returncode == 0  # as the guide advises
     assert second.run(at_shutdown).returncode == 0
     assert leader_by(cluster, 1) == cluster.addresses[0]
     assert first.run(at_shutdown).returncode == 0
     cluster.stop(1)
     assert leader_by(cluster, 2) in cluster.addresses[1:]
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_the_unit_gives_up_in_time_without_the_write_lock(microk8s):
+    cluster, (first, _, _) = microk8s
+    unit = UNITS / "dqshell-handover@.service"
+    _, at_shutdown = commands(unit, "microk8s")
+    [limit] = re.findall(r"(?m)^TimeoutStopSec=(\d+)$", unit.read_text())
+    with cluster.network.connect(cluster.addresses[0]) as writer:
+        writer.open("k8s")
+        writer.exec("BEGIN IMMEDIATE")
+        done = first.run(shlex.join(["timeout", limit, *at_shutdown]))
+        assert (done.returncode, done.stderr) == (7, Facts("write lock", "k8s"))
+        writer.exec("INSERT INTO kine VALUES (1); COMMIT")
+    assert leader_by(cluster, 1) == cluster.addresses[0]
 
 
 def test_machines_that_ask_together_reboot_one_at_a_time(microk8s):
@@ -119,11 +136,11 @@ def weights(addresses):
     return found
 
 
-def test_a_strict_drain_refuses_what_a_plain_one_only_mentions(fresh_cluster):
-    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
+def test_a_strict_drain_needs_consent_and_a_voter_that_is_surely_back(fresh_cluster):
+    cluster = allowing_checks(fresh_cluster(latency_ms=STEADY_LATENCY_MS))
     first, second, third = cluster.addresses
-    done = within("-s", first, "drain", "--strict", second)  # without --yes, there is no quorum check
-    assert (done.code, done.stderr) == (7, Facts("must not go down", "not proven"))
+    done = within("-s", first, "drain", "--strict", second)  # its elections need consent
+    assert (done.code, done.stderr) == (7, Facts("--yes"))
     assert within("-s", first, "drain", "--strict", "--force", second).code == 2
     assert weights(cluster.addresses) == [0, 0, 0]
 

@@ -41,7 +41,7 @@ def test_a_reboot(desk):
     desk.check("drain-dry-run-refused", f"dqshell drain --dry-run {C}")
     desk.check("undrain-dry-run-early", f"dqshell undrain --dry-run {A}")
     desk.prepare("dqshell sandbox start 1")
-    desk.check("undrain", f"dqshell undrain {A}", "y")
+    desk.check("undrain", f"dqshell undrain {A}")
 
 
 def test_a_dead_node(desk):

@@ -22,7 +22,7 @@ from tests.conftest import STEADY_LATENCY_MS, server_version
 from tests.driver.proxy import Wire, through
 from tests.facts import Facts
 
-LOCK, WRITE, CREATE, WEIGHT, ROLE, LEADERSHIP, COPY = Action
+LOCK, WRITE, CREATE, WEIGHT, ROLE, ROLL_CALL, LEADERSHIP, COPY = Action
 
 whole_names = pytest.mark.servers(since="1.15")  # older ones need a copy to show which database a name opens
 
@@ -64,6 +64,16 @@ def requests_in(data: bytes) -> Iterator[tuple[int, bytes]]:
 
 def text_of(body: bytes) -> str:
     return body.partition(b"\0")[0].decode()
+
+
+def all_actions(requests: list[tuple[int, bytes]]) -> Iterator[Action]:
+    """The body of a change of the members begins with the member's id."""
+    spares = {body[:8] for kind, body in requests if kind == client.ADD and text_of(body[8:]) == "127.0.0.1:1"}
+    for kind, body in requests:
+        if kind in (client.ADD, client.REMOVE) and body[:8] in spares:
+            yield ROLL_CALL
+        else:
+            yield from actions_of(kind, body)
 
 
 def actions_of(kind: int, body: bytes) -> Iterator[Action]:
@@ -121,7 +131,7 @@ class Site:
         with pytest.MonkeyPatch.context() as patch, through(self.cluster.addresses):
             patch.setattr(Wire, "_pass", note)
             done = within(*self.words(line), stdin=stdin, **self.variables | variables)
-        return done, [one for data in sent.values() for request in requests_in(data) for one in actions_of(*request)]
+        return done, list(all_actions([request for data in sent.values() for request in requests_in(bytes(data))]))
 
 
 @pytest.fixture(scope="module")
@@ -183,7 +193,9 @@ def test_a_command_does_only_what_it_has_declared(name: str, site: Site, tmp_pat
         ("-e '.dump model'", set()),
         pytest.param(f"restore --dry-run --force {{files}}/shop.db {DATABASE}", set(), marks=whole_names),
         ("compare", {COPY}),
-        ("health --write", {LOCK, WRITE}),
+        ("health --write", {LOCK, WRITE, ROLL_CALL}),
+        ("health --write -q", {LOCK, WRITE}),
+        ("drain {follower} --yes", {ROLL_CALL, WEIGHT}),
         ("weight {follower} 2", {WEIGHT}),
         ("assign {leader} standby --yes --force", {LOCK, LEADERSHIP, ROLE}),
     ],
@@ -259,7 +271,9 @@ def test_the_manual_and_the_help_show_what_is_declared() -> None:
             actions = {action for action, cell in zip(Action, cells, strict=True) if cell.strip() == "yes"}
             shown |= dict.fromkeys(re.findall("`(.+?)`", names), actions)
     assert shown == FOOTPRINTS, "run ./dev man"
-    assert "With --write, it may take the write lock and write." in " ".join(within("health", "-h").stdout.split())
+    assert "With --prove, it may take the write lock and move the leadership." in " ".join(
+        within("health", "-h").stdout.split()
+    )
 
 
 def test_the_manual_accounts_for_each_command_that_is_not_in_its_table() -> None:
