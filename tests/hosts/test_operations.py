@@ -75,13 +75,13 @@ def wait_until_reset(leader: Host, returned: Host) -> None:
 def test_a_drained_machine_can_go_down(shop: Shop) -> None:
     one, two, three = shop.hosts
     assert follow(shop, two, "dqshell nodes").out.count("|voter|") == 3
-    assert "can go down" in follow(shop, two, "dqshell drain --yes").out
+    assert "can go down" in follow(shop, two, "dqshell drain --yes 127.0.0.1").out
     one.cut_power()
     shop.check(two, three)
     power_on(one)
     wait_until_reset(shop.leader(), one)
     follow(shop, two, "-q undrain --yes")
-    confirm(shop, two, "undrain NODE library", {"NODE": one.ip, "library": shop.database})
+    follow(shop, two, "health --write library", {"library": shop.database})
 
     follow(shop, two, "transfer --yes")
     assert shop.leader() is three
