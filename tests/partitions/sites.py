@@ -3,7 +3,7 @@
 with running_site() as site:          # from here on, this thread and all that it starts run on the client's machine
     leader, b, c = site.by_role()
     site.mute(c)
-    done = dqshell("-s", site.servers, "drain", b.address, "--yes")
+    done = dqshell("-s", site.servers, "drain", "--strict", b.address, "--yes")
     site.stop(b.number)
     assert site.can_write()
 """
@@ -36,6 +36,7 @@ CLIENT = f"{NETWORK}.100"
 REFEREE = f"{NETWORK}.101"  # a machine that no fault touches
 
 LATENCY_MS = 100  # elections after 1.5 s
+DEFAULT_TIMING = 0  # as `latency_ms`: heartbeats every 0.5 s, and elections after 3 s
 
 
 def host(node: SandboxNode) -> str:

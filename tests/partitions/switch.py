@@ -11,7 +11,8 @@ import os
 import shutil
 import socket
 import subprocess
-from contextlib import contextmanager
+import threading
+from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -25,6 +26,7 @@ _PATH = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"
 _ESTABLISHED = "01"  # in /proc/net/tcp
 
 SLOW = 20_000  # bytes a second on a slow link
+DELAY = 0.35  # seconds for each packet on a congested link
 LARGE = 600  # bytes; longer packets are large
 
 _libc = ctypes.CDLL(None, use_errno=True)
@@ -139,6 +141,38 @@ class Switch:
     def slow(self, source: str, target: str) -> None:
         """Limit what `source` sends to `target` to `slow_rate` bytes a second."""
         self.rule(f"{_between(source, target)} meta priority set 1:1")
+
+    @contextmanager
+    def congested(self, source: str, target: str) -> Iterator[None]:
+        """Delay what `source` sends to `target` by about DELAY seconds, and lose nothing. The link stays `slow`.
+
+        Not every kernel has netem, so the link's queue is kept filled with a fixed number of other packets.
+        """
+        self.slow(source, target)
+        with self.machines[source].entered():
+            near = socket.socket(type=socket.SOCK_DGRAM)
+        with self.machines[target].entered():
+            far = socket.socket(type=socket.SOCK_DGRAM)
+        packet, ended = bytes(1400), threading.Event()
+
+        def refill() -> None:
+            while not ended.is_set():
+                with suppress(TimeoutError):
+                    near.send(far.recv(len(packet)))
+
+        with near, far:
+            far.bind((target, 0))
+            far.settimeout(DELAY)
+            near.connect(far.getsockname())
+            for _ in range(round(DELAY * self._slow_rate / len(packet))):
+                near.send(packet)
+            thread = threading.Thread(target=refill)
+            thread.start()
+            try:
+                yield
+            finally:
+                ended.set()
+                thread.join()
 
     def drop_large(self, source: str, target: str) -> None:
         """Drop the large packets that `source` sends to `target`, as a link with a wrong MTU does."""

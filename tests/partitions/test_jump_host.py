@@ -86,7 +86,7 @@ def test_the_printed_ssh_and_via_administer_the_cluster(site: Site, ssh: Ssh, tm
     state = {"XDG_STATE_HOME": str(tmp_path)}
     assert dqshell(*first[:2], *via, "library", "CREATE TABLE t (n); SELECT 7").stdout == "7\n"
     assert dqshell(*first[:2], *via, "health").code == ExitCode.OK
-    drained = dqshell(*via, "drain", "--yes", leader.address, **state)
+    drained = dqshell(*via, "drain", "--yes", "--database", "library", leader.address, **state)
     assert "can go down" in drained.stdout, drained
     site.kill(leader.number)
     assert dqshell(*via, "library", "INSERT INTO t VALUES (1)").code == ExitCode.OK

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import signal
 import time
 from collections.abc import Callable, Iterator
@@ -21,6 +22,7 @@ from tests.cli.program import COUNTING, Running, dqshell
 from tests.driver.nodes import Notices
 from tests.facts import Facts
 from tests.partitions.sites import CLIENT, Site, host, until
+from tests.screens.commands import command_in
 
 pytestmark = pytest.mark.slow
 
@@ -115,8 +117,8 @@ def test_after_the_advised_transfer_a_write_in_a_proxy_is_refused(site: Site) ->
     leader = prepared(site).by_role()[0]
     with site.as_referee(), site.network.connect(leader.address) as proxy:
         proxy.open(DB)
-        assert dqshell("-s", site.servers, "transfer", "--yes").code == 0
-        assert dqshell("-s", site.servers, "transfer", "--yes", leader.address).code == 0
+        assert dqshell("-s", site.servers, "transfer", "--yes", "--database", DB).code == 0
+        assert dqshell("-s", site.servers, "transfer", "--yes", "--database", DB, leader.address).code == 0
         with pytest.raises(NotApplied):
             proxy.exec("INSERT INTO t VALUES (1)")
     assert judged(site, "SELECT n FROM t") == []
@@ -276,8 +278,10 @@ def test_our_own_lost_connection_is_named_and_a_transfer_ends_it(site: Site, tmp
         run.say("INSERT INTO t VALUES (1);\n")
         done = run.finish()
     assert (done.code, done.stderr) == (ExitCode.NOT_APPLIED, Facts("locked", "dqshell transfer"))
-    assert dqshell(*write, **state).stderr == Facts("our own connection", "dqshell transfer")
-    assert dqshell("-s", site.servers, "transfer", "--yes").code == 0
+    hint = dqshell(*write, **state).stderr
+    assert hint == Facts("our own connection", "dqshell transfer")
+    moved = dqshell(*shlex.split(command_in(hint, "transfer"))[1:], "--yes", **state)
+    assert moved.code == 0, moved
     assert dqshell(*write, **state).code == 0
     assert judged(site, "SELECT n FROM t") == [(2,)]
 

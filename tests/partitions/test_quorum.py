@@ -1,6 +1,9 @@
 """What is said about the cluster is true on a network that loses packets.
 
 L leads, B and C follow. After each "can go down", the node is killed, and a write must succeed.
+
+A mute node gets the leader's messages, but its answers are lost. The roll call finds that from the node's restart or
+the next election on, by the rhythm of dqlite's default heartbeats. Before that, only elections find it.
 """
 
 from __future__ import annotations
@@ -12,9 +15,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.cli.program import within
+from tests.cluster.known import allowing_checks
+from tests.cluster.reboots import restart, term_of
 from tests.conftest import server_version
 from tests.facts import Facts
-from tests.partitions.sites import until
+from tests.partitions.sites import DEFAULT_TIMING, host, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,6 +37,24 @@ def _own_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
 
+@pytest.fixture
+def new_site(new_site: Callable[..., Site]) -> Callable[..., Site]:
+    """Sites on which the leadership may be moved."""
+
+    def start(*arguments: int, **options: int) -> Site:
+        site = new_site(*arguments, **options)
+        allowing_checks(site)
+        return site
+
+    return start
+
+
+def restart_mute(site: Site, node: SandboxNode) -> None:
+    site.mute(node)
+    restart(site, node.address)
+    until(lambda: site.named_leader(node), "it to hear the leader")
+
+
 def run(site: Site, *arguments: str) -> Finished:
     return within("-s", site.servers, *arguments)
 
@@ -40,8 +63,8 @@ def roles(site: Site) -> list[str]:
     return [row["role"] for row in json.loads(run(site, "nodes", "-f", "json").stdout)]
 
 
-def check_that_it_can_go(site: Site, node: SandboxNode) -> None:
-    done = run(site, "drain", "--yes", node.address)
+def check_that_it_can_go(site: Site, node: SandboxNode, *options: str) -> None:
+    done = run(site, "drain", "--yes", node.address, *options)
     assert (done.code, done.stdout) == (0, Facts(node.address, "can go down")), done
     site.kill(node.number)
     assert site.can_write()
@@ -53,6 +76,8 @@ def check_refusal(site: Site, *words: str) -> Finished:
     assert (done.code, done.stdout) == (7, ""), done
     assert roles(site) == before
     assert "drained" not in run(site, "health", "--wait", "0").stdout
+    with site.as_referee(), site.network.connect(site.by_role()[0].address) as connection:
+        assert sorted(server.address for server in connection.all_servers()) == site.addresses
     assert site.can_write()
     return done
 
@@ -92,12 +117,39 @@ def test_a_leader_that_has_just_fallen_mute_proves_nothing(site: Site) -> None:
     assert (done.code, done.stdout) == (7, ""), done
 
 
-@pytest.mark.parametrize("words", [["drain"], pytest.param(["remove"], marks=pytest.mark.slow)])
-def test_a_mute_voter_is_found_before_another_one_goes(site: Site, words: list[str]) -> None:
+@pytest.mark.timing
+@pytest.mark.parametrize("since", ["restart", pytest.param("election", marks=pytest.mark.slow)])
+def test_the_roll_call_finds_a_voter_that_has_been_mute_since(new_site: Callable[..., Site], since: str) -> None:
+    site = new_site(latency_ms=DEFAULT_TIMING)
+    leader, b, c = site.by_role()
+    if since == "restart":
+        restart_mute(site, c)
+    else:
+        site.mute(c)
+        assert run(site, "transfer", "--yes", b.address).code == 0
+        leader, b = b, leader
+    term = term_of(site)
+    done = check_refusal(site, "drain" if since == "restart" else "remove", b.address)
+    assert done.stderr == Facts(f"without {b.address}", f"{c.address} gets the leader's", "are lost", "firewalls")
+    assert term_of(site) == term
+
+
+@pytest.mark.slow
+@pytest.mark.timing
+def test_a_voter_on_a_slow_line_is_not_taken_for_mute(new_site: Callable[..., Site]) -> None:
+    site = new_site(latency_ms=DEFAULT_TIMING)
+    leader, b, c = site.by_role()
+    with site.switch.congested(host(leader), host(c)):
+        for _ in range(2):  # without --wait 0, a false alarm would only repeat the call
+            assert run(site, "drain", "--yes", b.address, "--wait", "0").code == 0
+        check_that_it_can_go(site, b, "--wait", "0")
+
+
+def test_a_strict_drain_finds_a_running_voter_that_has_fallen_mute(site: Site) -> None:
     _, b, c = site.by_role()
     site.mute(c)
-    done = check_refusal(site, *words, b.address)
-    assert done.stderr == Facts("not proven", f"{c.address} could not take the leadership", "firewalls", "lags")
+    done = check_refusal(site, "drain", "--strict", b.address)
+    assert done.stderr == Facts(f"without {b.address}", f"{c.address} could not take the leadership", "firewalls")
 
 
 @pytest.mark.slow
@@ -105,10 +157,14 @@ def test_a_lagging_voter_is_found_until_it_has_caught_up(site: Site) -> None:
     leader, b, c = site.by_role()
     site.slow(c)
     site.fill("library")
-    check_refusal(site, "assign", b.address, "standby")
+    term = term_of(site)
+    for words in ["assign", b.address, "standby"], ["drain", leader.address]:
+        assert check_refusal(site, *words).stderr == Facts(f"{c.address} has not stored")
+    done = run(site, "health", "--write", "library", "-f", "json", *SOON)
+    caught_up = {leader.address: True, b.address: True, c.address: False}
+    assert (done.code, json.loads(done.stdout)[0]["caught_up"], term_of(site)) == (6, caught_up, term), done
     site.heal()
-    until(lambda: run(site, "health", "--prove", "--yes").code == 0, "C to catch up")
-    check_that_it_can_go(site, leader)
+    check_that_it_can_go(site, leader, "--wait", "60")
 
 
 @pytest.mark.slow
@@ -118,14 +174,13 @@ def test_the_leader_stays_if_the_others_cannot_reach_each_other(site: Site) -> N
     site.deafen(b, c)
     assert run(site, "health").code == 0
     done = run(site, "drain", "--yes", leader.address)
-    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("not proven", "gets no messages from")), done
+    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("got no messages from")), done
     check_that_all_hear_the_leader(site, done)
     assert site.can_write()
 
 
 @pytest.mark.slow
 def test_the_leadership_returns_if_a_follower_cannot_hear_the_next_leader(new_site: Callable[..., Site]) -> None:
-    """With a spare to take the vote, the drain has a plain transfer, and no quorum check."""
     site = new_site(spares=1)
     leader, b, c, _ = site.by_role()
     site.deafen(b, c)
@@ -155,21 +210,21 @@ def test_a_drain_stops_after_two_lost_elections(new_site: Callable[..., Site], v
 
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("place", [0, 1])
-def test_a_sound_cluster_is_proven(site: Site, place: int) -> None:
-    check_that_it_can_go(site, site.by_role()[place])
+def test_a_sound_cluster_passes_a_strict_drain(site: Site, place: int) -> None:
+    check_that_it_can_go(site, site.by_role()[place], "--strict")
 
 
 @pytest.mark.slow
+@pytest.mark.timing
 def test_of_five_voters_one_may_be_mute_but_not_two(new_site: Callable[..., Site]) -> None:
-    site = new_site(5)
+    site = new_site(5, latency_ms=DEFAULT_TIMING)
     _, mute, other, _, node = site.by_role()
-    site.mute(mute)
-    site.mute(other)
-    check_refusal(site, "drain", node.address)
-    site.heal()
-    until(lambda: run(site, "health").code == 0, "all to follow")
-    site.mute(mute)
-    check_that_it_can_go(site, other)  # its connections may need some more seconds to recover
+    restart_mute(site, mute)
+    assert run(site, "drain", "--yes", node.address).stderr == Facts(mute.address, "are lost", "can commit without")
+    assert run(site, "undrain", "--yes", node.address).code == 0
+    restart(site, node.address)
+    restart_mute(site, other)
+    assert check_refusal(site, "drain", node.address).stderr == Facts(mute.address, other.address, "are lost")
 
 
 def test_a_spare_that_takes_the_vote_makes_up_for_a_mute_voter(new_site: Callable[..., Site]) -> None:
@@ -179,23 +234,15 @@ def test_a_spare_that_takes_the_vote_makes_up_for_a_mute_voter(new_site: Callabl
     check_that_it_can_go(site, b)
 
 
-def test_a_declined_proof_is_no_promise(site: Site) -> None:
-    leader, b, c = site.by_role()
-    site.mute(c)
-    for words in [], ["--yes", "--no-proof"]:
-        done = run(site, "drain", b.address, *words)
-        assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("drained", "not proven"), False)
-        assert json.loads(run(site, "drain", b.address, *words, "-f", "json").stdout)[0]["proven"] is False
-    assert site.by_role()[0] is leader
-
-
 @pytest.mark.slow
-def test_a_forced_drain_is_no_promise(site: Site) -> None:
-    leader, _, c = site.by_role()
-    site.mute(c)
-    done = run(site, "drain", "--yes", "--force", leader.address)
+@pytest.mark.parametrize("waiver", ["--no-proof", "--force"])
+def test_a_waived_check_is_no_promise(site: Site, waiver: str) -> None:
+    leader, b, c = site.by_role()
+    site.slow(c)
+    site.fill("library")
+    done = run(site, "drain", "--yes", waiver, b.address, *SOON)
     assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("drained", "not proven"), False), done
-    assert site.by_role()[0] is not leader
+    assert site.by_role()[0] is leader
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.limits import LIMIT
-from tests.partitions.switch import LARGE, SLOW, Switch, obstacle
+from tests.partitions.switch import DELAY, LARGE, SLOW, Switch, obstacle
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -95,3 +95,11 @@ def test_a_slow_link_delivers_late(switch: Switch) -> None:
         begun = time.monotonic()
         assert arrives(near, far, SLOW // 2, LIMIT)
         assert time.monotonic() - begun > 0.3
+
+
+def test_a_congested_link_delays_even_one_byte(switch: Switch) -> None:
+    with connected(switch, A, B) as (near, far), switch.congested(A, B):
+        assert arrives(near, far, 1, LIMIT)  # the first packets may pass in a burst
+        begun = time.monotonic()
+        assert arrives(near, far, 1, LIMIT)
+        assert time.monotonic() - begun > DELAY / 2
