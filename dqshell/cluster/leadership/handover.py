@@ -26,7 +26,6 @@ from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, identify, is_harmed_
 from ...errors import Abandoned, Error, OutcomeUnknown, Refused, TimedOut
 from ...errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, NoAnswer
 from ...shell_command import shell_command
-from ...system import clock
 from ...system.deadline import Deadline
 from ..planning.policy import Policy
 from ..status.elections_result import CHECK_THE_NETWORK, likely_causes
@@ -54,7 +53,6 @@ class TransferPlan:
 
     is_guarded  the user expects this leader, so the transfer is not tried again if the leader changes
     objection   why `next_leader` should not lead, such as "is evacuated"; "" if nothing speaks against it
-    took        the milliseconds that the leader took to report success; None until `hand_over` has that answer
     is_optional the leader stays in service, so it never hands over at a risk, not even with --unsafe
     """
 
@@ -63,7 +61,6 @@ class TransferPlan:
     next_leader: Node
     is_guarded: bool = False
     objection: str = ""
-    took: float | None = None
     is_optional: bool = False
 
     @property
@@ -148,7 +145,6 @@ def _request(
     """
     assert plan.next_leader.id is not None  # voters always have an id
     _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
-    begun = clock.monotonic()
     try:
         protection.transfer(connection, plan.next_leader.id, timeout)
     except OutcomeUnknown as error:
@@ -157,7 +153,6 @@ def _request(
             message = f"{plan.next_leader.address} cannot take the leadership, because it is no longer among the voters"
             raise Refused(message) from None
         return error
-    plan.took = (clock.monotonic() - begun) * 1000
     return None
 
 

@@ -11,12 +11,11 @@ them, the handover is "withheld": it is not requested. With --unsafe, a handover
 the node is marked for a restart first. A leader that is marked already hands over without the locks, because a new
 connection to a database may crash it (releases.DIES_OF_READERS).
 
-The request goes over the connection of a lock. A node does not notice that a connection has ended before it has
-answered, so that lock lasts until the node has stepped down, even if dqshell is killed.
+From 1.18.3 on, the locks last until the node has stepped down, even if dqshell is killed (see `WriteLocks.keep_busy`).
 
 On 1.18.2, our lock is a write transaction that would harm the node, too, so it must end before the next leader commits.
-We make the node end it: the request is followed by one that makes the node close that connection (`_HangUp`). Only one
-connection can do that, so nothing protects a second database that is getting writes.
+We make the node end it: the request goes over the connection of the lock, followed by one that makes the node close
+that connection (`_HangUp`). Only one connection can do that, so nothing protects a second database that gets writes.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ from typing import NamedTuple
 from ...driver import Connection, Listener, Network
 from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, how_to_mend, set_mark
-from ...driver.quirks.releases import Releases, is_harmed_by_transfers, needs_lock_for_handover
+from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, Releases, is_harmed_by_transfers, needs_lock_for_handover
 from ...errors.classes import DatabaseError, NotLeader, Refused, Unavailable
 from ...shell_command import shell_command, writer
 from ...wire import messages
@@ -78,23 +77,26 @@ class _HangUp(messages.Open):
 class Protection:
     """How a leader is protected during its handover.
 
-    lock     the connection of a lock, over which the request must go; None if there is none
+    locks    those that we hold; None if the release needs none, or the leader is marked for a restart
     warning  what the user must be told after the request, if the leader had to be marked for a restart; or ""
     """
 
     release: Releases
-    lock: Connection | None = None
+    locks: WriteLocks | None = None
     warning: str = ""
 
     def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
-        """Ask the leader to hand over to `server_id`. `connection` is used only if there is no `lock`.
+        """Ask the leader to hand over to `server_id`. On 1.18.2, the connection of the lock replaces `connection`.
 
         `foresee` sends two requests together, and `transfer` then only reads the first answer. The 0 beside each
         request is the version of its layout.
         """
-        if self.lock is not None and is_harmed_by_transfers(self.release):
-            self.lock.foresee((messages.Transfer(server_id), 0), (_HangUp(""), 0))
-        (self.lock or connection).transfer(server_id, timeout)
+        if self.locks is not None and not is_harmed_by_transfers(self.release):
+            self.locks.keep_busy()
+        elif self.locks is not None and self.locks.held:
+            [connection] = self.locks.held.values()
+            connection.foresee((messages.Transfer(server_id), 0), (_HangUp(""), 0))
+        connection.transfer(server_id, timeout)
 
 
 def no_database(policy: Policy) -> Obstacle:
@@ -115,7 +117,7 @@ def protecting(
     """
     leader, network = view.leader, target.network
     assert leader is not None
-    if is_optional and is_discarding():  # see releases.WAITS_FOR_STATEMENTS
+    if is_optional and release.may(WAITS_FOR_STATEMENTS) and is_discarding():
         raise TransferWithheld(
             "dqshell does not move the leadership, because the query that you interrupted is still running, and "
             f"{leader.address} might stop answering",
@@ -134,12 +136,11 @@ def protecting(
 
     goes_ahead = policy.unsafe and not is_optional
     databases = databases_to_lock(view, network, policy)
-    own = policy.own_locks.get(leader.address)  # while our own transaction is idle, no write is running there
-    with closing(WriteLocks(leader.address, [one for one in databases or () if one != own], network)) as locks:
+    with closing(WriteLocks(leader.address, databases or (), network)) as locks:
         obstacle: Obstacle | None
         if databases is None:
             obstacle = no_database(policy)
-        elif own and is_harmed_by_transfers(release):
+        elif leader.address == policy.own_writer:
             obstacle = Obstacle("your own transaction has written", "End it with COMMIT or ROLLBACK first.")
         else:
             seconds = _BRIEF_WAIT_SECONDS if goes_ahead else target.patience
@@ -157,7 +158,7 @@ def protecting(
         if obstacle is not None and not goes_ahead:
             raise obstacle.refusal(leader.address, is_optional)
         warning = "" if obstacle is None else _mark(leader.address, release, obstacle, network)
-        yield Protection(release, next(iter(locks.held.values()), None), warning)
+        yield Protection(release, locks, warning)
 
 
 def _take(locks: WriteLocks, seconds: float, listener: Listener) -> Obstacle | None:
@@ -201,7 +202,7 @@ def _between_writes(view: View, network: Network, listener: Listener, policy: Po
     """On the older releases, give running writes some seconds to end, so that they are not rolled back. Never fails."""
     assert view.leader is not None
     leader = view.leader.address
-    databases = [] if leader in policy.own_locks else known_databases(view, network, policy)
+    databases = [] if leader == policy.own_writer else known_databases(view, network, policy)
     with closing(WriteLocks(leader, databases, network)) as locks:
         with suppress(DatabaseError):
             if lacking := locks.take(_BRIEF_WAIT_SECONDS):

@@ -37,7 +37,7 @@ class Policy:
     database        the application's database according to the settings, which need not exist; or ""
     existing        the databases that may be opened (see known_databases.py); None until they are looked up
     all_databases   lists every database of the cluster that a node leads; returns None if it cannot, as is usual
-    own_locks       the database in which our own open transaction has written, by the address of its node
+    own_writer      the address of the node on which our own open transaction holds a write lock; or ""
     unsafe          hand over even without the write lock (--unsafe)
     awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
@@ -52,7 +52,7 @@ class Policy:
     database: str = ""
     existing: list[str] | None = None
     all_databases: Callable[[Node], list[str] | None] = lambda _leader: None
-    own_locks: dict[str, str] = field(default_factory=dict)
+    own_writer: str = ""
     unsafe: bool = False
     awaited: set[str] = field(default_factory=set)
     former_leaders: set[str] = field(default_factory=set)

@@ -476,8 +476,8 @@ class PromptCall(Call):
         from ...driver.sessions.transaction import Lock
 
         policy = super().policy()
-        if self._session.transaction.lock is Lock.WRITE and self._session.node and self.database:
-            policy.own_locks = {self._session.node: self.database}
+        if self._session.transaction.lock is Lock.WRITE:
+            policy.own_writer = self._session.node or ""
         if self.database and self._session.members and self._session.creation.is_settled:
             policy.existing = [self.database]  # the session has opened it, even if it is cut off now
             configured = self.chosen.text("database")
