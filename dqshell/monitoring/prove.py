@@ -1,4 +1,4 @@
-"""Run the quorum check for `health --prove`, after the user has agreed.
+"""Hold the elections of `health --prove`, after the user has agreed.
 
 A voter that answers us may still be unable to commit, for example if a firewall separates it from the other voters.
 Only a voter that a majority follows can become the leader, so passing the leadership to each voter in turn shows that.
@@ -7,7 +7,8 @@ Only a voter that a majority follows can become the leader, so passing the leade
 from __future__ import annotations
 
 from ..cluster.leadership import elections
-from ..cluster.leadership.transfer import consequence
+from ..cluster.leadership.old_leader import no_database
+from ..cluster.leadership.transfer import consequence, without_database
 from ..cluster.planning import drain_records
 from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
@@ -15,6 +16,7 @@ from ..cluster.planning.recheck import under_approval
 from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import View
+from ..output.console import Console
 from ..output.question import confirm_plan
 from .context import CommandContext
 
@@ -30,14 +32,22 @@ def prove_quorum(context: CommandContext, view: View) -> ElectionsResult:
     steps = [TransferStep(ids[address], address, ids[view.leader.address]) for address in next_leaders]
     approval = Approval(Plan(members, steps), was_asked=console.will_ask)
     with reusing_connections(target) as reusing:
+        if lacking := without_database(approval.plan.former_leaders, view, reusing.network, policy):
+            leader = view.leader.address
+            refusal = no_database(policy).refusal(lacking[0], is_optional=True)
+            return _reported(ElectionsResult({leader: set()}, leaders=[leader], withheld=refusal), console)
         if next_leaders:
             what_then = consequence(view.leader.address, target.network)
             question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
             confirm_plan(question, approval, view, console, reusing, policy)
         with under_approval(approval, reusing, console, policy):
             proof = elections.lead_in_turn(next_leaders, reusing, console, policy)
-    if proof.withheld is not None:
-        console.caveat(f"it is not proven that all voters can commit: {proof.withheld.reason}. {proof.withheld.advice}")
     if proof.has_moved:
         context.leadership_moved()
+    return _reported(proof, console)
+
+
+def _reported(proof: ElectionsResult, console: Console) -> ElectionsResult:
+    if proof.withheld is not None:
+        console.caveat(f"it is not proven that all voters can commit: {proof.withheld.reason}. {proof.withheld.advice}")
     return proof

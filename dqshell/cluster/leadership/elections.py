@@ -21,7 +21,7 @@ import logging
 from collections.abc import Sequence
 
 from ...driver import Listener, Network
-from ...errors import Abandoned, Error, Interrupted, NoLeader, TimedOut
+from ...errors import Abandoned, Error, Interrupted, NoLeader, Refused, TimedOut
 from ...errors.classes import LeaderElsewhere
 from ...system import clock
 from ..planning.approval import ApprovalLapsed
@@ -81,11 +81,15 @@ class _Round:
         self._probe_and_record()
         if self._policy.approval is not None:
             self._policy.approval.begin_transfers()
-        for address in voters:
-            self._move_to(address)
+        try:
+            for address in voters:
+                self._move_to(address)
+        except ApprovalLapsed as error:
+            raise error.amended(detail="the leadership may have moved") from None
         # Do not leave the cluster with a leader that reaches fewer voters than the first one.
         first = found.leaders[0]
-        if len(found.heard[found.leader]) < len(found.heard[first]) and self._view.find(first).is_online:
+        may_return = any(one.address == first for one in candidates(self._policy.members(self._view)))
+        if may_return and len(found.heard[found.leader]) < len(found.heard[first]):
             self._move_to(first)
         # A dead voter neither takes the leadership nor names a leader, which would otherwise be blamed on the network.
         for node in self._view.voters:
@@ -122,6 +126,8 @@ class _Round:
             if address not in found.failed:
                 raise
             raise error.amended(detail=f"{address} was not elected", advice=found.advice(address)) from None
+        if found.leader != address and found.withheld is None:
+            found.failed.setdefault(address, Refused("somebody else has moved the leadership", advice="Try again."))
 
     def _probe_and_record(self) -> None:
         """Ask the nodes again, and record the leader and the voters that follow it."""

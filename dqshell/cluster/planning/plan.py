@@ -169,7 +169,7 @@ class ElectionsStep(TransferStep):
 
     def __str__(self) -> str:
         return (
-            f"check that the other voters can commit without {self.node.address}: move the leadership to "
+            f"check that the voters can elect each other without {self.node.address}: move the leadership to "
             f"{', then to '.join(self._turns)}"
         )
 
@@ -300,7 +300,7 @@ class Plan:
         """
         lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
         if self.roll_calls:
-            lines.append(about_roll_call("that the other voters can commit"))
+            lines.insert(0, f"first, {about_roll_call('that the other voters can commit')}")
         before, after, meanwhile = (str(QuorumState(members)) for members in (self.before, self.after, self.meanwhile))
         leaving = next((one.address for one in self.before if one.id == self.leaves), "")
         when = _while_down(self.after, self.leaves, leaving if on_terminal else "it")

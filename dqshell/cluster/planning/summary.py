@@ -13,6 +13,8 @@ from ...wording import counted, listed, plural
 from ..status.quorum import QuorumState
 from .plan import AssignStep, Plan, TransferStep, in_prose
 
+_BY_ROLL_CALL = "that the other voters can commit, by adding and removing a temporary spare."
+
 
 def about_steps(plan: Plan, subject: str = "") -> list[str]:
     """The steps in their order. `subject` is the address of the node that the preceding text was about.
@@ -25,7 +27,7 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
     for step in plan.steps:
         if isinstance(step, TransferStep) and step.is_check:
             leaders = ", then to ".join(step.next_leaders)
-            sentences += [[f"move the leadership to {leaders}, to check that the other voters can commit"], []]
+            sentences += [[f"move the leadership to {leaders}, to check that the voters can elect each other"], []]
         else:
             is_removal = isinstance(step, AssignStep) and step.role is None
             clause = f"remove {step.address} permanently" if is_removal else in_prose(step)
@@ -34,7 +36,7 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
     texts = [", then ".join(clauses) for clauses in sentences if clauses]
     texts = [f"It will then {text}." if number else f"{actor} will {text}." for number, text in enumerate(texts)]
     if plan.roll_calls:
-        texts.append("A temporary spare is added and removed, to check that the other voters can commit.")
+        texts.append(f"{'Before that, dqshell' if texts else 'dqshell'} checks {_BY_ROLL_CALL}")
     return texts
 
 

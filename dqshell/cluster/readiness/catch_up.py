@@ -140,8 +140,8 @@ def _make_test_write(database: str, target: Target, listener: Listener, waits_fo
             with target.session(database, listener, create=True) as session:  # it exists, so it needs no check
                 session.limits.statement = target.patience + target.network.timeout  # a full disk may never answer
                 return _raise_version(session)
-        except Abandoned:
-            raise
+        except Abandoned as error:
+            raise error.amended(advice="That was only a test write, which changes no row.") from None
         except (Busy, NotApplied, OutcomeUnknown) as error:
             gives_up = isinstance(error, Busy) and not waits_for_lock
             if gives_up or not countdown.keep_waiting(f"{error.message}; trying again"):

@@ -207,10 +207,9 @@ class _Caller:
         while True:
             is_last_round = deadline.has_passed
             for address in [address for address in addresses if address not in seen]:
-                with (
-                    suppress(DatabaseError),
-                    borrow(network, address, Connection.all_servers, network.brief(_SHOW_SECONDS)) as (_, servers),
-                ):
+                # A node that is far away gets the time that its answers take.
+                timeout = max(network.brief(_SHOW_SECONDS), 4 * (self._view.find(address).latency or 0.0) / 1000)
+                with suppress(DatabaseError), borrow(network, address, Connection.all_servers, timeout) as (_, servers):
                     if any(server.id == spare for server in servers) == is_listed:
                         seen[address] = clock.monotonic()
             if is_last_round or len(seen) == len(addresses):

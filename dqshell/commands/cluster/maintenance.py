@@ -392,7 +392,7 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain) -> None:
         admin.warn_of_unknown_vote(address)
     if undraining.may_lag and roll_call.is_possible(undraining.members):
         admin.explain(about_roll_call(f"that {undraining.node.address} has caught up"))
-        admin.conditions.append(f"{undraining.node.address} has caught up")
+        admin.conditions.append("the node catches up")
     if undraining.is_early:
         admin.console.warning(
             f"{undraining.node.address} has not restarted since it was {undraining.marker}. If its machine is "

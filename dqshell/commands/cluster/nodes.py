@@ -168,7 +168,7 @@ def _leader_result(address: str, id: int | None, is_confirmed: bool | None, show
     is_flag=True,
     help="also check that the cluster can commit, with a test write in DATABASE or in the configured database",
 )
-@click.option("--prove", is_flag=True, help="also run a quorum check, which makes each voter the leader in turn")
+@click.option("--prove", is_flag=True, help="also make each voter the leader in turn, to find broken links")
 @yes_option
 @click.option(
     "--require-leader", is_flag=True, help="also exit with 3 if no majority of the voters confirms the leader"
@@ -246,7 +246,7 @@ def health(
     Use --prove to find voters that cannot connect to the other voters, or whose answers are lost. Without --prove, such
     a voter counts as online as long as it follows the leader.
 
-    The quorum check of --prove pauses writes briefly, rolls back open transactions, and may leave another voter as the
+    The elections of --prove pause writes briefly, roll back open transactions, and may leave another voter as the
     leader. If dqshell cannot make the check safely, the exit code is 7 although the cluster is healthy. From dqlite
     1.18.2 on, the check needs the write lock of a database, so give DATABASE if no database is configured.
 
@@ -308,6 +308,7 @@ def health(
     else:
         text = health_check.in_words(checked, console, bool(verbose))
     row["write_succeeded"] = checked.write.milliseconds is not None if write else None
+    columns = list(row)  # the next two are objects, which only JSON can show
     row["local_write"] = checked.write.local.as_json() if checked.write.local else None
     row["caught_up"] = checked.write.caught_up
-    return CommandResult([row], list(row), text, wraps=not quiet, exit_code=exit_code, red=BAD_VERDICT)
+    return CommandResult([row], columns, text, wraps=not quiet, exit_code=exit_code, red=BAD_VERDICT)

@@ -254,7 +254,7 @@ def _short_schedule(admin: InteractiveAdmin, rolling: RollingRestart) -> list[st
     if any(plan.takes_vote_of(rolling.reports[address].node) for address, plan in schedule.drains.items()):
         lines.append("A voter may be made a spare for its restart. It becomes a voter again afterwards.")
     if roll_call.is_possible(admin.view.members()):
-        lines.append("A temporary spare is added and removed, to check that the nodes have caught up.")
+        lines.append("dqshell checks that the nodes have caught up, by adding and removing a temporary spare.")
     return [*lines, f"While a node is down, {others_may_fail(schedule.at_worst)}."]
 
 
@@ -283,7 +283,8 @@ def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof:
     """Say what the run checks, and whether it restarts the node of this machine."""
     drains = rolling.schedule.drains
     if roll_call.is_possible(admin.view.members()):
-        admin.explain(about_roll_call("each node after its restart" + ("" if no_proof else ", and the others before")))
+        before = "" if no_proof else "the other voters before each restart, and "
+        admin.explain(about_roll_call(f"{before}each node after its restart"))
         if no_proof:
             admin.tell(
                 "the quorum checks are skipped, because you gave --no-proof. So it is not proven that the other "

@@ -30,7 +30,7 @@ class Action(Enum):
     CREATE = "create a database"
     WEIGHT = "change a weight"
     ROLE = "change a role"  # or add or remove a member
-    ROLL_CALL = "add and remove a temporary spare"
+    ROLL_CALL = "add a temporary spare"
     LEADERSHIP = "move the leadership"
     COPY = "make a node copy a database"
 
