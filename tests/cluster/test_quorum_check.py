@@ -1,22 +1,17 @@
-"""Every plan that gives up a voter has a proof, or is one. What proofs find is tested in tests/partitions."""
+"""Every plan that gives up a voter has a quorum check. What the checks find is tested in tests/partitions."""
 
 from __future__ import annotations
 
 import json
-from errno import ECONNREFUSED, EHOSTUNREACH
 from typing import TYPE_CHECKING
 
 import pytest
-from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, is_needed, with_check
 
-from dqshell.cluster.planning.plan import AssignStep, drain, remove
-from dqshell.cluster.status.elections_result import ElectionsResult
+from dqshell.cluster.membership.quorum_check import with_roll_calls
+from dqshell.cluster.planning.plan import drain
 from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
-from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.driver import VOTER
-from dqshell.driver.transport.dial import NotAccepted, NotConnected
-from dqshell.driver.transport.via import Via
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within
 from tests.cluster.known import allowing_checks
@@ -33,67 +28,27 @@ if TYPE_CHECKING:
     from tests.conftest import ClusterFactory
 
 
-def test_each_safe_drain_is_proven_by_a_majority_that_stays_and_no_node_leads_twice() -> None:
+def test_each_safe_drain_of_a_voter_ends_with_a_roll_call_of_a_majority_that_stays() -> None:
     count = 0
     for members in led_clusters():
         for node in different(members):
             plan = drain(members, node)
             if plan.dangers or node.role != VOTER:
                 continue
-            if not is_needed(plan, node):
-                [at] = [at for at, step in enumerate(plan.steps) if isinstance(step, AssignStep) and step.id == node.id]
-                assert QuorumState(plan.states[at + 1]).quorum < QuorumState(plan.states[at]).quorum
+            checked = with_roll_calls(plan, node)
+            assert checked.steps == plan.steps
+            if len(members) < 3 or not checked.roll_calls:
+                assert not checked.roll_calls
+                assert len(members) < 3 or sum(one.role == VOTER for one in members) <= 2, (members, node)
                 continue
-            proven = with_check(plan, node)
-            assert proven is not None, (members, node)
-            [step] = [step for step in proven.steps if isinstance(step, QuorumCheckStep)]
-            assert step.needed >= QuorumState(plan.meanwhile).quorum
-            assert all(one.online and one.role == VOTER and one.id != node.id for one in step.candidates)
-            leaders = [*(one.address for one in members if one.leads), *step.next_leaders]
-            assert len(set(leaders)) == len(leaders)
-            assert [(one.id, one.role) for one in proven.after] == [(one.id, one.role) for one in plan.after]
-            assert not proven.dangers
+            at, check = max(checked.roll_calls.items())
+            voters_then = [one for one in plan.states[at] if one.role == VOTER]
+            assert node.id in {one.id for one in voters_then}, "it comes before the vote goes"
+            assert set(check.voters) == {one.address for one in voters_then} - {node.address}
+            assert 2 * check.needed > len(voters_then) - plan.takes_vote_of(node)
+            assert check.needed <= sum(one.online and one.id != node.id for one in voters_then)
             count += 1
     assert count > 50
-
-
-def test_the_proof_comes_before_the_vote_goes_and_leaves_out_drained_voters() -> None:
-    members = [
-        Member(number, f"n{number}.invalid:1", VOTER, leads=number == 1, drained=number == 2) for number in range(1, 6)
-    ]
-    proven = with_check(remove(members, members[0]), members[0])
-    assert proven is not None
-    assert [str(step) for step in proven.steps] == [
-        "check that n5.invalid:1, n4.invalid:1 and n3.invalid:1 can commit without n1.invalid:1: "
-        "move the leadership to n5.invalid:1, then to n4.invalid:1, then to n3.invalid:1",
-        "remove n1.invalid:1 from the cluster",
-    ]
-
-
-@pytest.mark.parametrize(
-    ("cause", "tunnels", "is_checked"),
-    [
-        (NotConnected(ECONNREFUSED, ""), {}, False),
-        (NotConnected(ECONNREFUSED, ""), {"n1.invalid:1": "jump.invalid:1"}, True),
-        (NotConnected(EHOSTUNREACH, ""), {}, True),
-        (NotAccepted(), {}, True),
-        (TimeoutError(), {}, True),
-    ],
-)
-def test_only_a_voter_that_is_known_to_be_stopped_is_removed_without_a_check(cause, tunnels, is_checked):
-    cluster = voters(3)
-    cluster.kill(3)
-    cluster.nodes[2].error.__cause__ = cause
-    view = cluster.view
-    view.via = Via(tunnels)
-    members = view.members()
-    assert is_needed(remove(members, members[2]), members[2]) == is_checked
-
-
-def test_voters_fit_only_if_each_has_heard_each() -> None:
-    proof = ElectionsResult(heard={"a": {"a", "b", "c"}, "b": {"a", "b", "c"}, "c": {"b", "c"}})
-    assert (proof.are_connected("ab"), proof.are_connected("bc"), proof.are_connected("abc")) == (True, True, False)
-    assert proof.problems == [Facts("a got no messages from the leader c")]
 
 
 @pytest.mark.parametrize("named", ["", "n2.invalid:1"])
@@ -136,7 +91,7 @@ def test_the_toolbar_and_the_watch_name_a_leader_that_is_out_of_reach() -> None:
     assert "restart" not in str(health.problems)
 
 
-def test_a_sound_cluster_passes_both_proofs(
+def test_a_sound_cluster_passes_both_checks(
     fresh_cluster: ClusterFactory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
@@ -146,13 +101,12 @@ def test_a_sound_cluster_passes_both_proofs(
     done = within(*servers, "health", "--prove", "--yes")
     assert (done.code, done.stdout, "--prove" in done.stdout) == (0, Facts("green", "3 voters have led"), False), done
     node = cluster.addresses[leader_of(cluster) % 3]
-    assert within(*servers, "plan", "drain", node).stdout == Facts("1. check that", f"without {node}")
+    assert within(*servers, "plan", "drain", node).stdout == Facts("roll call", "temporary spare")
     [result] = json.loads(within(*servers, "drain", "--yes", node, "-f", "json").stdout)
     first_fields = dict(list(result.items())[:6])
     assert first_fields == {"node": node, "proven": True, "voters": 3, "online": 3, "quorum": 2, "tolerates": 1}
     drained = within(*servers, "health", "--prove", "--yes")
     assert (drained.code, drained.stdout) == (0, Facts(f"not checked: whether {node} can commit")), drained
-    assert within(*servers, "--yes", "known", "CREATE TABLE IF NOT EXISTS t (a)", DQSHELL_CREATE="").code == 0
     cluster.kill(cluster.addresses.index(node) + 1)
     [result] = json.loads(within(*servers, "remove", "--yes", node, "-f", "json").stdout)
-    assert result["steps"] == [f"remove {node} from the cluster"], "a test write is enough"
+    assert result["steps"] == [f"remove {node} from the cluster"], "a roll call is no step"

@@ -21,7 +21,10 @@ from tests.facts import Facts
 
 __all__ = ["own_state", "simulated"]
 
-SLOW_HANDOVER_SECONDS = 0.6
+
+@pytest.fixture(autouse=True)
+def _known_database(simulated, own_state):
+    assert within("-s", simulated.addresses["A"], "db", "SELECT * FROM t", DQSHELL_CREATE="").code == 0
 
 
 def with_members(world, voters, standbys=0):
@@ -45,31 +48,18 @@ def note_transfers(world, seconds=0.0):
     return transfers
 
 
-@pytest.mark.parametrize(
-    ("voters", "standbys", "option", "seconds", "count"),
-    [
-        (3, 0, "", 0.0, 3),
-        (3, 0, "", SLOW_HANDOVER_SECONDS, 6),
-        (3, 0, "--no-proof", SLOW_HANDOVER_SECONDS, 1),
-        (3, 2, "", SLOW_HANDOVER_SECONDS, 1),
-        (5, 0, "", 0.0, 5),
-        (5, 0, "", SLOW_HANDOVER_SECONDS, 10),
-        (5, 0, "--no-proof", SLOW_HANDOVER_SECONDS, 1),
-        (2, 0, "", SLOW_HANDOVER_SECONDS, 1),
-    ],
-)
-def test_the_transfers_of_a_rolling_restart(simulated, voters, standbys, option, seconds, count):
+@pytest.mark.parametrize("option", ["", "--no-proof"])
+@pytest.mark.parametrize(("voters", "standbys"), [(3, 0), (3, 2), (5, 0), (2, 0)])
+def test_a_rolling_restart_costs_one_transfer(simulated, voters, standbys, option):
     with_members(simulated, voters, standbys)
-    transfers = note_transfers(simulated, seconds)
+    transfers = note_transfers(simulated)
     talk = answer_yes(simulated, f"rolling-restart --yes --stable 0 {option}")
-    assert (talk.code, talk.said) == (0, Facts(f"restarted {voters + standbys} nodes"))
-    assert len(transfers) == count
+    assert (talk.code, talk.said, len(transfers)) == (0, Facts(f"restarted {voters + standbys} nodes"), 1)
 
 
-@pytest.mark.parametrize(("seconds", "count"), [(0.0, 3), (SLOW_HANDOVER_SECONDS, 6)])
-def test_the_transfers_of_a_rolling_restart_that_is_interrupted_and_goes_on(simulated, seconds, count):
+def test_a_rolling_restart_that_is_interrupted_and_goes_on_costs_one_transfer(simulated):
     with_members(simulated, 3)
-    transfers = note_transfers(simulated, seconds)
+    transfers = note_transfers(simulated)
     restarts = []
 
     def interrupt_the_second_restart(text):
@@ -81,13 +71,10 @@ def test_the_transfers_of_a_rolling_restart_that_is_interrupted_and_goes_on(simu
     first = answer_yes(simulated, "rolling-restart --yes --stable 0", on_text=interrupt_the_second_restart)
     second = answer_yes(simulated, "rolling-restart --yes --stable 0")
     assert (first.code, second.code, second.said.count("now. dqshell continues")) == (130, 0, 1)
-    assert len(transfers) == count
+    assert len(transfers) == 1
 
 
-@pytest.mark.parametrize(("seconds", "leaders"), [(0.0, "C"), (SLOW_HANDOVER_SECONDS, "CAC")])
-def test_a_quorum_check_ends_on_the_preferred_leader_and_spares_one_that_must_never_lead(
-    simulated, tmp_path, seconds, leaders
-):
+def test_the_elections_end_on_the_preferred_leader_and_spare_one_that_must_never_lead(simulated, tmp_path):
     with_members(simulated, 3)
     first, never, preferred = (simulated.addresses[letter] for letter in "ABC")
     config = tmp_path / "config.toml"
@@ -95,9 +82,9 @@ def test_a_quorum_check_ends_on_the_preferred_leader_and_spares_one_that_must_ne
         f"[clusters.prod]\nservers = {json.dumps([first, never, preferred])}\n"
         f'preferred_leaders = ["{preferred}"]\nnever_lead = ["{never}"]\n'
     )
-    transfers = note_transfers(simulated, seconds)
+    transfers = note_transfers(simulated)
     done = within("-C", "prod", "health", "--prove", "--yes", DQSHELL_CONFIG=str(config))
-    assert transfers == [simulated.id_of(letter) for letter in leaders], done
+    assert transfers == [simulated.id_of("C")], done
 
 
 def test_a_transfer_that_no_voter_confirms_times_out_after_the_wait(simulated, monkeypatch):
@@ -139,13 +126,17 @@ def test_a_transfer_waits_for_the_election_if_the_leader_dies_over_the_request(s
     assert (talk.code, simulated.leader()) == (0, "B"), talk
 
 
-@pytest.mark.parametrize("line", ["drain --strict E", "drain --no-proof A", "remove E", "health --prove"])
+@pytest.mark.parametrize("line", ["drain --strict E", "drain --no-proof A", "remove A", "health --prove"])
 @pytest.mark.parametrize("losses", [1, 100])
 def test_among_five_voters_a_lost_election_is_repeated_once(simulated, monkeypatch, line, losses):
     with_members(simulated, 5)
     transfers = note_transfers(simulated)
     obey = worlds._Administered._administer
-    monkeypatch.setattr(worlds._Administered, "_administer", lambda *a: obey(*a) if len(transfers) > losses else None)
+
+    def lose(stream, request):
+        return None if isinstance(request, messages.Transfer) and len(transfers) <= losses else obey(stream, request)
+
+    monkeypatch.setattr(worlds._Administered, "_administer", lose)
     monkeypatch.setattr("dqshell.cluster.leadership.handover._POLL_SECONDS", 0.5)
     talk = answer_yes(simulated, f"{line} --yes")
     if losses == 1:
@@ -163,7 +154,7 @@ def test_the_silence_of_the_old_leader_is_no_time_without_a_leader(simulated, mo
     assert json.loads(done.stdout)[0]["leaderless_ms"] == claimed
 
 
-@pytest.mark.parametrize("line", ["transfer", "transfer --dry-run", "remove C", "remove C --dry-run"])
+@pytest.mark.parametrize("line", ["transfer", "transfer --dry-run"])
 @pytest.mark.parametrize(("kind", "down", "is_said"), [(NEWEST, "C", True), (NEWEST, "D", False), (OLDEST, "C", False)])
 def test_the_plan_says_if_a_long_query_would_stop_the_cluster(simulated, line, kind, down, is_said):
     simulated.sim.kind = kind

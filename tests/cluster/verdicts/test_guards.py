@@ -1,4 +1,4 @@
-"""When a new leader counts as stuck, how a transfer waits for writers, and what a test write shows."""
+"""When a new leader counts as stuck, which databases may be opened, and what a test write shows."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from contextlib import suppress
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.leadership.transfer_guards import between_writes, databases_to_await, is_stuck, must_not_lead_again
-from dqshell.cluster.planning.known_databases import has_database, known_databases
+from dqshell.cluster.leadership.transfer_guards import is_stuck, must_not_lead_again
+from dqshell.cluster.planning.known_databases import databases_to_lock, has_database, known_databases
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.readiness.write_probe import prove_write
 from dqshell.cluster.status.target import Target
@@ -17,7 +17,7 @@ from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS
 from dqshell.driver.quirks.write_lock import when_unlocked, write_when_unlocked
 from dqshell.driver.routing.cluster_cache import Databases
-from dqshell.errors.classes import EndangersServer, NotLeader
+from dqshell.errors.classes import EndangersServer
 from tests.cluster.views import voters
 from tests.driver.simulated import (
     BUSY,
@@ -36,7 +36,6 @@ from tests.driver.simulated import (
     V1_18_1,
     V1_18_2,
 )
-from tests.driver.verdicts.test_unwanted_results import interrupt
 from tests.facts import Facts
 
 CLOSES = CRASH.but(deposes=False)
@@ -70,35 +69,6 @@ def upgrade_only(node, kind, sim, monkeypatch):
 def test_only_a_node_on_1_18_2_must_not_lead_again(sim, kind):
     sim.kind, sim.down = kind, {N2}
     assert (must_not_lead_again(N1, sim.network), must_not_lead_again(N2, sim.network)) == (kind is V1_18_2, False)
-
-
-@pytest.mark.parametrize("kind", KINDS, ids=str)
-def test_a_transfer_holds_the_write_lock(sim, kind):
-    sim.kind = kind
-    sim.fail("BEGIN IMMEDIATE", BUSY, BUSY)
-    with between_writes(N1, ["db"], sim.network) as writers:
-        assert (sim.is_locked, sim.count("BEGIN IMMEDIATE"), len(sim.clock.pauses)) == (True, 3, 2)
-    assert (sim.is_locked, writers.unfinished) == (False, [])
-
-
-def test_a_transfer_goes_on_after_five_seconds_of_another_transaction(sim):
-    sim.kind = V1_18_2
-    sim.fail("BEGIN IMMEDIATE", *[BUSY.but(then=lambda: sim.clock.sleep(1))] * 9)
-    with between_writes(N1, ["db"], sim.network) as writers:
-        assert (round(sim.clock.elapsed), writers.unfinished, sim.count("ROLLBACK")) == (5, ["db"], 0)
-
-
-@pytest.mark.parametrize("databases", [[], ["db"]])
-def test_a_transfer_does_without_the_lock_if_it_has_no_database_or_cannot_get_it(sim, databases):
-    sim.fail("BEGIN IMMEDIATE", CRASH)
-    with between_writes(N1, databases, sim.network):
-        assert (sim.count("OPEN"), sim.is_locked) == (len(databases), False)
-
-
-def test_an_error_of_the_transfer_is_not_swallowed_and_releases_the_lock(sim):
-    with pytest.raises(NotLeader), between_writes(N1, ["db"], sim.network):
-        raise NotLeader("no")
-    assert not sim.is_locked
 
 
 @pytest.mark.parametrize(
@@ -189,11 +159,10 @@ def test_only_databases_of_this_very_cluster_are_opened_unasked(sim, tmp_path):
         known.add(name, seen_with)
     assert known_databases(view, sim.network, Policy(databases=known)) == ["db", "older"]
     assert known_databases(view, sim.network, Policy(databases=known, database="typo")) == []
-    assert databases_to_await(view, sim.network, Policy(databases=known)) == ["db", "older"]
-    assert databases_to_await(view, sim.network, Policy(databases=known, awaits_writes=False)) == []
-    assert databases_to_await(view, sim.network, Policy()) == []
-    view.leader.restart_mark = RestartMark.CUT_RESULT
-    assert (databases_to_await(view, sim.network, Policy(databases=known)), sim.count("OPEN")) == ([], 0)
+    assert databases_to_lock(view, sim.network, Policy(databases=known, database="older")) == ["older", "db"]
+    assert databases_to_lock(view, sim.network, Policy(databases=known, database="typo")) is None
+    assert databases_to_lock(view, sim.network, Policy()) is None
+    assert sim.count("OPEN") == 0
 
 
 # Test writes.
@@ -332,14 +301,6 @@ def test_a_test_write_checks_the_name_and_remembers_it(sim, tmp_path, has_leader
         prove_write(database, cluster.view, Target([N1], sim.network), sim.told, False, known)
     exists = database == "db"
     assert (sim.count("COMMIT"), sim.count("OPEN missing"), known.has_anywhere(database)) == (exists, 0, exists)
-
-
-def test_no_connection_is_opened_for_the_lock_while_a_result_is_being_discarded(sim, threads, tmp_path):
-    sim.kind, sim.told.works_on = NEWEST, True
-    view, known = voters(3).view, Databases(str(tmp_path / "known-databases"))
-    known.add("db", view.leader.members)
-    interrupt(sim, sim.session(), "SELECT a FROM t", 2)
-    assert databases_to_await(view, sim.network, Policy(databases=known)) == []
 
 
 def test_a_single_write_waits_for_the_lock(sim):

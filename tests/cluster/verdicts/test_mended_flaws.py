@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from dqshell.cluster.leadership.old_leader import preparing
+from dqshell.cluster.leadership.old_leader import TransferWithheld, protecting
 from dqshell.cluster.leadership.transfer_guards import is_stuck, must_not_lead_again
 from dqshell.cluster.membership.member_change import MemberChange
 from dqshell.cluster.planning.plan import AssignStep
@@ -58,9 +58,11 @@ def is_refused(sim, sql):
     return False
 
 
-def risk_of_a_transfer(sim):
-    with preparing(voters(3).view, sim.kind, sim.network, Policy()) as handing:
-        return handing.risk
+def is_withheld(sim, policy):
+    target = Target([N1], sim.network)
+    with suppress(TransferWithheld), protecting(voters(3).view, sim.kind, target, sim.told, policy, is_optional=True):
+        return False
+    return True
 
 
 @guard(NEWEST, *OPEN_QUERIES)
@@ -96,7 +98,12 @@ def sends_no_recursive_query_ahead(sim):
 def spares_a_leader_that_runs_an_interrupted_query(sim):
     sim.told.works_on = True
     interrupt(sim, sim.session(), SELECT, 2)
-    return risk_of_a_transfer(sim)
+    return is_withheld(sim, Policy(existing=["db"]))
+
+
+@guard(NEWEST, "KEEPS_LOST_COMMITS")
+def hands_over_only_between_commits(sim):
+    return is_withheld(sim, Policy())
 
 
 @guard(NEWEST, "HANGS_ON_CUT_RESULTS")
@@ -160,7 +167,7 @@ def reports_an_uncompressed_snapshot(_sim):
 
 @guard(V1_18_2, "KEEPS_TRANSACTIONS", "MIXES_PAGES")
 def hands_over_only_under_the_lock(sim):
-    return risk_of_a_transfer(sim)
+    return is_withheld(sim, Policy())
 
 
 @guard(V1_18_2, "KEEPS_TRANSACTIONS", "MIXES_PAGES")

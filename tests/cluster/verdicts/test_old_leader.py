@@ -1,6 +1,6 @@
 """When a leader is asked to hand over although that may harm it, and what the commands then say.
 
-tests/cli/test_old_leader.py has the same on real nodes.
+tests/cluster/test_write_locks.py has the same on real nodes.
 """
 
 from __future__ import annotations
@@ -8,18 +8,19 @@ from __future__ import annotations
 import pytest
 
 from dqshell.cluster.leadership import old_leader
+from dqshell.driver import SPARE, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark, set_mark, split_weight
 from dqshell.wire import messages
 from tests.cli.conftest import on_sim
 from tests.driver import simulated
-from tests.driver.simulated import BUSY, END, IO_ERROR, N1, N2, N3, NEWEST, SILENCE, STUCK, V1_18_1, V1_18_2
+from tests.driver.simulated import BUSY, CRASH, END, IO_ERROR, N1, N2, N3, NEWEST, SILENCE, STUCK, V1_18_1, V1_18_2
 from tests.facts import Facts
 
 __all__ = ["on_sim"]
 
 
 class Scene:
-    """Simulated nodes that also hand over, and that may differ in their `releases`.
+    """Simulated nodes that also hand over, take a temporary spare, and that may differ in their `releases`.
 
     transfers  for each one, the old leader, and the database whose lock the asking connection had
     hung_up    how many connections the nodes have closed because of a request that they could not decode
@@ -43,6 +44,11 @@ class Scene:
             self.transfers.append((sim.leader, stream._name if has_lock else None))
             sim.leader = sim.members[messages.decode_request(frame).id - 1].address
             stream._coming.append(SILENCE if self.freezes else messages.encode(messages.Empty()))
+        elif frame.type in (messages.Add.type, messages.Remove.type):
+            request = messages.decode_request(frame)
+            added = [ServerInfo(request.id, request.address, SPARE)] if isinstance(request, messages.Add) else []
+            sim.members = [*sim.members[:3], *added]
+            stream._coming.append(messages.encode(messages.Empty()))
         elif frame.type == messages.Open.type and 0 not in frame.body:
             self.hung_up += 1
             stream._coming.append(END)
@@ -54,9 +60,9 @@ class Scene:
             self.sim.connect(database).execute("CREATE TABLE IF NOT EXISTS t (a)")
             assert self.program("health", "--write", database).code == 0
 
-    def block(self, after=0, then=bool):
-        """Somebody else has the lock when we ask for it, `after` we got it so many times."""
-        self.sim.fail("BEGIN IMMEDIATE", *[None] * after, BUSY.but(then=lambda: (then(), self.sim.clock.sleep(6))))
+    def block(self, after=0, seconds=60):
+        """Somebody else has the lock for longer than we wait, `after` we got it so many times."""
+        self.sim.fail("BEGIN IMMEDIATE", *[None] * after, BUSY.but(then=lambda: self.sim.clock.sleep(seconds)))
 
     def write(self, *databases):
         for database in databases:
@@ -67,7 +73,7 @@ class Scene:
 
     @property
     def marked(self):
-        return [node for node, weight in self.sim.weights.items() if split_weight(weight)[1] is RestartMark.CUT_RESULT]
+        return [node for node, weight in self.sim.weights.items() if split_weight(weight)[1]]
 
 
 @pytest.fixture
@@ -89,30 +95,26 @@ def test_the_node_itself_releases_the_lock_under_which_it_hands_over(scene):
     assert (scene.transfers, scene.hung_up, scene.marked) == ([(N1, "db")], 1, [])
 
 
-@pytest.mark.parametrize(
-    ("words", "code"), [(["drain", N3], 0), (["drain", "--strict", N3], 7), (["health", "--prove"], 7)]
-)
-@pytest.mark.parametrize(
-    "obstacle", ["the name of your database", "transaction", "second database", "busy timeout", "error"]
-)
-def test_no_check_moves_the_leadership_without_the_lock(scene, words, code, obstacle):
-    remedy = "DQSHELL_DATABASE"
-    if obstacle != "the name of your database":
-        remedy = "fix the cause" if obstacle == "error" else "run the command again when"
+@pytest.mark.parametrize("kind", [V1_18_2, NEWEST], ids=str)
+@pytest.mark.parametrize("words", [["drain", "--strict", "--unsafe", N3], ["health", "--prove"], ["transfer"]], ids=str)
+@pytest.mark.parametrize("obstacle", ["no database", "transaction", "second database", "busy timeout", "error"])
+def test_the_leadership_does_not_move_without_the_lock(scene, kind, words, obstacle):
+    scene.releases = dict.fromkeys(scene.releases, kind)
+    if obstacle != "no database":
         scene.know("db", "other")
     if obstacle in ("busy timeout", "error"):
-        scene.sim.fail("BEGIN IMMEDIATE", None, IO_ERROR if obstacle == "error" else STUCK)
+        scene.sim.fail("BEGIN IMMEDIATE", None, *[IO_ERROR if obstacle == "error" else STUCK] * 20)
     scene.block(after=obstacle == "second database")
     done = scene.run(*words)
-    assert (done.code, done.stderr) == (code, Facts("not proven", remedy))
-    assert (scene.transfers, scene.marked, scene.sim.is_locked, "can go down" in done.stdout) == ([], [], False, False)
-    assert bool(scene.sim.weights.get(N3)) == (words == ["drain", N3])
+    why = {"no database": "knows no database", "error": "disk I/O error"}.get(obstacle, "held the write lock")
+    assert (done.code, done.stderr) == (7, Facts(why))
+    assert (scene.transfers, any(scene.sim.weights.values()), scene.sim.is_locked) == ([], False, False)
 
 
 @pytest.mark.parametrize("is_one_lost", [False, True])
 def test_a_blocked_write_may_be_the_fault_of_a_follower_that_every_commit_needs(scene, is_one_lost):
     scene.know("db")
-    scene.block()
+    scene.block(seconds=6)
     if is_one_lost:
         scene.sim.down.add(N3)
     said = scene.run("health", "--write", "db", "-f", "json").stdout
@@ -133,11 +135,11 @@ def test_health_names_the_voters_that_the_user_keeps_out_of_the_check(scene, tmp
     assert (done.code, done.stdout) == (0, Facts(f"whether {N2} can commit", f"whether {N3} can commit")), done
 
 
-@pytest.mark.parametrize("words", [["remove", N3], ["assign", N3, "spare"], ["rolling-restart", N3]])
-def test_without_a_database_no_check_is_planned(scene, words):
-    done = scene.run(*words, "--dry-run")
-    assert (done.code, done.stdout + done.stderr) == (0, Facts("not proven", "the name of your database"))
-    assert "move the leadership" not in done.stdout
+@pytest.mark.parametrize("words", [["remove"], ["drain"], ["rolling-restart"]])
+@pytest.mark.parametrize(("node", "code"), [(N1, 7), (N3, 0)])
+def test_without_a_database_a_dry_run_is_refused_only_if_it_has_a_handover(scene, words, node, code):
+    done = scene.run(*words, node, "--dry-run")
+    assert (done.code, "knows no database" in done.stderr) == (code, node == N1), done
 
 
 def test_a_marked_leader_gets_no_new_connection_and_no_check(scene):
@@ -145,7 +147,7 @@ def test_a_marked_leader_gets_no_new_connection_and_no_check(scene):
     with scene.sim.network.connect(N1) as connection:
         set_mark(connection, RestartMark.CUT_RESULT)
     scene.sim.requests.clear()
-    assert scene.run("drain", N3).stderr == Facts(f"restart {N1}")
+    assert scene.run("drain", "--strict", N3).stderr == Facts(f"{N1} is marked for a restart")
     assert (scene.transfers, scene.sim.count("OPEN")) == ([], 0)
 
 
@@ -154,29 +156,30 @@ def test_a_marked_leader_gets_no_new_connection_and_no_check(scene):
 )
 def test_of_several_databases_only_one_may_be_in_use(scene, in_use, transfers):
     scene.know("db", "other")
-    scene.sim.fail("BEGIN IMMEDIATE", BUSY.but(then=lambda: scene.write(*in_use)))
-    done = scene.program("drain", "--yes", N3, DQSHELL_DATABASE="db")
+    scene.sim.fail("data_version", None, None, BUSY.but(then=lambda: scene.write(*in_use)))
+    done = scene.program("drain", "--strict", "--yes", N3, DQSHELL_DATABASE="db")
     assert (scene.transfers, "can go down" in done.stdout) == (transfers, bool(transfers))
 
 
 @pytest.mark.parametrize("words", [["transfer", N2], ["drain", "--strict", N1]])
-def test_a_transfer_that_is_needed_marks_the_node_on_which_it_leaves_a_transaction(scene, words):
+def test_an_unsafe_transfer_marks_the_node_on_which_it_leaves_a_transaction(scene, words):
     scene.know("db")
     scene.block()
-    done = scene.run(*words)
-    assert (done.code, done.stderr, scene.marked) == (0, Facts("may crash", f"restart {N1}"), [N1])
+    done = scene.run(*words, "--unsafe")
+    assert (done.code, done.stderr, scene.marked) == (0, Facts("may have damaged", f"Restart {N1}"), [N1])
     assert (scene.program("health").code, scene.run("transfer", N1).code) == (6, 7)
 
 
-def test_a_transfer_without_a_database_warns_but_marks_nothing(scene):
-    done = scene.run("transfer", N2)
-    assert (done.code, done.stderr, scene.marked) == (0, Facts("crash or damage data", "the name of your database"), [])
+def test_an_unsafe_transfer_without_a_database_marks_the_node(scene):
+    done = scene.run("transfer", "--unsafe", N2)
+    assert (done.code, done.stderr, scene.marked) == (0, Facts("knows no database"), [N1])
 
 
-def test_the_drain_of_a_leader_spares_the_next_one(scene):
+def test_the_strict_drain_of_a_leader_spares_the_next_one(scene):
     scene.know("db")
     scene.block(after=2)
-    assert (scene.run("drain", N1).stdout, scene.transfers) == (Facts("not proven"), [(N1, "db")])
+    done = scene.run("drain", "--strict", "--unsafe", N1)
+    assert (done.code, done.stderr, scene.transfers) == (7, Facts("the leadership has moved"), [(N1, "db")])
 
 
 @pytest.mark.parametrize(("flawed", "code"), [(N1, 7), (N2, 0), (N3, 0)])
@@ -185,47 +188,34 @@ def test_in_a_mixed_cluster_the_release_of_the_node_that_hands_over_counts(scene
     assert scene.run("drain", "--strict", N3).code == code
 
 
-@pytest.mark.parametrize("kind", [V1_18_1, NEWEST], ids=str)
-@pytest.mark.parametrize("work", ["long write", "many writes", "interrupted query"])
-def test_a_newer_leader_keeps_the_leadership_while_it_is_seen_to_be_busy(scene, monkeypatch, kind, work):
-    scene.know("db")
-    scene.releases[N1] = kind
-    if work == "interrupted query":
-        monkeypatch.setattr(old_leader, "is_discarding", lambda: True)
-    else:
-        scene.block(then=lambda: work == "many writes" and scene.write("db"))
-    is_spared = kind is NEWEST and work != "many writes"
-    expected = (Facts("not proven"), 0) if is_spared else (Facts("can go down"), 1)
-    assert (scene.run("drain", N3).stdout, len(scene.transfers)) == expected
-
-
-def test_on_a_newer_leader_an_open_transaction_does_not_make_a_strict_drain_refuse(scene):
+@pytest.mark.parametrize(("words", "code"), [(["drain", "--strict", N3], 7), (["transfer"], 0)])
+def test_an_interrupted_query_that_still_runs_prevents_only_optional_handovers(scene, monkeypatch, words, code):
     scene.know("db")
     scene.releases[N1] = NEWEST
-    scene.block()
-    assert (scene.run("drain", "--strict", N3).code, len(scene.transfers)) == (0, 1)
+    monkeypatch.setattr(old_leader, "is_discarding", lambda: True)
+    assert (scene.run(*words).code, scene.transfers) == (code, [] if code else [(N1, "db")])
 
 
-@pytest.mark.parametrize(("words", "code"), [(["transfer", N2], 0), (["drain", N3], 7)])
+@pytest.mark.parametrize("fault", [None, CRASH.but(deposes=False), BUSY], ids=["lock", "error", "transaction"])
+def test_an_older_leader_hands_over_with_or_without_the_lock(scene, fault):
+    scene.know("db")
+    scene.releases = dict.fromkeys(scene.releases, V1_18_1)
+    scene.sim.fail("BEGIN IMMEDIATE", *[fault and fault.but(then=lambda: scene.sim.clock.sleep(1))] * 9)
+    locks = note_locks(scene)
+    done = scene.program("transfer", "--yes")
+    assert (done.code, locks, scene.marked, scene.sim.is_locked) == (0, [[] if fault else ["db"]], [], False)
+    is_waited_for = round(scene.sim.clock.elapsed) == 5
+    assert (done.stderr == Facts("'db'", "roll that transaction back")) == is_waited_for == (fault is BUSY)
+
+
+@pytest.mark.parametrize(("words", "code"), [(["transfer", N2], 0), (["drain", "--strict", N3], 7)])
 def test_a_leader_that_falls_silent_when_it_hands_over_is_reported(scene, words, code):
+    scene.know("db")
     scene.releases[N1] = NEWEST
     scene.freezes = True
     done = scene.run(*words)
     assert (done.code, done.stderr) == (code, Facts(f"{N1} has not answered", "busy", "kill -9"))
     assert "could not take" not in done.stderr
-
-
-@pytest.mark.parametrize("words", [["transfer"], ["drain", N1], ["health", "--prove"]])
-@pytest.mark.parametrize(
-    ("known", "configured", "named"),
-    [(["db"], "", []), (["db", "other"], "", ["other"]), (["db", "other"], "db", []), (["db"], "missing", ["missing"])],
-)
-def test_a_transfer_says_once_which_of_several_databases_it_waits_for(scene, words, known, configured, named):
-    scene.know(*known)
-    scene.releases = dict.fromkeys(scene.releases, NEWEST)
-    assert "the handover" not in scene.program("transfer", DQSHELL_DATABASE=configured).stderr  # it is refused
-    done = scene.program(*words, "--yes", DQSHELL_DATABASE=configured)
-    assert [line for line in done.stderr.splitlines() if "the handover" in line] == [Facts(repr(one)) for one in named]
 
 
 def note_locks(scene):
@@ -236,7 +226,7 @@ def note_locks(scene):
     def noting(stream, frame, usually):
         streams.add(stream)
         if frame.type == messages.Transfer.type:
-            locks.append([one._name for one in streams if one.database is not None and one.database.in_transaction])
+            locks.append(sorted(one._name for one in streams if one.database and one.database.in_transaction))
         serve(stream, frame, usually)
 
     scene.serve = noting
@@ -247,40 +237,21 @@ def note_locks(scene):
     "words",
     [
         ["transfer", "--yes"],
-        ["drain", "--yes", N3],
+        ["drain", "--yes", N1],
         ["health", "--prove", "--yes"],
         ["other", "-e", "SELECT 1", "-e", ".transfer --yes"],
     ],
     ids=" ".join,
 )
-@pytest.mark.parametrize(("in_use", "locked"), [([], "other"), (["db"], "db"), (["db", "other"], "other")])
-def test_a_transfer_locks_the_database_that_gets_writes(scene, words, in_use, locked):
+def test_a_newer_leader_hands_over_under_the_locks_of_all_known_databases(scene, words):
     scene.know("db", "other")
     scene.releases = dict.fromkeys(scene.releases, NEWEST)
     locks = note_locks(scene)
-    scene.sim.fail("BEGIN IMMEDIATE", BUSY.but(then=lambda: scene.write(*in_use)))
-    assert (scene.program(*words).code, locks[0]) == (0, [locked])
+    scene.sim.fail("BEGIN IMMEDIATE", None, BUSY.but(then=lambda: scene.sim.clock.sleep(1)))
+    assert (scene.program(*words).code, locks[0], scene.marked) == (0, ["db", "other"], [])
 
 
-def test_a_long_write_in_any_known_database_spares_a_newer_leader_and_is_awaited_once(scene):
-    scene.know("db", "other")
-    scene.releases = dict.fromkeys(scene.releases, NEWEST)
-    scene.block(after=1)
-    begins = scene.sim.count("BEGIN IMMEDIATE")
-    assert (scene.run("drain", N3).stderr, scene.transfers) == (Facts("a long write transaction is open in 'db'"), [])
-    assert scene.sim.count("BEGIN IMMEDIATE") - begins == 3  # one for each database, and the lock of the other
-
-
-@pytest.mark.parametrize(("words", "hands_over"), [(["drain", "--yes", N3], False), (["transfer", "--yes"], True)])
-def test_a_rollback_is_announced_only_if_the_leader_hands_over(scene, words, hands_over):
-    scene.know("db", "other")
-    scene.releases = dict.fromkeys(scene.releases, NEWEST)
-    scene.block(after=1)
-    said = scene.program(*words).stderr
-    assert (bool(scene.transfers), said == Facts("'db'", "roll that transaction back")) == (hands_over, hands_over)
-
-
-def test_a_configured_database_is_the_only_one_that_a_transfer_opens(scene):
+def test_on_an_older_leader_a_configured_database_is_the_only_one_that_a_transfer_opens(scene):
     scene.know("db", "other")
     scene.releases = dict.fromkeys(scene.releases, V1_18_1)
     locks, opened = note_locks(scene), scene.sim.count("OPEN")
@@ -290,7 +261,6 @@ def test_a_configured_database_is_the_only_one_that_a_transfer_opens(scene):
 
 def test_the_prompt_prefers_the_configured_database_to_one_that_was_opened_later(scene):
     scene.know("db", "other")
-    scene.releases = dict.fromkeys(scene.releases, NEWEST)
     locks = note_locks(scene)
     done = scene.program("-e", ".use other", "-e", "SELECT 1", "-e", ".transfer --yes", DQSHELL_DATABASE="db")
     assert locks == [["db"]], done

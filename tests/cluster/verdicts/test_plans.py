@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, in_turn, is_needed, why_impossible, with_check
+from dqshell.cluster.leadership.elections import candidates, in_turn
+from dqshell.cluster.membership.quorum_check import with_elections, with_roll_calls
 from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
 from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.errors import Refused
 from tests.cluster.verdicts.voters import address, number_of
 from tests.facts import Facts
 
@@ -48,134 +50,81 @@ def plan_of(words, command):
 
 
 def brief(plan):
-    """Its steps, like "check 1 2 of 1 2 4, lead 3, 3 P": the voters that are needed, and all candidates."""
+    """Its steps and roll calls, like "roll 2 of 1 2 4, lead 3, 3 P"."""
 
     def words(step):
-        if isinstance(step, QuorumCheckStep):
-            numbers = [str(one.id) for one in step.candidates]
-            return " ".join(["check", *numbers[: step.needed], *(f"({one})" for one in numbers[step.needed :])])
         if isinstance(step, TransferStep):
-            return f"lead {step.id}"
+            return " ".join(["elect" if step.is_check else "lead", *(str(number_of(one)) for one in step.next_leaders)])
         return f"add {step.id}" if isinstance(step, AddStep) else f"{step.id} {LETTERS[step.role]}"
 
-    return plan and ", ".join(map(words, plan.steps))
-
-
-@pytest.mark.parametrize(
-    ("words", "command", "is_checked"),
-    [
-        ("V* V V", "drain 3", True),
-        ("V* V V", "remove 3", True),
-        ("V* V Vd", "remove 3", True),
-        ("V* V V V V", "S 3", True),
-        ("V* V V S", "drain 4", False),
-        ("V* V V P", "remove 4", False),
-        # One of an even number of votes: the majority becomes smaller, too.
-        ("V* V V V", "remove 4", False),
-        ("V* V V V S", "remove 4", False),
-        ("V* V", "drain 2", False),
-        ("V* V V S", "drain 3", False),
-        # But a drained voter may help with the change, and then go down.
-        ("V* V Vd V", "remove 4", True),
-        ("V*d V V V", "remove 4", True),
-        ("V* V V Vd", "remove 4", False),
-        ("V* V V V Pd", "remove 4", False),
-        ("V* V V- S", "drain 3", True),
-    ],
-)
-def test_a_check_is_needed_if_the_plan_relies_on_voters_that_commit_nothing_in_it(words, command, is_checked):
-    assert is_needed(*plan_of(words, command)) == is_checked
-
-
-def test_a_node_that_goes_down_with_one_of_an_even_number_of_votes_needs_a_check():
-    members = members_of("V* V V V")
-    assert is_needed(Plan(members, [], leaves=4), members[3])
+    texts = list(map(words, plan.steps))
+    for at, check in sorted(plan.roll_calls.items(), reverse=True):
+        texts.insert(at, f"roll {check.needed} of {' '.join(str(number_of(one)) for one in check.voters)}")
+    return ", ".join(texts)
 
 
 @pytest.mark.parametrize(
     ("words", "command", "steps"),
     [
-        ("V* V V", "drain 3", "check 1 2"),
-        ("V* V V", "drain 1", "check 3 2"),
-        ("V* V V", "remove 1", "check 3 2, 1 out"),
-        ("V* V V V V", "remove 5", "check 1 3 2 (4), 5 out"),
-        ("V* V Vd V", "remove 4", "check 1 2, 4 out"),
-        ("V* Vd V V V", "drain 5", "check 1 4 3"),
-        ("V*d V V V V", "drain 5", "check 4 3 2"),
-        ("V* Vr V V V", "drain 5", "check 1 4 3"),
-        ("V* Va V V V", "drain 5", "check 1 4 3"),
-        ("V*a V V", "drain 3", "check 1 2"),
-        ("V* V V V- V- S", "drain 5", "check 1 3 2, 5 P, 6 V"),
-        ("V* V V V", "remove 4", "check 1 2 (3), 4 out"),
-        ("V* V V V- S", "drain 4", "check 1 2 (3), 4 P, 5 V"),
-        ("V* Vd V S", "drain 3", "4 V, check 1 4, 3 P"),
-        ("V* Vd V S", "drain 1", "4 V, check 4 3, 1 P"),
-        # Too few voters can take part before the vote goes, but enough before the node goes down.
-        ("V* Vd V- S", "drain 3", "3 P, 4 V, check 1 4"),
-        ("V* Va", "drain 1", "lead 2, 1 P, check 2"),
-        ("V* Vd V", "drain 3", None),
-        ("V* V- V", "drain 3", None),
-        ("V* Vr V", "remove 3", None),
-        ("V* Va V", "drain 3", None),
-        ("V* Vd V Vd", "remove 3", None),
+        ("V* V V", "drain 3", "roll 2 of 1 2"),
+        ("V* V V", "drain 1", "roll 2 of 2 3, lead 2, roll 2 of 2 3"),
+        ("V* V V", "remove 1", "roll 2 of 2 3, lead 2, roll 2 of 2 3, 1 out"),
+        ("V* V V-", "remove 3", "roll 2 of 1 2, 3 out"),
+        ("V* V V V", "remove 4", "roll 2 of 1 2 3, 4 out"),
+        ("V* V V V V", "S 5", "roll 3 of 1 2 3 4, 5 S"),
+        ("V* V V S", "drain 3", "4 V, roll 2 of 1 2 4, 3 P"),
+        ("V* V V S", "drain 1", "roll 1 of 2 3, lead 2, 4 V, roll 2 of 2 3 4, 1 P"),
+        ("V* V V- S", "drain 3", "roll 2 of 1 2, 3 P, 4 V"),
+        # A drained voter may go down, so it counts only if there is no quorum without it.
+        ("V* Vd V V V", "drain 5", "roll 3 of 1 3 4"),
+        ("V* Vd V", "drain 3", "roll 2 of 1 2"),
+        # No follower has to answer.
+        ("V* V V S", "drain 4", ""),
+        ("V* V V P", "remove 4", "4 out"),
+        ("V* V P", "remove 2", "2 out"),
+        ("V* V P", "remove 1", "roll 1 of 2, lead 2, 1 out"),
+        # With two members, the temporary spare would be a third.
+        ("V* V", "remove 1", "lead 2, 1 out"),
     ],
 )
-def test_the_check_comes_before_the_vote_goes_and_has_a_majority_of_the_voters_that_stay(words, command, steps):
+def test_the_roll_is_called_before_the_vote_goes_and_needs_a_majority_of_the_voters_that_stay(words, command, steps):
     plan, node = plan_of(words, command)
-    checked = with_check(plan, node)
-    assert brief(checked) == steps
-    if checked:
-        assert (checked.leaves, checked.again) == (plan.leaves, plan.again)
-        assert not any(one.leads and one.id == node.id for one in checked.after)
+    checked = with_roll_calls(plan, node)
+    assert (brief(checked), checked.leaves, checked.again) == (steps, plan.leaves, plan.again)
 
 
 @pytest.mark.parametrize(
-    ("earlier", "order", "steps", "next_leaders"),
+    ("words", "command", "steps"),
     [
-        ([4], [], "check 1 4 2 (3)", [2]),
-        ([2, 3, 4], [], "check 1 2 3 (4)", []),
-        ([3, 4, 5], [], "check 1 3 4 (2)", []),
-        ([], [4, 3, 2, 1, 5], "check 1 3 4 (2)", [3, 4]),
+        ("V* V V", "drain 3", "roll 2 of 1 2, elect 2"),
+        ("V* V V", "drain 1", "roll 2 of 2 3, lead 2, roll 2 of 2 3, elect 3"),
+        ("V* V V V V", "drain 5", "roll 3 of 1 2 3 4, elect 3 2"),
+        ("V* Vr V V V", "drain 5", "roll 3 of 1 2 3 4, elect 4 3"),
+        ("V* Va V V V", "drain 5", "roll 3 of 1 2 3 4, elect 4 3"),
+        ("V* V V S", "drain 3", "4 V, roll 2 of 1 2 4, 3 P"),
+        ("V* V V S", "drain 4", ""),
     ],
 )
-def test_a_check_relies_first_on_voters_that_have_led_and_then_on_those_that_it_is_given(
-    earlier, order, steps, next_leaders
-):
-    heard = {address(number): set() for number in earlier}
-    plan = with_check(*plan_of("V* V V V V", "drain 5"), earlier=heard, order=list(map(address, order)))
-    assert (brief(plan), list(map(number_of, plan.next_leaders))) == (steps, next_leaders)
-    assert [one.id for one in plan.after if one.leads] == (next_leaders[-1:] or [1])
-    assert str(plan.steps[0]).count("invalid") == 4 + len(next_leaders)
-    assert (str(plan.steps[0]) == Facts("move the leadership")) == bool(next_leaders)
+def test_a_strict_drain_lets_a_majority_lead_unless_the_node_loses_its_vote(sim, words, command, steps):
+    plan, node = plan_of(words, command)
+    assert brief(with_elections(with_roll_calls(plan, node), node, sim.network)) == steps
+
+
+@pytest.mark.parametrize(("word", "why"), [("Va", "is evacuated"), ("Vr", "must be restarted")])
+def test_a_strict_drain_is_refused_if_too_few_voters_may_lead(sim, word, why):
+    with pytest.raises(Refused) as caught:
+        with_elections(*plan_of(f"V* {word} V", "drain 3"), sim.network)
+    assert (caught.value.reason, caught.value.advice) == (Facts(f"{address(2)} {why}"), Facts("--no-proof"))
 
 
 def test_a_vote_that_goes_down_with_its_node_still_counts_for_the_size_of_the_majority():
     members = members_of("V* V V V")
-    assert brief(with_check(Plan(members, [], leaves=4), members[3])) == "check 1 3 2"
+    assert brief(with_roll_calls(Plan(members, [], leaves=4), members[3])) == "roll 3 of 1 2 3"
 
 
-@pytest.mark.parametrize("word", ["V-", "Vc", "Vd", "Vr"])
-def test_a_check_does_not_rely_on_a_voter_that_has_led_but_has_become_unfit(word):
-    plan = with_check(*plan_of(f"V* {word} V V V", "drain 5"), earlier={address(2): set()})
-    assert brief(plan) == "check 1 4 3"
-
-
-def test_more_voters_that_have_led_than_are_needed_leave_the_others_in_their_order():
-    heard = {address(number): set() for number in (2, 3, 4, 5)}
-    assert brief(with_check(*plan_of("V* V V V V V V V", "remove 8"), earlier=heard)) == (
-        "check 1 2 3 4 (5) (6) (7), 8 out"
-    )
-
-
-@pytest.mark.parametrize(("words", "named"), [("V*a Va Va Sa V", [2]), ("V* Vd V", [2])])
-def test_the_reason_against_a_check_names_the_voters_that_it_would_need_but_should_not_lead(words, named):
-    members = members_of(words)
-    reason = why_impossible(members, members[2])
-    assert ([one.id for one in members if one.address in reason], reason == Facts("drained")) == (named, "Vd" in words)
-
-
-def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_the_best():
-    assert list(map(number_of, in_turn(members_of("V* V Vd Va Vr V- S V")))) == [8, 2]
+def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_the_best(sim):
+    members = members_of("V* V Vd Va Vr V- S V")
+    assert [one.id for one in in_turn(candidates(members), members, sim.network)] == [8, 2]
 
 
 @pytest.mark.parametrize(

@@ -41,4 +41,4 @@ def test_an_optional_transfer_that_might_harm_the_leader_fails_no_change(voters)
     voters.errors[2] = TransferWithheld("a long write may still be running")
     admin = move_to_2(voters, is_optional=True)
     assert admin.taken == [f"{address(1)} leads"]
-    assert voters.sim.told.warnings == [Facts("not moved", "long write")]
+    assert voters.sim.told.warnings == [Facts("long write")]

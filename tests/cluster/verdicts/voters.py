@@ -7,10 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from dqshell.cluster.leadership.quorum_check import QuorumCheckStep, check_all, check_without, with_check
-
-from dqshell.cluster.leadership import transfer
-from dqshell.cluster.planning.plan import drain
+from dqshell.cluster.leadership import elections, transfer
+from dqshell.cluster.membership.quorum_check import check_by_elections, with_elections
+from dqshell.cluster.planning.plan import ElectionsStep, Plan
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
@@ -44,7 +43,6 @@ class Voters:
     broken    pairs of a leader and a voter that does not hear it
     errors    with what a transfer to each of these nodes fails
     instead   who leads after the next transfers to each of these nodes; 0 for nobody
-    delays    the milliseconds that these nodes take to hand over; None if they never say that they have
     slow      nodes that answer only if they are awaited
     dying     nodes that stop answering at the first transfer
     asked     the nodes that were to get the leadership, in turn
@@ -57,7 +55,6 @@ class Voters:
         self.broken: set[tuple[int, int]] = set()
         self.errors: dict[int, Error] = {}
         self.instead: dict[int, list[int]] = {}
-        self.delays: dict[int, float | None] = {}
         self.latencies: dict[int, float] = {}
         self.marks: dict[int, RestartMark] = {}
         self.drained: set[int] = set()
@@ -94,7 +91,6 @@ class Voters:
             self.leader = new
         if new in self.errors:
             raise self.errors[new]
-        plan.took = self.delays.get(old, 3.0)
         if self.sim.kind is V1_18_2:
             policy.former_leaders.add(address(old))
         return 1.0
@@ -102,23 +98,23 @@ class Voters:
     def prefer(self, *numbers: int) -> None:
         self.policy.preferred = [address(number) for number in numbers]
 
-    def step(self, without: int, **options: object) -> QuorumCheckStep:
-        """The check in the plan to drain a node."""
+    def step(self, without: int) -> ElectionsStep:
+        """The elections of `drain --strict` for a follower."""
         members = self.policy.members(self.view(self.policy.awaited))
-        plan = with_check(drain(members, members[without - 1]), members[without - 1], **options)
-        assert plan is not None
-        return next(step for step in plan.steps if isinstance(step, QuorumCheckStep))
+        [step] = with_elections(Plan(members, [], leaves=without), members[without - 1], self.sim.network).steps
+        assert isinstance(step, ElectionsStep)
+        return step
 
-    def run(self, step: QuorumCheckStep) -> Refused | None:
+    def run(self, step: ElectionsStep) -> Refused | None:
         """Returns the refusal, or None if the check passes."""
         try:
-            self.said = check_without(step, self.target, self.sim.told, self.policy)
+            self.said = check_by_elections(step, self.target, self.sim.told, self.policy)
         except Refused as refusal:
             return refusal
         return None
 
-    def check(self, without: int, **options: object) -> Refused | None:
-        return self.run(self.step(without, **options))
+    def check(self, without: int) -> Refused | None:
+        return self.run(self.step(without))
 
     def check_all(self, *numbers: int) -> ElectionsResult:
-        return check_all([address(number) for number in numbers], self.target, self.sim.told, self.policy)
+        return elections.lead_in_turn([address(number) for number in numbers], self.target, self.sim.told, self.policy)

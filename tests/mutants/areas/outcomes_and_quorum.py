@@ -29,16 +29,25 @@ AREAS = {
     "quorum": Area(
         sources={
             "dqshell/cluster/status/quorum.py": "* -*.__str__ -*.maintenance",
-            "dqshell/cluster/leadership/quorum_check.py": "*",
-            "dqshell/cluster/leadership/leadership_round.py": "*",
+            "dqshell/cluster/membership/quorum_check.py": "*",
+            "dqshell/cluster/leadership/elections.py": "*",
             "dqshell/cluster/status/elections_result.py": "*",
             "dqshell/cluster/readiness/write_probe.py": "*",
             "dqshell/cluster/readiness/catch_up.py": "*",
             "dqshell/cluster/leadership/transfer_guards.py": "*",
             "dqshell/cluster/leadership/old_leader.py": "*",
+            "dqshell/cluster/leadership/write_locks.py": "*",
+            "dqshell/cluster/readiness/roll_call.py": "*",
+            "dqshell/cluster/status/leftover.py": "*",
             "dqshell/driver/quirks/write_lock.py": "*",
             "dqshell/cluster/planning/plan.py": "* -*.__str__ -Plan.lines -_while_down",
         },
-        tests=["tests/cluster/verdicts", "tests/cluster/test_plan.py", "tests/cluster/test_catch_up.py"],
+        tests=[
+            "tests/cluster/verdicts",
+            "tests/cluster/test_plan.py",
+            "tests/cluster/test_catch_up.py",
+            "tests/cluster/test_roll_call.py",
+            "tests/cluster/test_write_locks.py",
+        ],
     ),
 }
