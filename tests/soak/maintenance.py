@@ -57,19 +57,23 @@ JOBS = {
     "drain-strict": {"drain --strict": "drain --strict {any}", "undrain": "undrain {any}"},
     "assign": {"assign standby": "assign {any} standby", "assign voter": "assign {any} voter"},
     "remove": {"remove": "remove {any}", "add": "add {any} --id {id} --role voter"},
-    "rolling-restart": {"rolling-restart": "rolling-restart --stable 0.5"},
+    "rolling-restart": {"rolling-restart": "rolling-restart --stable 0.5 --wait 20"},
     "health-write": {"health --write": "health --write"},
     "health-prove": {"health --prove": "health --prove"},
 }
 
-# The moments for a kill, each with the longest delay after it, in seconds.
-_WORK, _LATER, _ROLL_CALL, _HANDOVER = "early in its work", "later in its work", "in a roll call", "in a handover"
-_DELAYS = {_WORK: 0.4, _LATER: 3.0, _ROLL_CALL: 0.002, _HANDOVER: 0.003}
-_LOGGED = {_WORK: "connected to", _LATER: "connected to", _HANDOVER: "to transfer the leadership to"}
+# The moments for a kill. Each has what dqshell logs then, and the longest delay after that, in seconds.
+MOMENTS = {
+    "early": ("connected to", 0.4),
+    "later": ("connected to", 3.0),
+    "handover": ("to transfer the leadership to", 0.02),
+    "roll-call": ("", 0.002),  # when the leader lists the temporary spare
+    "never": ("", 0.0),
+}
 
 _KILLED = -signal.SIGKILL
 _REPEATS = 2  # of the job in one round
-_HANG_SECONDS = 180.0
+_HANG_SECONDS = 300.0
 _OUTAGE_SECONDS = 3.0  # without a commit
 _CHATTER = "debug:", "detail:", "info:"
 _REBOOT = re.compile(r"^reboot (\S+)\n", re.MULTILINE)
@@ -102,15 +106,17 @@ class Tally:
 
 
 class Round:
-    """One job on one cluster. `variables` are the environment of dqshell, and `kills` is the share of killed runs."""
+    """One job on one cluster. `variables` are the environment of dqshell, which is killed at one of the `moments`."""
 
-    def __init__(self, cluster: Sandbox, random: Random, variables: dict[str, str], kills: float, tally: Tally) -> None:
+    def __init__(
+        self, cluster: Sandbox, random: Random, variables: dict[str, str], moments: Sequence[str], tally: Tally
+    ) -> None:
         self.transcript: list[str] = []
         self.findings: list[str] = []
         self._cluster = cluster
         self._random = random
         self._variables = {**variables, "DQSHELL_SERVERS": ",".join(cluster.addresses), "DQSHELL_DATABASE": FIRST}
-        self._kills = kills
+        self._moments = moments
         self._tally = tally
         self._was_killed = False
 
@@ -149,18 +155,17 @@ class Round:
         for name, line in JOBS[job].items():
             words = line.format(leader=leader.address, follower=follower.address, any=node.address, id=node.id)
             time.sleep(random.uniform(0.0, 0.5))
-            moments = [_WORK, _LATER, _ROLL_CALL, _HANDOVER] if random.random() < self._kills else []
-            if self._run(name, words, random.sample(moments, len(moments) // 2)) == _KILLED:
+            if self._run(name, words, random.choice(self._moments)) == _KILLED:
                 self._run(name, words)
             if name == "undrain":  # only a second one tells dqshell that the node is not about to restart
                 self._execute([*words.split(), "--yes"])
 
-    def _run(self, name: str, line: str, moments: Sequence[str] = ()) -> int:
+    def _run(self, name: str, line: str, moment: str = "never") -> int:
         """Run a command, judge what it has left, and return its exit code."""
         cluster, events = self._cluster, self._tally.events
         earlier, leader, term = self._leftovers(), check.leader(cluster), term_of(cluster)
         words = [*line.split(), "--yes", *(["--exec", 'echo "reboot $NODE"'] if name == "rolling-restart" else [])]
-        code = self._execute(words, moments)
+        code = self._execute(words, moment)
         self._tally.codes[name][code] += 1
         if code == _KILLED:
             time.sleep(0.5)  # for a request that is on its way
@@ -178,11 +183,11 @@ class Round:
         self._restart_marked(also_the_leader=False)
         return code
 
-    def _execute(self, words: Sequence[str], moments: Sequence[str] = ()) -> int:
-        """Run dqshell, and reboot the nodes that it asks for. Kill it soon after the first of these moments."""
-        cluster, said, reboots, moment = self._cluster, "", 0, ""
-        delays = {one: self._random.uniform(0.0, _DELAYS[one]) for one in moments}
-        due = {"": time.monotonic() + _HANG_SECONDS}
+    def _execute(self, words: Sequence[str], moment: str = "never") -> int:
+        """Run dqshell, and reboot the nodes that it asks for. Kill it soon after the moment, if that comes."""
+        cluster, said, reboots, has_come = self._cluster, "", 0, False
+        logged, longest_delay = MOMENTS[moment]
+        delay, end = self._random.uniform(0.0, longest_delay), time.monotonic() + _HANG_SECONDS
         earlier, leader = self._leftovers(), check.leader(cluster)
         with subprocess.Popen(
             command("-vv", *words),
@@ -195,8 +200,8 @@ class Round:
         ) as process:
             assert process.stdout
             try:
-                while time.monotonic() < due[moment]:
-                    if select.select([process.stdout], [], [], 0.002 if moments else 0.1)[0]:
+                while time.monotonic() < end:
+                    if select.select([process.stdout], [], [], 0.1 if moment == "never" else 0.002)[0]:
                         if not (news := os.read(process.stdout.fileno(), 1 << 16)):
                             process.wait()
                             break
@@ -204,19 +209,18 @@ class Round:
                     for address in _REBOOT.findall(said)[reboots:]:
                         reboots += 1
                         self._restart(cluster.nodes[cluster.addresses.index(address)])
-                    for one in delays.keys() - due.keys():
-                        if _LOGGED[one] in said if one in _LOGGED else self._strangers(leader) - earlier:
-                            due[one] = time.monotonic() + delays[one]
-                    moment = min(due, key=due.__getitem__)
+                    is_awaited = moment != "never" and not has_come
+                    if is_awaited and (logged in said if logged else self._strangers(leader) - earlier):
+                        has_come, end = True, time.monotonic() + delay
             finally:
                 process.kill()
         code = process.returncode
-        if code == _KILLED and moment:
-            self._tally.events[f"kills {moment}"] += 1
+        if code == _KILLED and has_come:
+            self._tally.events[f"kills: {moment}"] += 1
             self._was_killed = True
         elif code < 0 or "Traceback" in said or "a bug in dqshell" in said:
             self.findings.append(f"fault of `{' '.join(words)}`")
-        self.transcript.append(f"$ {' '.join(words)}: {f'killed {moment}' if code == _KILLED else code}")
+        self.transcript.append(f"$ {' '.join(words)}: {f'killed, {moment}' if code == _KILLED else code}")
         self.transcript += [f"  {line}" for line in said.splitlines() if not line.startswith(_CHATTER)]
         return code
 
@@ -244,14 +248,14 @@ class Round:
         self._cluster.start(node.number)
 
 
-def play(job: str, seed: int, tally: Tally, releases: Sequence[str], kills: float, source: Path = ROOT) -> Round:
+def play(job: str, seed: int, tally: Tally, releases: Sequence[str], moments: Sequence[str], source: Path) -> Round:
     """Play a round on nodes of these releases, with the dqshell in `source`."""
     random = Random(seed)
     spares = int(random.random() < 0.2)
     of_nodes = [*random.sample(releases, len(releases))] * 4
     with mixed_cluster(*of_nodes[: 3 + spares], spares=spares, latency_ms=0) as cluster, TemporaryDirectory() as home:
         variables = surroundings(HOME=home, PYTHONPATH=str(source), DQSHELL_CREATE="")
-        round_ = Round(cluster, random, variables, kills, tally)
+        round_ = Round(cluster, random, variables, moments, tally)
         try:
             round_.play(job)
         except (check.Damage, SandboxError) as damage:
@@ -265,7 +269,7 @@ def main() -> int:
     parser.add_argument("minutes", nargs="?", type=float, default=10.0, help="for which new rounds begin (10)")
     parser.add_argument("seed", nargs="?", type=int, default=randrange(1_000_000), help="of the first round")
     parser.add_argument("--job", action="append", choices=JOBS, help="play only this job; can be repeated")
-    parser.add_argument("--kills", type=float, default=0.8, metavar="SHARE", help="of the runs that are at risk (0.8)")
+    parser.add_argument("--kill", action="append", choices=MOMENTS, help="only at this moment; can be repeated")
     parser.add_argument("--mix", nargs="+", metavar="RELEASE", help="system, trixie, forky, or launchers")
     parser.add_argument("--source", type=Path, default=ROOT, metavar="TREE", help="of another dqshell")
     parser.add_argument("--verbose", action="store_true", help="show what dqshell has said in each round")
@@ -274,7 +278,7 @@ def main() -> int:
     tally, seed, end = Tally(), options.seed, time.monotonic() + 60 * options.minutes
     while seed == options.seed or time.monotonic() < end:
         job = jobs[seed % len(jobs)]
-        round_ = play(job, seed, tally, releases, options.kills, options.source.resolve())
+        round_ = play(job, seed, tally, releases, options.kill or list(MOMENTS), options.source.resolve())
         print(f"seed {seed}, {job}: {'; '.join(round_.findings) or 'sound'}", flush=True)
         if round_.findings or options.verbose:
             print(*(f"    {line}" for line in round_.transcript), sep="\n", flush=True)
