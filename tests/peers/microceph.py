@@ -78,6 +78,12 @@ class Machine:
 
         wait_until(is_ready, f"{self.name} does not get ready", PATIENCE_SECONDS)
 
+    def restart(self) -> None:
+        assert self._daemon is not None
+        self._daemon.terminate()
+        self._daemon.wait(PATIENCE_SECONDS)
+        self.start()
+
     def kill(self) -> None:
         if self._daemon is not None:
             self._daemon.kill()

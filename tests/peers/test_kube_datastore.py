@@ -13,13 +13,13 @@ from uuid import uuid4
 
 import pytest
 
-from tests.cluster.reboots import Machines
 from tests.conftest import reserved_ports
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.peers.kube_cluster import GATES
 from tests.peers.kube_datastore import PATIENCE_SECONDS, SECRETS, Datastore, Watcher
 from tests.peers.kubernetes import Api, apiserver
+from tests.peers.maintenance import Application, maintain
 
 pytestmark = [
     pytest.mark.peers,
@@ -125,12 +125,14 @@ def test_a_failover(plane: ControlPlane) -> None:
     store.wait_for_three_voters()
 
 
-def test_a_rolling_restart(plane: ControlPlane, tmp_path: Path) -> None:
+def test_each_command_of_maintenance_beside_writes(plane: ControlPlane, tmp_path: Path) -> None:
     store = plane.store
-    machines = Machines(tmp_path, lambda address, _: store.restart(store.addresses.index(address)))
-    with plane.writing():
-        done = machines.rolling_restart("-C", "microk8s", "--stable", "1", **store.variables)
-    assert (done.code, sorted(machines.asked)) == (0, store.addresses), done
+    directories = {address: store.directory(number) for number, address in enumerate(store.addresses)}
+
+    def restart(address: str) -> None:
+        store.restart(store.addresses.index(address))
+
+    maintain(Application("microk8s", store.variables, directories, restart, plane.try_to_create), tmp_path)
     plane.check()  # the restart of its own node may make the API server's clients list again
     store.wait_for_three_voters()
 

@@ -2,18 +2,36 @@
 
 import json
 import signal
+import subprocess
 
 import pytest
 
+from tests.cli.program import surroundings
 from tests.cluster.reboots import Machines
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
+from tests.peers.maintenance import Application, maintain
 from tests.peers.test_lxd_health import members
 from tests.peers.test_recovery import lxc
 
 __all__ = ["members"]
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(600)]
+
+
+def test_each_command_of_maintenance_beside_writes(members, tmp_path):
+    numbers = {member.address: number for number, member in members.running.items()}
+    directories = {member.address: member.home / "database/global" for member in members.running.values()}
+    where = {"LXD_DIR": str(members.running[1].home)}
+
+    def create(name):
+        words, env = ["timeout", "20", "lxc", "profile", "create", name], surroundings(**where, HOME=str(tmp_path))
+        return subprocess.run(words, env=env, input=b"", capture_output=True, check=False).returncode == 0
+
+    lxd = Application("lxd", where, directories, lambda address: members.restart(numbers[address]), create)
+    confirmed = maintain(lxd, tmp_path / "state")
+    profiles = json.loads(members.running[2].lxc("profile", "list", "--format", "json"))
+    assert {profile["name"] for profile in profiles} >= confirmed
 
 
 def test_each_member_is_evacuated_for_its_restart_and_restored_by_ready(members, tmp_path):
@@ -81,22 +99,18 @@ def test_the_drain_of_a_stopped_member_leaves_the_leader_alone(members):
     assert members.dqshell("leader").stdout.strip() == leader
 
 
-def test_the_log_of_the_member_on_this_machine_shows_whether_it_has_caught_up(members):
-    def local_write(*words):
-        return json.loads(members.dqshell("health", "--write", "-f", "json", *words, on=2).stdout)[0]["local_write"]
+def test_health_finds_out_whether_the_member_on_this_machine_has_caught_up(members):
+    def health(seconds):
+        return json.loads(members.dqshell("health", "--write", "-f", "json", "--wait", seconds, on=2).stdout)[0]
 
-    assert members.dqshell("drain", "--yes", "self", on=2).code == 0
-    members.restart(2)
-    done = members.dqshell("undrain", "--yes", "--wait", "60", "self", on=2)  # LXD 6 has to give the vote back first
-    assert (done.code, done.stdout) == (0, Facts("is a voter and has caught up")), done
-
-    wait_until(members.can_lose_a_member, "LXD is not green")
+    own = members.running[2]
     assert members.dqshell("transfer", "--yes", "m1").code == 0
-    done = members.dqshell("undrain", "-v", "--yes", "--wait", "60", "self", on=2)
-    assert (done.code, done.stdout, done.stderr) == (0, Facts("has caught up"), Facts("test write")), done
-    assert local_write("--wait", "60")["stored"] is True
+    found = health("60")
+    assert (found["local_write"]["stored"], found["caught_up"][own.address]) == (True, True), found
 
-    members.running[2].process.send_signal(signal.SIGSTOP)
-    assert local_write("--wait", "8") == {"node": members.running[2].address, "stored": False, "ms": None}
-    members.running[2].process.send_signal(signal.SIGCONT)
+    own.process.send_signal(signal.SIGSTOP)
+    found = health("8")
+    assert found["local_write"] == {"node": own.address, "stored": False, "ms": None}
+    assert not found["caught_up"].get(own.address)
+    own.process.send_signal(signal.SIGCONT)
     lxc(members.running[1], "profile", "create", "later")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import socket
 from collections.abc import Iterator
@@ -9,9 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.driver import Network
+from dqshell.driver.transport import Tls, dialer
 from tests.data_directory.build import flip
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
+from tests.peers.maintenance import Application, maintain
 from tests.peers.microceph import PATIENCE_SECONDS, STATE, Machine
 from tests.screens.commands import command_in, commands_in
 
@@ -84,6 +88,36 @@ def recover(machine: Machine, command: str) -> None:
     steps = machine.succeed(f"{command} --yes").stdout
     machine.start()
     remove_all(machine, steps)
+
+
+def test_members_come_and_go_after_each_command_of_maintenance(machines: list[Machine], tmp_path: Path) -> None:
+    m1, m2, m3, m4, _ = machines
+    members = {member.address: member for member in (m1, m2, m3)}
+    directories = {address: member.state / "database" for address, member in members.items()}
+    (tmp_path / "var").symlink_to(m1.var)
+
+    def create(name: str) -> bool:
+        return m1.run(f"microceph cluster sql \"INSERT INTO config (key, value) VALUES ('{name}', '')\"").code == 0
+
+    where = {"DQSHELL_ROOT": str(tmp_path)}
+    microceph = Application("microceph", where, directories, lambda address: members[address].restart(), create)
+    confirmed = maintain(microceph, tmp_path / "state")
+    assert set(re.findall(r"\w+", m2.succeed("microceph cluster sql 'SELECT key FROM config'").stdout)) >= confirmed
+    check_that_it_grows(m1, m4, m2, m3)
+    m1.succeed("microceph cluster remove --force m4")
+    assert set(m1.roles()) == {"m1", "m2", "m3"}
+
+
+def test_a_leftover_spare_keeps_new_members_out_until_the_advised_cure(machines: list[Machine]) -> None:
+    m1, m2, m3, m4, _ = machines
+    tls = Tls(f"{m1.state}/server.crt", f"{m1.state}/server.key", pin=f"{m1.state}/cluster.crt")
+    with Network(20.0, dialer("microcluster", tls)).connect(m1.dqshell("leader").stdout.strip()) as connection:
+        connection.add(7, "127.0.0.1:1")
+    check_that_it_cannot_grow(m1)
+    done = m1.dqshell("health")
+    assert (done.code, done.stdout) == (6, Facts("temporary spare"))
+    m1.succeed(command_in(done.stdout, "127.0.0.1:1"))
+    check_that_it_grows(m1, m4, m2, m3)
 
 
 def test_the_advised_recovery_works(machines: list[Machine]) -> None:
