@@ -35,7 +35,7 @@ MAY_IMPORT = {
     "repl": {"commands", "sql", "output", "render", "cluster", "applications", "driver", "config", "system"},
     "commands": {
         *("monitoring", "tools", "sql", "output", "render", "sandbox", "cluster", "applications", "driver", "config"),
-        *("wire", "system"),
+        *("wire", "data_directory", "system"),
     },
     "monitoring": {
         *("tools", "output", "render", "sandbox", "cluster", "applications", "driver", "data_directory", "config"),

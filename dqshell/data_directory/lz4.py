@@ -25,7 +25,7 @@ _BUFFER_BYTES = 1 << 18
 
 def decompress(source: ByteSource) -> Iterator[bytes]:
     """Yield the content of a file with one frame, in pieces. Raises Damaged, and MachineError if liblz4 is missing."""
-    library = _load(LIBRARY)
+    library = load(LIBRARY)
     context = c_void_p()
     if library.LZ4F_isError(library.LZ4F_createDecompressionContext(byref(context), _LZ4F_VERSION)):
         raise MemoryError
@@ -60,7 +60,7 @@ def _failure(name: str, offset: int) -> Exception:
 
 
 @cache
-def _load(name: str) -> ctypes.CDLL:
+def load(name: str) -> ctypes.CDLL:
     """Load liblz4, and declare its functions. Raises MachineError."""
     try:
         library = ctypes.CDLL(name)

@@ -14,11 +14,12 @@ from ..errors import InterfaceError
 
 
 class WrongEncoding(InterfaceError):
-    """A file has bytes that are not valid in `encoding`."""
+    """A file has bytes that are not valid in `encoding`. It `is_mixed` if valid UTF-8 beyond ASCII came before."""
 
-    def __init__(self, message: str, encoding: str) -> None:
+    def __init__(self, message: str, encoding: str, is_mixed: bool = False) -> None:
         super().__init__(message)
         self.encoding = encoding
+        self.is_mixed = is_mixed
 
 
 def encoding_of(head: bytes, given: str = "") -> str:
@@ -33,15 +34,18 @@ def recoded(pieces: Iterable[bytes], encoding: str, name: str) -> Iterator[bytes
     decode = getincrementaldecoder(encoding)().decode
     problem = f"{name} is not valid {encoding.removesuffix('-sig').upper()}"
     newlines = returns = 0  # in Excel's "CSV (Macintosh)", carriage returns end the lines
+    is_ascii = True
     for piece in chain(pieces, [b""]):
         try:
             data = decode(piece, not piece).encode()
         except UnicodeDecodeError as error:
             before, byte = error.object[: error.start], error.object[error.start]
             line = 1 + (newlines + before.count(b"\n") or returns + before.count(b"\r"))
-            raise WrongEncoding(f"{problem}: line {line} has the byte 0x{byte:02x}", encoding) from None
+            is_mixed = encoding.startswith("utf-8") and not (is_ascii and before.isascii())
+            raise WrongEncoding(f"{problem}: line {line} has the byte 0x{byte:02x}", encoding, is_mixed) from None
         except UnicodeError as error:  # for example, UTF-16 lacks its byte order mark
             raise WrongEncoding(f"{problem}: {error}", encoding) from None
+        is_ascii = is_ascii and data.isascii()
         newlines += data.count(b"\n")
         if not newlines:
             returns += data.count(b"\r")

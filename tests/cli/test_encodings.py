@@ -85,6 +85,12 @@ def test_no_option_makes_a_bad_record_of_a_wrong_encoding(run: Run, database: st
     assert (run(database, SUMMARY).stdout, Path("bad").read_text()) == ("1|1|old\n", "of an earlier run")
 
 
+def test_one_stray_byte_among_utf_8_is_to_be_corrected(run: Run, database: str) -> None:
+    Path("a.csv").write_bytes(CSV.replace(b"plain", "plaîn".encode(), 1))
+    done = run("import", database, "a.csv", "t")
+    assert (done.code, done.stderr) == (2, Facts(f"line {ROWS + 1}", "Correct that line", "would garble"))
+
+
 def test_a_given_encoding_is_checked_too(run: Run, database: str) -> None:
     Path("a.csv").write_bytes(CSV + b"1,\x81\n")
     done = run("import", database, "a.csv", "t", "--encoding", "cp1252")

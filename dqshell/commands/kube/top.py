@@ -177,8 +177,8 @@ def _summary(usage: Usage) -> list[str]:
         rate = f"{usage.rate:,.1f} writes a second"
     lines = [
         f"{counted(total.objects, 'object')} in {counted(total.rows, 'row')}, {counted(usage.gap_rows, 'gap row')}",
-        f"{readable_size(usage.size)}: {readable_size(usage.current)} current values, "
-        f"{readable_size(total.bytes - usage.current)} earlier ones, {readable_size(usage.free)} free pages",
+        f"{readable_size(usage.size)}: {readable_size(usage.current)} in current values, "
+        f"{readable_size(total.bytes - usage.current)} in earlier ones, {readable_size(usage.free)} in free pages",
     ]
     if compaction.revision:
         lines += [f"revision {compaction.revision}; {compaction}", rate]

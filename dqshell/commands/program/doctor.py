@@ -16,6 +16,7 @@ from ... import applications
 from ...cluster.status.health import GREEN
 from ...cluster.status.lookup import probe_all_nodes
 from ...config import settings
+from ...data_directory import lz4
 from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, Interrupted
 from ...errors.facts import ExitCode
@@ -72,6 +73,7 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
         "configuration": _check_configuration,
         "profiles": _check_profiles,
         "sandbox": _check_sandbox,
+        "liblz4": _check_lz4,
     }
     findings = {name: check(call) for name, check in checks.items()}
     if cluster is not None or servers is not None:
@@ -132,6 +134,14 @@ def _check_library(call: Call) -> CheckResult:
     if version == WITHOUT_VERSION:
         return CheckResult(OK, f"a release {version}")
     return CheckResult(OK, f"reports version {version} (some releases report an older number)")
+
+
+def _check_lz4(call: Call) -> CheckResult:
+    try:
+        lz4.load(lz4.LIBRARY)
+    except Error as error:
+        return CheckResult(WARNING, error.message, error.advice)
+    return CheckResult(OK, "compressed snapshots can be read")
 
 
 def _check_sandbox(call: Call) -> CheckResult:

@@ -26,7 +26,10 @@ _MINUTES_OR_MONTHS = re.compile(r"-?\s*(\d+)\s*M(\s+ago)?")
 _BEGINS_WITH_YEAR = re.compile(r"\d{4}[-/.]\d\d?[-/.]|(?<![.,\d])\d{8}")
 # The name of a zone beside its offset. dateutil would read UTC+2 as -02:00, and refuses Go's "+0100 CET".
 _NAME_BESIDE_OFFSET = re.compile(r"(UTC|GMT)(?=[+-])|(?<= [+-]\d{4}) [A-Z]{3,5}$")
+_DAY_WORD = re.compile(r"\b(TODAY|YESTERDAY)\b,?")
 _DAYS_BACK = {"TODAY": 0, "YESTERDAY": 1}
+_COLON_AFTER_DATE = re.compile(r"(?<=/[A-Z]{3}/\d{4}):")  # in a web server's log: 24/Dec/2026:02:13:05
+_TIME_OF_DAY = re.compile(r"(?<![-+:\d])\d\d?:\d\d")
 
 # dateutil takes whatever a text leaves out from a default. These two differ in each field, and in their weekdays.
 _DEFAULT = datetime(2000, 1, 1, 0, 0, 0)
@@ -68,9 +71,10 @@ def _moment(text: str, now: float) -> tuple[datetime, set[str]]:
     """The moment at which a date or a time of day begins, and the names of the fields that the text gives."""
     words = text.upper().replace(".M.", "M")  # dateutil knows zones only in capitals, but would take A.M. for one
     words = _NAME_BESIDE_OFFSET.sub("", words)
-    first_word, _, rest = words.partition(" ")
-    days_back = _DAYS_BACK.get(first_word)
-    moment, given = _parse(words if days_back is None else rest, text)
+    words = _COLON_AFTER_DATE.sub(" ", words)
+    day_word = _DAY_WORD.search(words)
+    days_back = _DAYS_BACK[day_word[1]] if day_word else None
+    moment, given = _parse(_DAY_WORD.sub("", words, count=1).strip(), text)
     today = datetime.fromtimestamp(now, moment.tzinfo).date()
     date_fields = given & {"year", "month", "day"}
     if days_back is not None and not date_fields:
@@ -94,6 +98,8 @@ def _parse(words: str, text: str) -> tuple[datetime, set[str]]:
     """Parse the `words` of the user's `text`. Returns as `_moment`, but with _DEFAULT in the fields that they lack."""
     if not words:
         return _DEFAULT, set()
+    if len(_TIME_OF_DAY.findall(words)) > 1:  # dateutil would take the last one
+        raise _no_time(text)
     parse = parser.parser(_Words()).parse
     try:
         moment, other = (parse(words, default, tzinfos=_offset) for default in (_DEFAULT, _OTHER_DEFAULT))

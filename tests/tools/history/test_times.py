@@ -30,6 +30,7 @@ def _in_berlin() -> Iterator[None]:
     ("typed", "meant"),
     [
         ("2026-12-24 02:13", "2026-12-24 01:13:00"),
+        ("24/Dec/2026:02:13:05 +0000", "2026-12-24 02:13:05"),
         ("2026-12-24T02:13:05Z", "2026-12-24 02:13:05"),
         ("2026-12-24T02:13:05.25+01:00", "2026-12-24 01:13:05"),
         ("2026-12-24 02:13:05 -0500", "2026-12-24 07:13:05"),
@@ -75,6 +76,7 @@ def test_times_are_understood(typed: str, meant: str) -> None:
     [
         "",
         "soon",
+        "2026-12-24 02:13 02:20",
         "25:00",
         "2026-13-01",
         "02:13 Mars/Base",
@@ -116,6 +118,11 @@ def test_an_hour_in_which_the_clocks_change_needs_its_offset(typed: str, monkeyp
         read_time(typed, NOW)
     offered = {read_time(f"{typed} {offset}", NOW) for offset in re.findall(r"\+\d{4}", str(refusal.value))}
     assert offered == {read_time(f"{typed} {zone}", NOW) for zone in ("CET", "CEST")}
+
+
+@pytest.mark.parametrize("typed", ["23:13 yesterday", "Yesterday, 23:13"])
+def test_the_day_may_stand_before_or_after_the_time(typed: str) -> None:
+    assert read_time(typed, NOW) == read_time("yesterday 23:13", NOW)
 
 
 def test_a_minute_and_a_day_are_as_long_as_people_mean() -> None:

@@ -361,12 +361,15 @@ class FileLoader:
 
     def how_to_name_encoding(self, error: WrongEncoding, done: int) -> str:
         """The advice for a file in another encoding, of which `done` records must not be imported again."""
-        # Windows-1252 is the likely one only if neither the user nor a byte order mark has chosen another encoding.
-        options = ["--encoding", "cp1252" if error.encoding == "utf-8" else "NAME"]
-        if done:
-            options += ["--skip", str(done)]
+        options = ["--skip", str(done)] if done else []
         if done > self._skipped_at_first:  # the table exists now
             options += self.missing_options
+        if error.is_mixed:
+            then = f" Then run the import with `{shell_command(*options)}`." if options else ""
+            return f"Correct that line. Earlier lines are in UTF-8, so --encoding cp1252 would garble them.{then}"
+        # Windows-1252 is the likely one only if neither the user nor a byte order mark has chosen another encoding.
+        likely = "cp1252" if error.encoding == "utf-8" else "NAME"
+        options = ["--encoding", likely, *options]
         condition = "If the whole file is in another encoding"
         if self.import_arguments:
             command = shell_command("dqshell", "import", *options, *self.import_arguments)
