@@ -239,8 +239,8 @@ def test_the_refusal_of_compare_has_its_cause_the_check_for_lag_and_the_cure(nod
     assert (done.code, done.first) == (7, Facts("VACUUM", "cannot rule out"))
     assert not any(aside in done.stderr for aside in ("LXD", "backup", "1.18"))
     follow(nodes, done.stderr)
-    checked = within(*shlex.split(command_in(done.stderr, "health --prove"))[1:], "--yes")
-    assert (checked.code, checked.stdout) == (0, Facts("quorum check")), checked
+    checked = within(*shlex.split(command_in(done.stderr, "health --write"))[1:])
+    assert (checked.code, checked.stdout) == (0, Facts("have caught up")), checked
     assert run(nodes, "compare", database).code == 0
 
 
@@ -414,8 +414,8 @@ def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
             wire.pause = 1.0
         assert run(cluster, database, "PRAGMA user_version = 1;" * 800).code == 0
         follow(cluster, advice)
-        done = within(*shlex.split(check), "--yes")
-        assert (done.code, done.stdout) == (6, Facts(f"{line.address} could not take the leadership")), done
+        done = within(*shlex.split(check))
+        assert (done.code, done.stdout) == (6, Facts(f"{line.address} has not caught up")), done
         for wire in line.wires:
             wire.pause = 0.0
 
@@ -423,6 +423,6 @@ def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
 @crashing
 def test_quiet_does_not_hide_that_a_follower_may_crash(nodes, database) -> None:
     follow(nodes, shrink(nodes, database).stderr)
-    assert run(nodes, "health", "--prove", "--yes").code == 0
+    assert run(nodes, "health", "--write", database).code == 0
     done = run(nodes, "-q", "compare", database)
-    assert (done.code, done.stderr) == (0, Facts("not checked", "crash", "--prove")), done
+    assert (done.code, done.stderr) == (0, Facts("not checked", "crash", "--write")), done

@@ -66,13 +66,10 @@ def next_version(row: Sequence[object]) -> int:
     return shape.schema_version + 1
 
 
-def how_to_rule_out_lag() -> str:
-    """The end of a sentence on how to make sure that followers do not lag, without asking them for a copy.
-
-    Only the quorum check shows that, because a node gets the leadership only if it has the whole log.
-    """
-    prove = shell_command("dqshell", "health", "--prove")
-    return f"check that the voters have caught up (a stand-by cannot be checked):\n  {prove}"
+def how_to_rule_out_lag(database: str) -> str:
+    """The end of a sentence on how to make sure that followers do not lag, without asking them for a copy."""
+    check = shell_command("dqshell", "health", "--write", "--", database)
+    return f"check that the followers have caught up (with only two members, on the follower's machine):\n  {check}"
 
 
 class Shape(NamedTuple):
@@ -134,6 +131,7 @@ class Shape(NamedTuple):
         change = "End auto_vacuum, and add" if self.auto_vacuum else "Add"
         return (
             f"1. {change} 4.2 MB of free pages to the database:\n  {self.curing_command(database)}\n"
-            f"2. A copy can crash a follower until it has received that change, so {how_to_rule_out_lag()}\n"
+            f"2. A copy can crash a follower until it has received that change, so "
+            f"{how_to_rule_out_lag(database)}\n"
             "3. Run your command again."
         )

@@ -314,7 +314,7 @@ class _Copy:
     def _refuse_if_unsafe(self, shape: Shape) -> None:
         """Refuse a DUMP that is not known to be safe."""
         if shape.danger:
-            prove = shell_command("dqshell", "health", "--prove")
+            check = shell_command("dqshell", "health", "--write", "--", self._database)
             cure = shape.cure(self._database)
             if self._options.may_lock:
                 advice = (
@@ -323,7 +323,7 @@ class _Copy:
                 )
             else:  # as for `compare`, which needs copies of the followers, too
                 advice = (
-                    f"If you only want to know whether a voter lags behind, run:\n  {prove}\n"
+                    f"If you only want to know whether a follower lags behind, run:\n  {check}\n"
                     f"To compare the data, prevent the crash first:\n{cure}"
                 )
             raise self._refusal(shape.danger, advice)

@@ -69,7 +69,7 @@ class Followers:
             self._listener.danger(
                 f"after a VACUUM of {database!r}, a copy could crash a follower that still lags. dqshell asks no "
                 "follower that it knows to lag, but has not checked them fully. If there was a recent VACUUM, "
-                f"{how_to_rule_out_lag()}"
+                f"{how_to_rule_out_lag(database)}"
             )
         deadline = self._deadlines.setdefault((database, shape.schema_version), Deadline(ELECTION_TIMEOUT_SECONDS))
         if shape.pages >= _FAR_BEYOND_CHECKPOINT_PAGES:
