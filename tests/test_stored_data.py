@@ -22,7 +22,6 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.readiness.hanging_write import PendingWrite
 from dqshell.config import file as config_file
 from dqshell.driver import VOTER, Connection, ServerInfo, Session
 from dqshell.driver.routing.cluster_cache import Databases
@@ -32,6 +31,7 @@ from dqshell.repl.history import InputHistory
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.recovery.saved_member import read_member
 from tests.cli.program import Running, dqshell, within
+from tests.cluster.known import allowing_checks
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS
 from tests.driver.nodes import leader_of, lone_node, wait_until
 from tests.facts import Facts
@@ -124,7 +124,7 @@ def four(fresh_cluster):
     """A cluster like that of the releases, led by its first node."""
     cluster = fresh_cluster(3, STEADY_LATENCY_MS, spares=1)
     if leader_of(cluster, [1, 2, 3]) != 1:
-        output(*on(cluster), "transfer", "--yes", cluster.addresses[0])
+        output(*on(allowing_checks(cluster)), "transfer", "--yes", cluster.addresses[0])
     return cluster
 
 
@@ -335,7 +335,7 @@ def test_a_rolling_restart_is_continued(commit, left, four):
     set_weight(four.addresses[left[0] - 1], json.loads(state.read_text())["turn"]["marker"])
     health = within(*on(four), "health")
     assert health.stdout + health.stderr == Facts("unfinished", four.addresses[left[0] - 1], "--exec ./restart")
-    plan = output(*on(four), "rolling-restart", "--dry-run", "--exec", "./restart")
+    plan = output(*on(four), "rolling-restart", "--dry-run", "--unsafe", "--exec", "./restart")
     steps = re.findall(r"^\d\. (\S+)", plan, re.MULTILINE)
     assert steps == [four.addresses[number - 1] for number in (4, *left)]
     assert plan.splitlines()[0] == Facts("done earlier")
@@ -346,18 +346,17 @@ def test_a_rolling_restart_that_was_given_up_starts_over(commit, four):
     """The user has undrained the node at which it stopped. The first release noted that only among the drains."""
     for folder in (RELEASED / commit / "given-up").iterdir():
         install(f"{commit}/given-up/{folder.name}", four)
-    done = within(*on(four), "rolling-restart", "--dry-run", "--exec", "./restart")
+    done = within(*on(four), "rolling-restart", "--dry-run", "--unsafe", "--exec", "./restart")
     assert (done.code, done.stdout + done.stderr) == (0, Facts("was given up"))
 
 
-def test_a_test_write_that_hangs(four):
+def test_the_note_of_a_hanging_test_write_is_no_obstacle(four):
+    """It stood in for what the roll call now finds out each time."""
     output(*on(four), "lib", "CREATE TABLE t (n)")
     install("72bafee/hanging", four)
-    [note] = Path("dqshell/hanging").iterdir()
-    with Session(four.addresses, "lib") as session:
-        write = PendingWrite.of(session)
-    note.write_text(note.read_text().replace("00000002", write.counter))  # old servers cannot tell the counter
-    assert write.hangs()
+    output(*on(four), "remove", "--yes", four.addresses[2])
+    with Connection.connect(four.addresses[0]) as leader:
+        assert four.addresses[2] not in [member.address for member in leader.all_servers()]
 
 
 # Transactions and scripts.

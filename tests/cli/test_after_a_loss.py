@@ -177,7 +177,7 @@ def test_the_only_voter_is_to_be_started_beside_a_member_with_an_old_list(fresh_
     write(cluster.addresses, "old")
     wait_for_row(cluster, 1)
     if leader_of(cluster) != 3:
-        assert run(cluster, "transfer", "--yes", voter).code == 0
+        assert run(cluster, "transfer", "--yes", "--database", "shop", voter).code == 0
     cluster.kill(1)
     for address, role in (stale, "spare"), (stand_by, "stand-by"):
         assert within("-s", voter, "assign", address, role, "--yes", "--force").code == 0
@@ -279,7 +279,7 @@ def test_a_voter_with_a_damaged_log_is_a_voter_again_after_the_repair(fresh_clus
     subprocess.run(f'dqshell() {{ "{sys.executable}" -m dqshell "$@"; }}; {commands}', shell=True, check=True)
     cluster.start(node.number)
     type_in(said, "assign", "--yes")
-    assert run(cluster, "transfer", "--yes", node.address).code == 0
+    assert run(cluster, "transfer", "--yes", "--database", "shop", node.address).code == 0
     write([node.address], "new")
     assert rows(node.address) == ["old", "new"]
 

@@ -11,6 +11,7 @@ import pytest
 
 from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, on_terminal, within
+from tests.cluster.known import allowing_checks
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, leads, wait_until
 from tests.facts import Facts
@@ -191,14 +192,14 @@ def test_a_whole_cluster_that_is_known_is_waited_for(fresh_cluster: ClusterFacto
 
 
 def test_transfer_to_a_dead_node_is_refused(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
     leader = leader_of(cluster)
     dead = leader % 3 + 1
     cluster.kill(dead)
     done = dqshell("-s", ",".join(cluster.addresses), "transfer", "--yes", cluster.addresses[dead - 1])
     assert done.code == 7
     assert done.first == Facts(f"error: {cluster.addresses[dead - 1]} does not answer", "cannot lead")
-    assert dqshell("-s", ",".join(cluster.addresses), "transfer", "--yes").code == 0, "somebody else can"
+    assert within("-s", ",".join(cluster.addresses), "transfer", "--yes").code == 0, "somebody else can"
 
 
 def test_a_transfer_waits_for_an_election_that_is_under_way(fresh_cluster: ClusterFactory) -> None:
@@ -242,9 +243,9 @@ def test_the_dot_commands_do_the_same_as_the_commands(cluster: Sandbox, database
 
 def test_a_piped_transfer_needs_yes(cluster: Sandbox, database: str) -> None:
     leader = leader_of(cluster)
-    done = dqshell("-s", cluster.addresses[0], database, stdin=".transfer\nSELECT 1;\n")
+    done = dqshell("-s", cluster.addresses[0], database, stdin="CREATE TABLE t (a);\n.transfer\nSELECT 1;\n")
     assert (done.code, done.stdout) == (7, "")
-    assert done.first.startswith("error: line 1: not done without confirmation. The question is: ")
+    assert done.first.startswith("error: line 2: not done without confirmation. The question is: ")
     assert leader_of(cluster) == leader
 
 

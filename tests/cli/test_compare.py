@@ -153,7 +153,7 @@ def test_no_node_is_blamed_without_a_third_one(fresh_cluster: ClusterFactory, da
     servers = ",".join(cluster.addresses)
     assert within("-s", servers, database, stdin=SCHEMA).code == 0
     address = alter_one(cluster, b"the title 217", b"The title 217")
-    assert within("-s", servers, "transfer", "--yes", address).code == 0
+    assert within("-s", servers, "transfer", "--yes", "--database", database, address).code == 0
     cluster.kill(1 + leader_of(cluster) % 3)
     done = within("-s", servers, "--wait", "4", "compare", database)
     assert (done.code, "cannot tell which" in done.stderr, "remove" in done.stderr) == (6, True, False), done

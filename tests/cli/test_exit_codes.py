@@ -158,7 +158,7 @@ def test_7_refused_because_it_would_crash_the_server(cluster: Sandbox, database:
 
 def test_7_refused_because_nobody_confirmed_it(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
-    done = dqshell("-s", servers(cluster), "transfer", stdin="y\n")
+    done = dqshell("-s", servers(cluster), "transfer", "--unsafe", stdin="y\n")
     assert done.code == 7
     assert done.first.startswith(
         'error: not done without confirmation. The question is: "'

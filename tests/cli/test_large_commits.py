@@ -17,6 +17,7 @@ from dqshell.errors import Busy, Error, IntegrityError, ProgrammingError
 from tests.aftermath.check import check, newest_snapshot, on_leader
 from tests.aftermath.client import TRANSFER, Client
 from tests.cli.program import within
+from tests.cluster.known import allowing_checks
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS
 from tests.driver.nodes import Notices, leader_of, transfer
 from tests.facts import Facts
@@ -142,6 +143,7 @@ def test_a_commit_that_its_token_shows_as_applied_leaves_a_sound_node_without_a_
 @pytest.mark.parametrize("sql", ["UPDATE t SET v = 2", "VACUUM"])
 def test_the_node_does_not_lead_before_its_restart(accident: Accident, sql: str) -> None:
     node, servers = accident.node, accident.servers
+    allowing_checks(accident.cluster)
     assert within("-s", servers, "weight", node, "7").code == 0
     accident.lose([sql])
     assert Facts(f"Restart {node}", "compare") in accident.notices.heard
@@ -153,7 +155,8 @@ def test_the_node_does_not_lead_before_its_restart(accident: Accident, sql: str)
     for words in ("transfer", "--yes"), ("health", "--prove", "--yes"), ("drain", "--yes", node):
         within("-s", servers, *words)
         assert leader_of(accident.cluster) != accident.number
-    assert within("-s", servers, "undrain", "--yes", node).code == 0
+    for _ in range(2):  # the second one says that the node is not about to restart
+        assert within("-s", servers, "undrain", "--yes", node).code == 0
     leader = accident.cluster.addresses[leader_of(accident.cluster) - 1]
     assert within("-s", servers, "drain", "--yes", leader).code == 0
     assert leader_of(accident.cluster) != accident.number

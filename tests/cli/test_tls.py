@@ -45,13 +45,14 @@ def test_the_pair_may_be_in_the_environment(pair: Pair, servers: str, database: 
 
 
 def test_cluster_commands_go_through_tls_too(
-    tls_cluster: Sandbox, pair: Pair, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tls_cluster: Sandbox, pair: Pair, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     words = ["-s", tls_cluster.addresses[0], "-c", pair.cert, "-k", pair.key]
     before = within(*words, "leader").stdout.strip()
     target = next(address for address in tls_cluster.addresses if address != before)
-    assert within(*words, "transfer", "--yes", target).code == 0
+    assert within(*words, database, "CREATE TABLE t (a)").code == 0
+    assert within(*words, "transfer", "--yes", "--database", database, target).code == 0
     assert within(*words, "leader").stdout.strip() == target
     nodes = within(*words, "nodes", "-f", "csv").stdout.splitlines()
     assert [line.split(",")[4] for line in nodes] == ["yes"] * 3

@@ -23,7 +23,7 @@ def test_it_is_not_called_a_voter_and_its_id_is_not_trusted(fresh_cluster: Clust
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
     first, second, third = cluster.addresses
     assert run(cluster, "db", "CREATE TABLE t (a)").code == 0
-    assert run(cluster, "transfer", second, "--yes").code == 0
+    assert run(cluster, "transfer", second, "--yes", "--database", "db").code == 0
     cluster.wipe(3)
     down = run(cluster, "undrain", third, "--yes", "--wait", "0")
     assert down.stderr == Facts("is not back", "Start the node", "--wait")

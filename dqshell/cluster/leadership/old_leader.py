@@ -46,11 +46,15 @@ class TransferWithheld(Refused):
     """A transfer was not requested, because it might have damaged the leader."""
 
 
-class Obstacle(NamedTuple):
-    """Why a handover cannot be protected, as words that follow "because", and what would allow it."""
+class Hindrance(NamedTuple):
+    """Why a handover cannot be protected, as words that follow "because", and what would allow it.
+
+    It `is_lasting` if it belongs to the application's ordinary work. A handover that is not optional then goes ahead.
+    """
 
     reason: str
     remedy: str
+    is_lasting: bool = False
 
     def refusal(self, leader: str, is_optional: bool) -> TransferWithheld:
         advice = self.remedy
@@ -99,12 +103,23 @@ class Protection:
         connection.transfer(server_id, timeout)
 
 
-def no_database(policy: Policy) -> Obstacle:
-    way = "with --database" if "database" in writer().choices.options else "in the variable DQSHELL_DATABASE"
-    reason = "it knows no database whose writes it could hold back"
-    if policy.database:
-        reason = f"it has not found the database {policy.database!r}, whose writes it must hold back"
-    return Obstacle(reason, f"Name your application's database {way}.")
+def no_database(policy: Policy) -> Hindrance:
+    """A configured database may be missed while a member is down, unless a command names it (see `has_database`)."""
+    has_option = "database" in writer().choices.options
+    if not policy.database:
+        way = "with --database" if has_option else "in the variable DQSHELL_DATABASE"
+        return Hindrance(
+            "it knows no database whose writes it could hold back", f"Name your application's database {way}."
+        )
+    way = (
+        "give it with --database"
+        if has_option
+        else f"run `{shell_command('dqshell', 'health', '--', policy.database)}`"
+    )
+    return Hindrance(
+        f"it has not found the database {policy.database!r}, whose writes it must hold back",
+        f"Check that name. If it is right, {way}, so that dqshell asks the leader for it.",
+    )
 
 
 @contextmanager
@@ -125,7 +140,7 @@ def protecting(
         )
     if leader.restart_reason:
         if is_optional and is_harmed_by_transfers(release):
-            marked = Obstacle(f"{leader.address} is marked for a restart", "Restart that node first.")
+            marked = Hindrance(f"{leader.address} is marked for a restart", "Restart that node first.")
             raise marked.refusal(leader.address, is_optional)
         yield Protection(release)
         return
@@ -134,34 +149,39 @@ def protecting(
             yield Protection(release)
         return
 
-    goes_ahead = policy.unsafe and not is_optional
+    is_unsafe = policy.unsafe and not is_optional
     databases = databases_to_lock(view, network, policy)
     with closing(WriteLocks(leader.address, databases or (), network)) as locks:
-        obstacle: Obstacle | None
+        hindrance: Hindrance | None
         if databases is None:
-            obstacle = no_database(policy)
+            hindrance = no_database(policy)
         elif leader.address == policy.own_writer:
-            obstacle = Obstacle("your own transaction has written", "End it with COMMIT or ROLLBACK first.")
+            hindrance = Hindrance("your own transaction has written", "End it with COMMIT or ROLLBACK first.")
         else:
-            seconds = _BRIEF_WAIT_SECONDS if goes_ahead else target.patience
-            in_use = locks.in_use() if is_harmed_by_transfers(release) and len(databases) > 1 else []
-            obstacle = _take(locks, seconds, listener)
-            if is_harmed_by_transfers(release):
-                locks.release(but=next(iter([*in_use, *databases]), ""))
-            if obstacle is None and len(in_use) > 1:
-                goes_ahead = not is_optional  # waiting would not help
-                obstacle = Obstacle(
-                    f"the databases {listed([repr(one) for one in in_use])} get writes at the same time, and on dqlite "
-                    "1.18.2 only one can be locked",
-                    "Try again when only one database gets writes.",
-                )
-        if obstacle is not None and not goes_ahead:
-            raise obstacle.refusal(leader.address, is_optional)
-        warning = "" if obstacle is None else _mark(leader.address, release, obstacle, network)
+            take = _take_one if is_harmed_by_transfers(release) else _take
+            hindrance = take(locks, _BRIEF_WAIT_SECONDS if is_unsafe else target.patience, listener)
+        if hindrance is not None and (is_optional or not (is_unsafe or hindrance.is_lasting)):
+            raise hindrance.refusal(leader.address, is_optional)
+        warning = "" if hindrance is None else _mark(leader.address, release, hindrance, network)
         yield Protection(release, locks, warning)
 
 
-def _take(locks: WriteLocks, seconds: float, listener: Listener) -> Obstacle | None:
+def _take_one(locks: WriteLocks, seconds: float, listener: Listener) -> Hindrance | None:
+    """As `_take`, but then keep only the lock of the database that gets writes, as dqlite 1.18.2 demands."""
+    in_use = locks.in_use() if len(locks.databases) > 1 else []
+    hindrance = _take(locks, seconds, listener)
+    locks.release(but=next(iter([*in_use, *locks.databases]), ""))
+    if hindrance is None and len(in_use) > 1:
+        return Hindrance(
+            f"the databases {listed([repr(one) for one in in_use])} get writes at the same time, and on dqlite 1.18.2 "
+            "only one can be locked",
+            "Try again when only one database gets writes.",
+            is_lasting=True,
+        )
+    return hindrance
+
+
+def _take(locks: WriteLocks, seconds: float, listener: Listener) -> Hindrance | None:
     """Take the locks, or say why that has failed. Raises NotLeader, Unavailable."""
     listener.waiting(f"waiting up to {seconds:g} s for running writes to end")
     try:
@@ -170,18 +190,18 @@ def _take(locks: WriteLocks, seconds: float, listener: Listener) -> Obstacle | N
         raise
     except DatabaseError as error:
         locks.close()
-        return Obstacle(f"its request for the write lock has failed ({error.reason})", "Try again.")
+        return Hindrance(f"its request for the write lock has failed ({error.reason})", "Try again.")
     finally:
         listener.waiting("")
     if not lacking:
         return None
-    return Obstacle(
+    return Hindrance(
         f"other clients have held the write lock of {lacking!r} for {seconds:g} s",
         "Try again when their transaction has ended, or give a longer --wait.",
     )
 
 
-def _mark(leader: str, release: Releases, obstacle: Obstacle, network: Network) -> str:
+def _mark(leader: str, release: Releases, hindrance: Hindrance, network: Network) -> str:
     """Mark the leader for a restart, and return the warning about that. Raises DatabaseError.
 
     That must happen before the handover. Afterwards, the node may answer nothing until its statements have ended.
@@ -193,7 +213,7 @@ def _mark(leader: str, release: Releases, obstacle: Obstacle, network: Network) 
         set_mark(connection, mark)
     return (
         f"a write may have been running during the handover, and may have damaged the data on {leader}. dqshell could "
-        f"not prevent that, because {obstacle.reason}. {cure}"
+        f"not prevent that, because {hindrance.reason}. {cure}"
     )
 
 

@@ -38,7 +38,7 @@ class WriteLocks:
 
     def __init__(self, leader: str, databases: Sequence[str], network: Network) -> None:
         self._leader = leader
-        self._databases = list(databases)
+        self.databases = list(databases)
         self._network = network
         self._opened: dict[str, Connection] = {}
         self.held: dict[str, Connection] = {}
@@ -51,9 +51,9 @@ class WriteLocks:
     def take(self, seconds: float) -> str:
         """Try for so long to get all locks at once. Returns a database whose lock is lacking; "" if none is."""
         deadline = Deadline(seconds)
-        for database in self._databases:
+        for database in self.databases:
             self._connection(database)  # so that no writer waits while we connect
-        order, further = self._databases, _FURTHER_LOCKS_SECONDS
+        order, further = self.databases, _FURTHER_LOCKS_SECONDS
         while (lacking := self._take_in_order(order, deadline, further)) and not deadline.has_passed:
             self.release()
             order = [lacking, *(database for database in order if database != lacking)]
@@ -90,7 +90,7 @@ class WriteLocks:
 
     def in_use(self) -> list[str]:
         """The databases in which somebody commits within a second. Ask before you `take` the locks."""
-        versions = {database: data_version(self._connection(database)) for database in self._databases}
+        versions = {database: data_version(self._connection(database)) for database in self.databases}
         Deadline(_QUIET_DATABASE_SECONDS).pause(_QUIET_DATABASE_SECONDS)
         return [database for database in versions if data_version(self._connection(database)) != versions[database]]
 

@@ -49,6 +49,7 @@ _REMOVAL_SECONDS = 60.0  # for the removal of our spare, through whichever node 
 _MAX_PAUSE_SECONDS = 10.0  # between two calls, while a node catches up
 # A change that takes longer may have waited for the leader's next heartbeat. dqlite sends one every 500 ms by default.
 _SLOW_CHANGE_SECONDS = 0.1
+_RHYTHM_TESTS = 2
 
 _HAS_NOT_STORED = "has not stored the latest changes"
 _ANSWERS_ARE_LOST = "gets the leader's messages, but its answers are lost"
@@ -150,16 +151,21 @@ class _Caller:
         A leader does that if it has had no answer from a follower since an election, or since the follower's restart.
         The changes then arrive in the rhythm of the heartbeats, whenever they are made. So the next change is made
         after 60 % of one interval. It arrives in that rhythm if answers are lost, but later if the line is only slow.
+
+        If this process is held up, the change misses its heartbeat. So a slow follower is cleared only by two tests.
         """
-        first = self._add_and_remove([address]).get(address)
-        if first is None or first.interval <= _SLOW_CHANGE_SECONDS:
-            return False
-        beat = first.interval
-        clock.sleep(0.6 * beat)
-        second = self._add_and_remove([address]).get(address)
-        if second is None:
-            return False
-        return all(abs(interval - beat) < 0.2 * beat for interval in (second.added - first.removed, second.interval))
+        before = self._add_and_remove([address]).get(address)
+        for _ in range(_RHYTHM_TESTS):
+            if before is None or before.interval <= _SLOW_CHANGE_SECONDS:
+                return False
+            beat = before.interval
+            clock.sleep(0.6 * beat)
+            now = self._add_and_remove([address]).get(address)
+            gaps = () if now is None else (now.added - before.removed, now.interval)
+            if gaps and all(abs(gap - beat) < 0.2 * beat for gap in gaps):
+                return True
+            before = now
+        return False
 
     def _add_and_remove(self, addresses: Sequence[str]) -> dict[str, _Arrivals]:
         """Make both changes. Returns when each node showed them, for the nodes that showed both.

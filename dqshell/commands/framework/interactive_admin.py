@@ -150,10 +150,10 @@ class InteractiveAdmin(ClusterAdmin):
             self.tell(self._about_unprotected())
 
     def _about_unprotected(self) -> str:
-        obstacle = no_database(self.policy)
+        hindrance = no_database(self.policy)
         return (
-            f"dqshell cannot hold back running writes, because {obstacle.reason}, so the handover may damage the data "
-            f"on {listed(self._unprotected)}, which you must then restart. {obstacle.remedy}"
+            f"dqshell cannot hold back running writes, because {hindrance.reason}, so the handover may damage the data "
+            f"on {listed(self._unprotected)}, which you must then restart. {hindrance.remedy}"
         )
 
     def _explain_plan(self, plan: Plan) -> None:

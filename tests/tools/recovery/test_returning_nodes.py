@@ -81,7 +81,7 @@ def test_a_returning_minority_does_not_disturb_the_recovered_cluster(fresh_clust
     cluster.kill(1)
     sql([second, lost], "INSERT INTO t VALUES ('old')")
     for node in (second, lost, second, lost):  # each change of the leader begins a term
-        assert within("-s", node.address, "transfer", "--yes", node.address).code == 0
+        assert within("-s", node.address, "transfer", "--yes", "--database", "shop", node.address).code == 0
     cluster.kill(2)
     cluster.pause(3)  # it returns as a leader
     recover(survivor, "--force")
