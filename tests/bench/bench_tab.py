@@ -72,6 +72,8 @@ def main() -> None:
             "DQSHELL_SERVERS": ",".join(sandbox.addresses),
             "DQSHELL_CONFIG": "",
         }
+        for line in ["--yes", "demo", "CREATE TABLE t (n)"], ["demo", "SELECT 1"]:  # a transfer needs a database
+            subprocess.run(["dqshell", *line], env=variables, check=True, capture_output=True)
         bash = Bash(variables)
         try:
             times: dict[str, list[float]] = {name: [] for name in words}

@@ -118,6 +118,7 @@ class Campaign:
             *options,
             *words,
             XDG_STATE_HOME=self._state,
+            DQSHELL_DATABASE="campaign",
         )
         took = monotonic() - begun
         trouble.cancel()

@@ -164,7 +164,8 @@ class Referee:
         self._before = self.repair()
 
     def _run(self, *words: str) -> Finished:
-        with Running("-s", self._site.servers, *LIMITS, "--wait", "8", *words, XDG_STATE_HOME=str(self._home)) as run:
+        variables = {"XDG_STATE_HOME": str(self._home), "DQSHELL_DATABASE": DATABASE}
+        with Running("-s", self._site.servers, *LIMITS, "--wait", "8", *words, **variables) as run:
             done = run.finish(2 * _HANGS)
         self._claims.count(words[0], f"exit code {done.code}")
         return done
@@ -175,9 +176,10 @@ class Referee:
     # Claims about the cluster.
 
     def _drain(self) -> None:
+        options = ["--strict"] if self._escapes_a_roll_call else []
         for node in self._random.sample(self._site.nodes, 2):
-            done = self._run("drain", "--yes", node.address)
-            if "can go down" in done.stdout:
+            done = self._run("drain", "--yes", *options, node.address)
+            if done.code == ExitCode.OK:
                 self._take_down(node, done)
             if done.code != ExitCode.REFUSED:
                 return
@@ -185,8 +187,13 @@ class Referee:
     def _remove(self) -> None:
         node = self._random.choice(self._site.nodes)
         done = self._run("remove", "--yes", node.address)
-        if done.code == ExitCode.OK and "not proven" not in done.stdout:
+        if done.code == ExitCode.OK and not self._escapes_a_roll_call:
             self._take_down(node, done)
+
+    @property
+    def _escapes_a_roll_call(self) -> bool:
+        """Only elections find a link that has begun to lose the answers of a follower that was up to date."""
+        return "mute follower" in self._faults
 
     def _take_down(self, node: SandboxNode, claim: Finished) -> None:
         if self._has_crashed():

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from dqshell.errors import Outcome
 from dqshell.system.progress import FIRST_BYTE_WAIT_SECONDS
 from tests.cli.program import command, surroundings
+from tests.driver.workload import DATABASE
 
 if TYPE_CHECKING:
     from random import Random
@@ -33,7 +34,7 @@ class Run:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
-            env=surroundings(XDG_STATE_HOME=state or "/nowhere"),
+            env=surroundings(XDG_STATE_HOME=state or "/nowhere", DQSHELL_DATABASE=DATABASE),
             start_new_session=True,
         )
         interrupt = threading.Timer(delay, process.send_signal, [number])

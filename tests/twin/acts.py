@@ -70,40 +70,40 @@ def look(site: Site, dqshell: Dqshell | None) -> None:
 def transfer(site: Site, dqshell: Dqshell | None) -> None:
     for node in *site.followers, site.leader:
         if dqshell:
-            dqshell.run(f"transfer --yes {node.address}")
+            dqshell.run(f"transfer --yes --database {DATABASE} {node.address}")
         else:
             site.lead(node)
 
 
 def prove(site: Site, dqshell: Dqshell | None) -> None:
     if dqshell:
-        dqshell.run("health --prove --yes", [_DEGRADED if site.is_degraded else 0])
+        dqshell.naming(DATABASE).run("health --prove --yes", [_DEGRADED if site.is_degraded else 0])
     else:
         transfer(site, None)
 
 
 def drain_leader(site: Site, dqshell: Dqshell | None) -> None:
-    _maintain(site, dqshell, site.leader, "")
+    _maintain(site, dqshell, site.leader, f"--database {DATABASE}")
 
 
-def undrain_with_database(site: Site, dqshell: Dqshell | None) -> None:
-    _maintain(site, dqshell, site.followers[0], DATABASE)
+def drain_follower(site: Site, dqshell: Dqshell | None) -> None:
+    _maintain(site, dqshell, site.followers[0])
 
 
-def _maintain(site: Site, dqshell: Dqshell | None, node: SandboxNode, database: str) -> None:
+def _maintain(site: Site, dqshell: Dqshell | None, node: SandboxNode, options: str = "") -> None:
     if dqshell:
-        dqshell.run(f"drain --yes {node.address} {'--force' if site.is_degraded else ''}")
+        dqshell.run(f"drain --yes {node.address} {options} {'--force' if site.is_degraded else ''}")
     else:
         site.hand_over(node)
     site.restart(node)
     if dqshell:
-        dqshell.run(f"undrain --yes {node.address} {database}")
+        dqshell.run(f"undrain --yes {node.address}")
 
 
 def assign(site: Site, dqshell: Dqshell | None) -> None:
     node = site.cluster.nodes[0]  # the one that is down, if any is
     if dqshell:
-        dqshell.run(f"assign --yes --force {node.address} standby")
+        dqshell.naming(DATABASE).run(f"assign --yes --force {node.address} standby")
         if not site.is_degraded:
             dqshell.run(f"assign --yes {node.address} voter")
     else:
@@ -114,7 +114,7 @@ def assign(site: Site, dqshell: Dqshell | None) -> None:
 def remove_and_add(site: Site, dqshell: Dqshell | None) -> None:
     node = site.cluster.nodes[0]
     if dqshell:
-        dqshell.run(f"remove --yes --force {node.address}")
+        dqshell.naming(DATABASE).run(f"remove --yes --force {node.address}")
         if not site.is_degraded:
             dqshell.run(f"add --yes {node.address} --id {node.id} --role voter")
     else:
@@ -162,7 +162,7 @@ def delete_database(site: Site, dqshell: Dqshell | None) -> None:
     site.application.install()
 
 
-def rolling_restart(site: Site, dqshell: Dqshell | None, options: str = "") -> None:
+def rolling_restart(site: Site, dqshell: Dqshell | None) -> None:
     """Upgrade one more node. Older ones stay, because they suffer only at their next snapshot."""
     node = site.followers[-1]
 
@@ -173,15 +173,12 @@ def rolling_restart(site: Site, dqshell: Dqshell | None, options: str = "") -> N
             site.restart(site.cluster.nodes[site.cluster.addresses.index(address)])
 
     if dqshell:
-        dqshell.run(f"rolling-restart --yes --stable 1.2 {options}", [_REFUSED if site.is_degraded else 0], reboot)
+        line = f"rolling-restart --yes --stable 1.2 --database {DATABASE}"
+        dqshell.run(line, [_REFUSED if site.is_degraded else 0], reboot)
     elif not site.is_degraded:
         for address in site.cluster.addresses:
             reboot(address)
             site.read_all()
-
-
-def rolling_restart_with_database(site: Site, dqshell: Dqshell | None) -> None:
-    rolling_restart(site, dqshell, f"--database {DATABASE}")
 
 
 # A tour plays them in this order, so those that change the size of the database or a release come last.
@@ -190,13 +187,12 @@ ACTS = [
     transfer,
     prove,
     drain_leader,
-    undrain_with_database,
+    drain_follower,
     compare,
     backup,
     weight,
     vacuum,
     rolling_restart,
-    rolling_restart_with_database,
     assign,
     remove_and_add,
     delete_database,

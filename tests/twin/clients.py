@@ -87,7 +87,7 @@ def play(release: str, pages: int, clients: list[list[Job]], dqshell: Dqshell | 
 
 def _with_dqshell(cluster: Sandbox, dqshell: Dqshell, restarting: threading.Lock, job: Job) -> int:
     if job.kind == "transfer":
-        return dqshell.run("transfer --yes", _CODES).code
+        return dqshell.run(f"transfer --yes --database {DATABASE}", _CODES).code
     if job.uses_library:
         said = dqshell.python(["-c", _PROGRAM, *_SCRIPTS[job.kind]], _CODES)
     else:

@@ -6,7 +6,6 @@ or if the leader is to go down.
 
 from __future__ import annotations
 
-import re
 import time
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -64,13 +63,11 @@ class Administrator:
 
     def _drain(self, node: SandboxNode) -> None:
         self.drained = node
-        line = f"drain {_OPTIONS} {node.address}"
-        if not self.dqshell:
-            can_go_down = self._relieve(node)
-        elif self.is_strict:
-            can_go_down = self.dqshell.run(f"{line} --strict", _CODES).code == 0
+        if self.dqshell:
+            line = f"drain {_OPTIONS} {node.address} {'--strict' if self.is_strict else ''}"
+            can_go_down = self.dqshell.run(line, _CODES).code == 0
         else:
-            can_go_down = bool(re.search(r'"proven": ?true', self.dqshell.run(f"{line} -f json", _CODES).text))
+            can_go_down = self._relieve(node)
         if can_go_down:
             self._stop(node)
 

@@ -65,6 +65,12 @@ class Dqshell:
         other.forget()
         return other
 
+    def naming(self, database: str) -> Dqshell:
+        """The same dqshell, with a database whose write lock it can take for a handover."""
+        other = copy.copy(self)
+        other.variables = {**self.variables, "DQSHELL_DATABASE": database}
+        return other
+
     @property
     def home(self) -> Path:
         """It is also the working directory."""

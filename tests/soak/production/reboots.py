@@ -1,6 +1,6 @@
 """Each of five voters is rebooted behind `drain --strict`, beside the writers.
 
-The quorum checks hand the leadership to nodes that have restarted, and the first votes for those can get lost.
+The elections of --strict hand the leadership to nodes that have restarted, and the first votes for those can get lost.
 """
 
 from __future__ import annotations
