@@ -1,4 +1,4 @@
-"""On a node's own machine, its log shows whether it has caught up: for undrain, rolling-restart and health --write."""
+"""Whether a node has caught up. A roll call shows it; with two members, only the log on the node's own machine."""
 
 from __future__ import annotations
 
@@ -20,10 +20,12 @@ from dqshell.errors import Error
 from dqshell.tools.recovery import running_directory as finding
 from dqshell.tools.recovery.running_directory import running_directory
 from tests import snapshots
-from tests.cli.program import on_terminal, within
-from tests.cluster.known import allowing_checks
-from tests.cluster.reboots import Machines, restart
-from tests.conftest import UNHURRIED_MS, running_sandbox
+from tests.aftermath import check
+from tests.aftermath.client import STANDBY, VOTER, Client
+from tests.cli.program import within
+from tests.cli.shop import BRIEFLY, Shop
+from tests.cluster.reboots import restart, term_of
+from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, running_sandbox
 from tests.driver.nodes import leader_of, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
@@ -39,7 +41,7 @@ class Scene:
         self.cluster = cluster
         for statement in "CREATE TABLE t (a)", "ALTER TABLE t ADD b":
             self.sql(statement)
-        self.choose(leader_of(cluster, [1, 2, 3]) % 3 + 1)
+        self.choose(check.leader(cluster).number % min(len(cluster.nodes), 3) + 1)
 
     def choose(self, number):
         self.number = number
@@ -51,9 +53,6 @@ class Scene:
 
     def run(self, *words):
         return within("-s", ",".join(self.cluster.addresses), *words)
-
-    def follow(self, message):
-        return within(*shlex.split(command_in(message))[1:], *PATIENT, "--yes")
 
     def health(self, *words):
         done = self.run("health", "--write", "shop", "--directory", self.home, "-f", "json", *words)
@@ -71,149 +70,154 @@ class Scene:
         return f"file://{directory}/cluster.yaml"
 
 
-@pytest.fixture
-def scene(fresh_cluster, tmp_path, monkeypatch):
+@pytest.fixture(autouse=True)
+def _own_records(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    return Scene(allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS)))
 
 
-def make_copies_unsafe(monkeypatch, is_unsafe=True):
-    """As from dqlite 1.18.3 on."""
-    monkeypatch.setattr(catch_up_check, "why_unsafe", lambda *_: "a copy may crash it" if is_unsafe else "")
-    monkeypatch.setattr(catch_up_check, "may_crash_on_copy", lambda *_: is_unsafe)
+@pytest.fixture
+def scene(fresh_cluster):
+    return Scene(fresh_cluster(latency_ms=STEADY_LATENCY_MS))
+
+
+@pytest.fixture
+def pair(fresh_cluster):
+    """A voter and a stand-by, which is the chosen node."""
+    scene = Scene(fresh_cluster(1, STEADY_LATENCY_MS, spares=1))
+    promote(scene.cluster, scene.address, "standby")
+    return scene
+
+
+def promote(cluster, address, role):
+    def has_data():
+        with Client(cluster, address) as client:
+            return client.roles().get(cluster.nodes[cluster.addresses.index(address)].id) in (VOTER, STANDBY)
+
+    assert within("-s", cluster.addresses[0], "assign", "--yes", address, role).code == 0
+    wait_until(has_data, f"{address} gets no data")
 
 
 def be_on_another_machine(monkeypatch):
     monkeypatch.setattr(finding, "is_on_this_machine", lambda _: False)
 
 
-def test_undrain_reads_the_log_of_a_restarted_node_and_asks_for_no_copy(scene, monkeypatch):
-    assert scene.run("health", "--write", "shop").code == 0  # from now on, the database is known to exist
-    assert scene.run("drain", "--no-proof", scene.address).code == 0
-    restart(scene.cluster, scene.address)
-    monkeypatch.delattr(Connection, "dump")
-    done = scene.run("undrain", "--yes", *PATIENT, "-f", "json", scene.address, "shop")
+def test_with_two_members_undrain_reads_the_log_of_the_node(pair):
+    assert pair.run("drain", pair.address).code == 0
+    restart(pair.cluster, pair.address)
+    done = pair.run("undrain", *PATIENT, "-f", "json", pair.address, "shop")
     assert (done.code, "not checked" in done.stderr) == (0, False), done
     assert json.loads(done.stdout)[0]["caught_up"] is True
 
 
-@pytest.mark.parametrize("is_unsafe", [False, True])
-def test_a_node_that_lags_stays_drained_only_where_a_copy_would_show_it_too(scene, monkeypatch, is_unsafe):
+def test_with_two_members_a_node_whose_log_lacks_the_test_write_stays_drained(pair, monkeypatch):
     def while_frozen(*arguments, **options):
-        scene.cluster.pause(scene.number)
+        pair.cluster.pause(pair.number)
         try:
             return catch_up.has_stored_test_write(*arguments, **options)
         finally:
-            scene.cluster.resume(scene.number)
+            pair.cluster.resume(pair.number)
 
-    make_copies_unsafe(monkeypatch, is_unsafe)
     monkeypatch.setattr(catch_up_check, "has_stored_test_write", while_frozen)
-    assert scene.run("drain", "--no-proof", scene.address).code == 0
-    done = scene.run("undrain", "--yes", "--wait", "4", "-f", "json", scene.address, "shop")
-    assert done.stderr == Facts(f"{scene.address} has not caught up", "its log"), done
-    if is_unsafe:
-        assert (done.code, json.loads(done.stdout)[0]["caught_up"]) == (0, False)
-        assert scene.follow(done.stderr).stdout == Facts(f"{scene.address}, stored it")
-    else:
-        assert done.code == 124
-    assert scene.health(*PATIENT)["drained"] == ([] if is_unsafe else [scene.address])
+    assert pair.run("drain", pair.address).code == 0
+    done = pair.run("undrain", *BRIEFLY, pair.address, "shop")
+    assert (done.code, done.stderr) == (124, Facts(f"{pair.address} has not caught up", "test write")), done
+    assert pair.health(*PATIENT)["drained"] == [pair.address]
 
 
-def test_a_check_that_only_warns_needs_no_yes_and_survives_a_locked_database(scene, monkeypatch):
-    make_copies_unsafe(monkeypatch)
-    done = scene.run("undrain", *PATIENT, scene.address, "shop")
-    assert (done.code, done.stdout) == (0, Facts("has caught up")), done
-    with Session(scene.cluster.addresses, "shop") as session:
+def test_with_two_members_a_locked_database_leaves_the_node_unchecked(pair):
+    assert pair.run("drain", pair.address).code == 0
+    with Session(pair.cluster.addresses, "shop") as session:
         session.run("BEGIN IMMEDIATE")
-        done = scene.run("undrain", "--wait", "2", scene.address, "shop")
-    assert (done.code, done.stderr) == (0, Facts("warning: not checked", "no test write")), done
+        done = pair.run("undrain", *BRIEFLY, pair.address, "shop")
+    assert (done.code, done.stderr) == (0, Facts("no test write", "not checked")), done
 
 
-def test_elsewhere_undrain_names_the_command_that_checks(scene, monkeypatch):
-    make_copies_unsafe(monkeypatch)
-    be_on_another_machine(monkeypatch)
-    done = scene.run("undrain", *PATIENT, scene.address, "shop")
-    assert (done.code, done.stderr) == (0, Facts(f"not checked: whether {scene.address} has caught up")), done
-    assert scene.follow(done.stderr).stdout == Facts("quorum check: 3 voters")
+@pytest.mark.parametrize("command", ["undrain", "rolling-restart"])
+def test_with_two_members_another_machine_names_the_command_that_checks(pair, monkeypatch, command):
+    monkeypatch.setattr(
+        "dqshell.cluster.maintenance.rolling.restart.Restart.run_command",
+        lambda *_: restart(pair.cluster, pair.address),
+    )
+    if command == "undrain":
+        assert pair.run("drain", pair.address).code == 0
+    words = ["shop"] if command == "undrain" else ["--database", "shop", "--exec", "true", "--stable", "0"]
+    with monkeypatch.context() as patch:
+        be_on_another_machine(patch)
+        done = pair.run(command, "--yes", *PATIENT, pair.address, *words)
+    assert (done.code, done.stderr.count(f"not checked: whether {pair.address} has caught up")) == (0, 1), done
+    there = within(*shlex.split(command_in(done.stderr))[1:], *PATIENT, DQSHELL_SERVERS=pair.name_in(pair.home))
+    assert there.stdout == Facts(f"{pair.address}, stored it"), there
 
 
-def test_a_stand_by_is_checked_on_its_machine_and_a_spare_not_at_all(fresh_cluster, monkeypatch):
+def test_a_stand_by_is_checked_from_any_machine_and_a_spare_not_at_all(fresh_cluster, monkeypatch):
     scene = Scene(fresh_cluster(latency_ms=UNHURRIED_MS, spares=1))
     scene.choose(4)
-    assert scene.health()["local_write"] is None
+    found = scene.health()
+    assert (found["local_write"], found["caught_up"]) == (None, dict.fromkeys(scene.cluster.addresses[:3], True))
     assert scene.run("assign", "--yes", scene.address, "standby").code == 0
-    with monkeypatch.context() as patch:
-        make_copies_unsafe(patch)
-        be_on_another_machine(patch)
-        assert scene.run("drain", "--yes", *PATIENT, scene.address).code == 0
-        done = scene.run("undrain", "--yes", *PATIENT, scene.address, "shop")
-    assert "--prove" not in done.stderr
-    words = shlex.split(command_in(done.stderr))[1:]
-    there = within(*words, *PATIENT, DQSHELL_SERVERS=scene.name_in(scene.home))
-    assert there.stdout == Facts(f"{scene.address}, stored it"), there
-
-
-def test_a_rolling_restart_checks_the_nodes_of_this_machine(scene, tmp_path):
-    machines = Machines(tmp_path / "state", lambda address, _: restart(scene.cluster, address))
-    done = machines.rolling_restart("-s", ",".join(scene.cluster.addresses), "--database", "shop")
-    assert (done.code, done.stderr.count("is back in service"), "caught up" in done.stderr) == (0, 3, False), done
-
-
-@pytest.mark.parametrize("words", [[], ["--database", "shop"]])
-def test_a_rolling_restart_says_once_what_it_could_not_check(scene, monkeypatch, words):
-    make_copies_unsafe(monkeypatch)
     be_on_another_machine(monkeypatch)
-    monkeypatch.setattr(
-        "dqshell.cluster.maintenance.rolling.restart.Restart.run_command",
-        lambda self, *_: restart(scene.cluster, self._turn.address),
-    )
-    done = scene.run("rolling-restart", "--yes", "--exec", "true", "--stable", "0", *words)
-    assert (done.code, done.stderr.count("caught up"), "With --database" in done.stderr) == (0, 1, False), done
-    assert done.stderr == Facts("not checked: whether", "health --prove")
-    assert "catching up" not in done.stderr
+    assert scene.run("drain", scene.address).code == 0
+    done = scene.run("undrain", *PATIENT, scene.address)
+    assert (done.code, done.stdout) == (0, Facts("is a stand-by and has caught up")), done
 
 
-@pytest.mark.parametrize("command", ["rolling-restart", "undrain"])
-def test_on_a_terminal_the_result_ends_with_the_check_that_is_left(scene, monkeypatch, command):
-    make_copies_unsafe(monkeypatch)
-    be_on_another_machine(monkeypatch)
-    monkeypatch.setattr(
-        "dqshell.cluster.maintenance.rolling.restart.Restart.run_command",
-        lambda self, *_: restart(scene.cluster, self._turn.address),
-    )
-    words = [scene.address, "shop"] if command == "undrain" else ["--exec", "true", "--stable", "0", scene.address]
-    done = on_terminal("-s", ",".join(scene.cluster.addresses), command, "--yes", *PATIENT, *words)
-    screen = " ".join(done.stdout.split())
-    assert (done.code, screen.count("caught up"), "not checked" in screen) == (0, 1, False), done
-    assert done.stdout.splitlines()[-1].strip() == command_in(done.stdout, "health --prove")
-    assert scene.follow(done.stdout.splitlines()[-1]).stdout == Facts("quorum check: 3 voters")
+@pytest.mark.parametrize(("role", "code", "kind"), [("voter", 6, "problems"), ("standby", 0, "warnings")])
+def test_health_names_the_node_that_lags_until_it_has_caught_up(fresh_cluster, role, code, kind):
+    shop = Shop(fresh_cluster(latency_ms=STEADY_LATENCY_MS, spares=1))
+    node = shop.cluster.addresses[3]
+    promote(shop.cluster, node, role)
+    roles, term = shop.roles(), term_of(shop.cluster)
+    shop.fill_disk(node)
+    done = shop.run("health", "--write", "shop", "--wait", "1", "--directory", shop.cluster.nodes[3].home, "-f", "json")
+    [found] = json.loads(done.stdout)
+    assert (done.code, found["caught_up"]) == (code, {address: address != node for address in roles}), done
+    assert (found["write_succeeded"], found["local_write"]) == (True, {"node": node, "stored": False, "ms": None})
+    assert " ".join(found[kind]) == Facts(f"{node} has not caught up")
+    shop.restart(node)
+    done = shop.run("health", "--write", "shop", *PATIENT)
+    assert (done.code, done.stdout.splitlines()[-1]) == (0, Facts(*roles, "have caught up")), done
+    assert (shop.roles(), term_of(shop.cluster)) == (roles, term)
 
 
-def test_health_tells_a_frozen_follower_from_a_thawed_one(scene):
-    scene.cluster.pause(scene.number)
-    frozen = scene.health("--wait", "4")
-    assert list(frozen)[-2:] == ["write_succeeded", "local_write"]
-    assert frozen["local_write"] == {"node": scene.address, "stored": False, "ms": None}
-    assert " ".join(frozen["warnings"]) == Facts(scene.address, "has not stored the test write")
-    scene.cluster.resume(scene.number)
-    thawed = scene.health(*PATIENT)
+def test_health_calls_the_roll_only_after_a_commit_and_if_somebody_would_see_a_leftover(scene, monkeypatch):
+    added, add = [], Connection.add
+    monkeypatch.setattr(Connection, "add", lambda *arguments: (added.append(arguments[2]), add(*arguments)))
+    for words in ["-q"], ["-f", "prometheus"]:
+        assert scene.run("health", "--write", "shop", *words).code == 0
+    assert scene.health("-q")["caught_up"] is None
+    with Session(scene.cluster.addresses, "shop") as session:
+        session.run("BEGIN IMMEDIATE")
+        assert scene.health(*BRIEFLY)["caught_up"] is None
+    assert (scene.run("health").code, added) == (0, [])
+    scene.cluster.kill(scene.number)
+    caught_up = {address: True if address != scene.address else None for address in scene.cluster.addresses}
+    assert (scene.health()["caught_up"], set(added)) == (caught_up, {"127.0.0.1:1"})
+
+
+def test_with_two_members_health_tells_a_frozen_follower_from_a_thawed_one(pair):
+    pair.cluster.pause(pair.number)
+    frozen = pair.health(*BRIEFLY)
+    assert (frozen["local_write"], frozen["caught_up"]) == ({"node": pair.address, "stored": False, "ms": None}, None)
+    assert " ".join(frozen["warnings"]) == Facts(pair.address, "has not stored the test write")
+    pair.cluster.resume(pair.number)
+    thawed = pair.health(*PATIENT)
     assert (thawed["local_write"]["stored"], thawed["local_write"]["ms"] > 0) == (True, True)
-    among_several = scene.run("health", "--write", "shop", "-f", "json")
+    among_several = pair.run("health", "--write", "shop", "-f", "json")
     assert json.loads(among_several.stdout)[0]["local_write"] is None
 
 
-def test_health_changes_nothing_if_its_write_arrives_alone(scene, monkeypatch):
+def test_health_changes_nothing_if_its_write_arrives_alone(pair, monkeypatch):
     monkeypatch.setattr("dqshell.monitoring.local_write._PROMPT_ARRIVAL_SECONDS", LIMIT)
-    assert scene.has_stored(LIMIT)
-    version = scene.sql("PRAGMA schema_version")
-    assert scene.health()["local_write"]["stored"] is True
-    assert scene.sql("PRAGMA schema_version") == version
+    assert pair.has_stored(LIMIT)
+    version = pair.sql("PRAGMA schema_version")
+    assert pair.health()["local_write"]["stored"] is True
+    assert pair.sql("PRAGMA schema_version") == version
 
 
-def test_health_does_not_take_earlier_test_writes_for_its_own(scene, monkeypatch):
+def test_health_does_not_take_earlier_test_writes_for_its_own(pair, monkeypatch):
     earlier = StoredTransaction({1}, bytes(100))
     monkeypatch.setattr(LogTail, "read", lambda _: [earlier, earlier])
-    done = scene.run("health", "--write", "shop", "--directory", scene.home, "--wait", "4")
+    done = pair.run("health", "--write", "shop", "--directory", pair.home, *BRIEFLY)
     assert (done.code, done.stdout) == (0, Facts("warning", "has not stored the test write")), done
 
 
@@ -269,9 +273,9 @@ def test_a_write_that_arrives_in_a_snapshot_is_repeated(launcher, monkeypatch):
         cluster.kill(scene.number)
         make_test_write = catch_up._make_test_write
 
-        def write_and_move_on(*arguments):
+        def write_and_move_on(*arguments, **options):
             monkeypatch.undo()
-            written = make_test_write(*arguments)
+            written = make_test_write(*arguments, **options)
             with Session(cluster.addresses, "shop") as session:
                 for number in range(200):
                     with suppress(Error):  # a busy machine loses leaders

@@ -102,13 +102,13 @@ def test_the_settings_choose_the_leader(three: Sandbox, tmp_path: Path) -> None:
     def on_prod(*words: str) -> Finished:
         return within("-C", "prod", *words, DQSHELL_CONFIG=str(config))
 
-    for words in ["transfer", "--dry-run"], ["library", ".transfer --dry-run"]:
+    for words in ["transfer", "--dry-run"], ["known", ".transfer --dry-run"]:
         done = on_prod(*words)
         assert (done.stdout, done.stderr) == (Facts(f"to {preferred}"), Facts("preferred_leaders", "'gone'")), done
     assert on_prod("transfer", "--dry-run", never).stdout == Facts(f"to {never}", "never_lead")
-    assert on_prod("plan", "drain", leader).stdout == Facts(
-        "not proven", f"{never} is barred from leading by the setting never_lead"
-    )
+    assert on_prod("plan", "drain", leader).stdout == Facts(f"move the leadership to {preferred}")
+    strict = on_prod("drain", "--strict", "--dry-run", leader)
+    assert (strict.code, strict.stderr) == (7, Facts(f"{never} is barred from leading by the setting never_lead"))
     term = term_of(three)
     done = on_prod("health", "--prove", "--yes")
     assert done.stdout == Facts(f"not checked: whether {never} can commit")
@@ -137,11 +137,11 @@ def test_a_preferred_node_leads_only_after_its_substitute_has_lost_the_vote(
 
 
 @pytest.mark.slow
-def test_a_quorum_check_does_not_leave_the_leadership_far_away(three: Sandbox) -> None:
+def test_a_strict_drain_does_not_leave_the_leadership_far_away(three: Sandbox) -> None:
     allowing_checks(three)
     leader, near, far = by_role(three)
     with far_away(far, 0.05) as via:
-        done = run(three, *via, "drain", "--yes", near)
+        done = run(three, *via, "drain", "--strict", "--yes", near)
     assert (done.code, done.stdout) == (0, Facts("can go down")), done
     if server_version() == (1, 18, 2):
         assert (by_role(three)[0], done.stderr) == (far, Facts(f"stays on {far}", "must not lead again"))
@@ -163,30 +163,17 @@ def test_undrain_waits_for_a_slow_node(fresh_cluster: ClusterFactory, spares: in
     assert run(cluster, "describe", node).stdout.endswith("|7\n"), "the restart had cleared the weight"
 
 
-def test_after_an_undrain_without_a_restart_the_next_drain_says_what_it_relies_on(three: Sandbox) -> None:
-    allowing_checks(three)
-    _, first, second = by_role(three)
-    assert run(three, "drain", "--yes", "--no-proof", first).code == 0
-    back = run(three, "undrain", "-q", first)
-    assert (back.code, back.stderr) == (0, Facts("warning", f"{first} has not restarted")), back
-    done = run(three, "drain", "--yes", second)
-    assert (done.code, done.stdout) == (0, Facts(f"only if {first} is not about to restart")), done
-    assert done.stderr == Facts("warning", first, "shutting down")
-
-
-@pytest.mark.parametrize(("voters", "condition"), [(3, "neither"), (5, "at most 1 of")])
-def test_a_drain_says_how_many_undrained_voters_it_needs_and_warns_once(
-    fresh_cluster: ClusterFactory, voters: int, condition: str
+@pytest.mark.parametrize(("undrained", "code"), [(1, 0), (2, 7)])
+def test_five_voters_can_spare_one_that_was_undrained_without_a_restart(
+    fresh_cluster: ClusterFactory, undrained: int, code: int
 ) -> None:
-    cluster = fresh_cluster(voters, STEADY_LATENCY_MS)
-    allowing_checks(cluster)
-    first, second, last = cluster.addresses[:3]
-    for node in (first, second):
-        assert run(cluster, "drain", "--yes", "--no-proof", node).code == 0
-        assert run(cluster, "undrain", "-q", node).code == 0
-    done = run(cluster, "drain", "--yes", last)
-    assert (done.code, done.stdout) == (0, Facts(f"can go down only if {condition}", first, second)), done
-    assert done.stderr.count("shutting down") == 1
+    cluster = fresh_cluster(5, STEADY_LATENCY_MS)
+    leader = cluster.addresses[leader_of(cluster) - 1]
+    last, *others = (address for address in cluster.addresses if address != leader)
+    for node in others[:undrained]:
+        assert run(cluster, "drain", node).code == run(cluster, "undrain", node).code == 0
+    done = run(cluster, "drain", last)
+    assert (done.code, done.stderr.count("dqshell undrain")) == (code, undrained if code else 0), done
 
 
 def test_a_second_administrator_is_told_to_wait(three: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -217,7 +204,7 @@ def test_the_query_to_a_new_leader_leaves_no_database_behind() -> None:
 @pytest.mark.timing
 @pytest.mark.slow
 @pytest.mark.servers(since="1.18.2")
-@pytest.mark.parametrize("words", [["drain"], ["drain", "--no-proof"], ["transfer", "--away-from"]])
+@pytest.mark.parametrize("words", [["drain"], ["transfer", "--away-from"]])
 def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
     three: Sandbox, words: list[str], tmp_path: Path
 ) -> None:
@@ -229,13 +216,13 @@ def test_the_leadership_does_not_stay_on_a_node_that_serves_nobody(
         client.send(QUERY_SQL, 0, "SELECT b FROM t")
         client.receive()
     assert run(three, "shop", "SELECT count(*) FROM t", DQSHELL_CREATE="").code == 0, "only a known database is asked"
-    assert run(three, "transfer", "--yes", leader).code == 0
-    assert run(three, "weight", stuck, "0").code == 0  # on 1.18.2, the transfer has marked it; an election would not
+    assert run(three, "transfer", "--yes", "--unsafe", leader).code == 0
+    assert run(three, "weight", stuck, "0").code == 0  # the transfer has marked it; an election would not
     with Client(three, leader, "shop") as client:
         client.execute("INSERT INTO t VALUES (2)")
     dsn = f"dqlite://{leader}/?preferred_leaders={stuck}"
     done = within("-s", dsn, "--timeout", "2", "--yes", *words, leader)
     assert done.stderr == Facts(f"{stuck} became the leader, but served no client", f"Restart {stuck}"), done
-    assert (done.code, by_role(three)[0]) == (7 if words == ["drain"] else 0, other), done
+    assert (done.code, by_role(three)[0]) == (0, other), done
     assert run(three, "shop", "INSERT INTO t VALUES (3)").code == 0
     assert run(three, "health").stdout == Facts(f"{stuck} must be restarted")

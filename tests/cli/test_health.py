@@ -51,10 +51,10 @@ def test_a_cluster_that_is_well_exits_with_0(cluster: Sandbox) -> None:
     assert code == 0
     assert json.loads(stdout) == [
         dict(zip(KEYS, ["green", leader, 3, 3, 2, 1, [], [], UNCHECKED, [], []], strict=True))
-        | {"write_succeeded": None, "local_write": None}
+        | {"write_succeeded": None, "local_write": None, "caught_up": None}
     ]
     assert health(cluster, "-f", "csv", "-H")[0].splitlines() == [
-        ",".join(KEYS),
+        ",".join([*KEYS, "write_succeeded"]),
         Facts(f'green,{leader},3,3,2,1,"",""', *UNCHECKED),
     ]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import sqlite3
 import threading
 from contextlib import suppress
@@ -51,21 +50,21 @@ def roles(cluster: Sandbox) -> list[str]:
 
 @pytest.mark.timing
 def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: ClusterFactory, state: Path) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=1)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS, spares=1))
     leader = leader_of(cluster, [1, 2, 3])
     node = cluster.addresses[leader - 1]
 
     shown = run(cluster, "plan", "drain", "--", node)
-    assert shown.stdout.splitlines()[0].startswith("1. move the leadership to ")
-    assert shown.stdout.splitlines()[1] == f"2. make {cluster.addresses[3]} a voter"
-    assert shown.stdout.splitlines()[2:-2] == [
+    assert shown.stdout.splitlines() == [
+        Facts("roll call", "temporary spare"),
+        Facts("1. move the leadership to"),
+        f"2. make {cluster.addresses[3]} a voter",
         f"3. make {node} a spare",
         f"before: {THREE}",
         f"after:  {THREE}",
         f"while it is down: {THREE}",
+        Facts(f"transactions that are open on {node}"),
     ]
-    assert shown.stdout.splitlines()[-2].startswith(f"transactions that are open on {node} ")
-    assert shown.stdout.splitlines()[-1] == Facts("the steps of the drain already show", node)
     assert list(state.rglob("*.json")) == []
 
     drained = run(cluster, "drain", "--yes", node)
@@ -110,9 +109,7 @@ def test_a_node_is_waited_for_also_where_it_is_what_the_quorum_lacks(fresh_clust
     back = run(cluster, "undrain", "--wait", "60", node)
     starting.join()
     assert back.code == 0, back
-    assert re.fullmatch(f"{node} is a voter and (follows the leader|has caught up); {TWO_OF_THREE}\n", back.stdout), (
-        "it may lead"
-    )
+    assert back.stdout == f"{node} is a voter and has caught up; {TWO_OF_THREE}\n"
 
 
 def test_a_node_that_is_removed_is_drained_no_more(fresh_cluster: ClusterFactory, state: Path) -> None:
@@ -133,11 +130,9 @@ def test_what_somebody_changed_after_the_drain_stays_as_it_is(fresh_cluster: Clu
     assert run(cluster, "assign", "--yes", node, "voter").code == 0
     assert run(cluster, "assign", "--yes", substitute, "standby").code == 0
     shown = run(cluster, "plan", "drain", cluster.addresses[leader_of(cluster, [1, 2, 3]) - 1])
-    assert shown.stdout.startswith(f"1. make {substitute} a voter\n")
+    assert f"make {substitute} a voter\n" in shown.stdout
     done = run(cluster, "undrain", node)
-    assert (done.code, done.stdout) == (0, f"{node} is a voter and follows the leader; {THREE}\n"), (
-        "nothing is to be asked"
-    )
+    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n"), "nothing is to be asked"
     assert done.stderr.splitlines() == [Facts(f"notice: {substitute} stays a stand-by"), Facts("has not restarted")]
     assert list(state.rglob("*.json")) == []
 
@@ -164,8 +159,7 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     assert both.code == 7
     assert both.stderr == Facts(node, "drained", "quorum is lost")
     back = run(cluster, "undrain", node)
-    assert (back.code, back.stdout) == (0, f"{node} is a voter and follows the leader; {THREE}\n")
-    assert f"dqshell cannot tell whether the voter {node} has caught up" in back.stderr
+    assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n")
     leading = leader_of(cluster)
     cluster.kill(leading % 3 + 1)
     refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])
@@ -202,16 +196,13 @@ def test_a_node_that_kept_its_vote_has_caught_up_when_undrain_says_so(fresh_clus
     try:
         cluster.start(number)
         before = acknowledged[0]
-        done = run(cluster, "undrain", "--yes", "--wait", "60", node, DATABASE)
+        done = run(cluster, "undrain", "--yes", "--wait", "60", node)
         held = rows_of(node)
     finally:
         stop.set()
         writer.join()
     assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n"), done
-    assert done.stderr == Facts(node, "test write")
     assert held >= before >= 1500
-    with Session(cluster.addresses, DATABASE) as session:
-        assert session.run("SELECT name FROM sqlite_master").fetchall() == [("t",)], "nothing is left behind"
 
 
 def rows_of(node: str) -> int:
@@ -225,20 +216,16 @@ def rows_of(node: str) -> int:
             copy.close()
 
 
-def test_a_database_to_look_into_has_to_exist_and_is_agreed_to(cluster: Sandbox, database: str, state: Path) -> None:
+def test_a_database_that_is_named_has_to_exist(cluster: Sandbox, database: str, state: Path) -> None:
     node = cluster.addresses[leader_of(cluster) % 3]
     assert run(cluster, "drain", node).code == 0
     wrong = run(cluster, "undrain", "--yes", node, database)
     assert (wrong.code, wrong.first) == (1, Facts("error", f"no database {database!r}"))
-    assert run(cluster, database, "CREATE TABLE t (n)").code == 0
-    shown = run(cluster, "plan", "undrain", node, database)
-    assert shown.stdout == Facts("test write", repr(database))
-    asked = run(cluster, "undrain", node, database)
-    assert (asked.code, "--yes" in asked.stderr) == (7, True), asked
     assert len(list(state.rglob("*.json"))) == 1, "it is drained still"
-    done = run(cluster, "undrain", "--yes", node, DQSHELL_DATABASE=database)
+    assert run(cluster, database, "CREATE TABLE t (n)").code == 0
+    done = run(cluster, "undrain", node, database)
     assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n")
-    assert run(cluster, database, f".undrain {node}", "--yes").stdout == done.stdout, "that of the session"
+    assert run(cluster, database, f".undrain {node}").stdout == done.stdout
 
 
 def test_without_a_record_undrain_says_what_it_can(fresh_cluster: ClusterFactory) -> None:
@@ -252,7 +239,7 @@ def test_without_a_record_undrain_says_what_it_can(fresh_cluster: ClusterFactory
 @pytest.mark.slow
 def test_two_operators_drain_two_nodes_at_the_same_time(fresh_cluster: ClusterFactory, state: Path) -> None:
     """Each is safe by itself; what is not safe together is refused to one of them, who tries again."""
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=2)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS, spares=2))
     servers = ("-s", ",".join(cluster.addresses))
 
     def drain(number: int) -> Running:
@@ -301,6 +288,7 @@ def test_whoever_looks_from_another_machine_sees_that_a_node_is_drained(
     for change in (("drain", other), ("remove", other), ("assign", other, "spare")):
         refused = run(cluster, *change, "--yes")
         assert (refused.code, f"{node} was drained" in refused.stderr) == (7, True), refused
+    allowing_checks(cluster)
     assert run(cluster, "transfer", "--dry-run").stdout.startswith(
         f"leadership would move from {cluster.addresses[leader - 1]} to {other};"
     )
@@ -311,7 +299,6 @@ def test_whoever_looks_from_another_machine_sees_that_a_node_is_drained(
     monkeypatch.setenv("XDG_STATE_HOME", str(state))
     assert run(cluster, "undrain", node).code == 0
     assert json.loads(run(cluster, "describe", node, "-f", "json").stdout)["Weight"] == 7
-    assert run(cluster, "drain", other).code == 0
 
 
 def test_a_node_that_was_drained_on_another_machine_is_undrained_if_it_kept_its_vote(
@@ -332,6 +319,7 @@ def test_rolling_reboots_from_two_machines_cost_no_vote(
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=1)
     for number in (1, 2):
         monkeypatch.setenv("XDG_STATE_HOME", str(state / str(number)))
+        allowing_checks(cluster)
         assert run(cluster, "drain", "--yes", cluster.addresses[number - 1]).code == 0
         cluster.kill(number)
         cluster.start(number)
@@ -375,7 +363,7 @@ def test_a_rolling_reboot_loses_nothing_of_what_is_written_meanwhile(
     try:
         for number in (1, 2, 3):
             node = cluster.addresses[number - 1]
-            drained = run(cluster, "drain", "--yes", node)
+            drained = run(cluster, "drain", "--yes", "--database", DATABASE, node)
             assert drained.code == 0, drained
             cluster.kill(number) if number == 2 else cluster.stop(number)
             assert run(cluster, "nodes").code == 0, "somebody leads while it is down"

@@ -13,8 +13,7 @@ from unittest.mock import patch
 
 import pytest
 
-from dqshell.cluster.readiness.catch_up import NoTestWrite, has_stored_test_write
-from dqshell.cluster.readiness.hanging_write import PendingWrite
+from dqshell.cluster.readiness.catch_up import has_stored_test_write
 from dqshell.cluster.status.target import Target
 from dqshell.commands.cluster.membership import identity
 from dqshell.driver import Connection, Listener, Network, Session
@@ -22,6 +21,7 @@ from dqshell.driver.quirks.write_lock import take_write_lock
 from dqshell.errors.classes import Abandoned, InterfaceError, NoAnswer
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
+from tests.cluster.known import allowing_checks
 from tests.conftest import UNHURRIED_MS, server_version
 from tests.driver.nodes import leader_of, wait_until
 from tests.facts import Facts
@@ -49,7 +49,7 @@ def roles(cluster: Sandbox) -> dict[str, str]:
 
 def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
     """It is promoted, and removed while it leads; it still takes itself for a member, and is taken back."""
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=1)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS, spares=1))
     node = cluster.addresses[3]
 
     shown = run(cluster, "plan", "assign", node, "voter")
@@ -214,7 +214,7 @@ def test_no_transfer_is_advised_on_the_release_that_it_may_crash(
 def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_says(
     fresh_cluster: ClusterFactory,
 ) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
     assert run(cluster, "add", "--yes", "--force", "--id", "77", NOBODY).code == 0
     promoted = run(cluster, "assign", "--yes", "--force", "--wait", "1", "--timeout", "1", NOBODY, "voter")
     assert (promoted.code, promoted.stderr) == (5, Facts("wrong id", "remove the node"))
@@ -279,8 +279,8 @@ def test_dot_commands_that_make_no_sense_are_refused_before_anything_is_asked(li
     assert "cannot connect" not in done.stderr
 
 
-def remove_the_third(cluster: Sandbox, *options: str, **variables: str) -> Finished:
-    return within("-s", cluster.addresses[0], "remove", "--yes", *options, cluster.addresses[2], **variables)
+def remove_the_third(cluster: Sandbox, *options: str) -> Finished:
+    return within("-s", cluster.addresses[0], "remove", "--yes", *options, cluster.addresses[2])
 
 
 @pytest.fixture
@@ -291,60 +291,17 @@ def shop(fresh_cluster: ClusterFactory) -> Sandbox:
     return cluster
 
 
-def become_a_new_user(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for variable in "XDG_STATE_HOME", "XDG_CACHE_HOME":
-        monkeypatch.setenv(variable, str(home / "new"))
-
-
-def fill_the_second_disk(cluster: Sandbox) -> None:
-    resource.prlimit(cluster.status()[1].pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
-    assert run(cluster, "shop", "INSERT INTO t VALUES (1)").code == 0
-
-
-@pytest.mark.servers(since="1.18.3")
-def test_a_database_that_cannot_be_looked_up_causes_no_election(shop: Sandbox, tmp_path: Path, monkeypatch) -> None:
-    shop.kill(3)
-    become_a_new_user(tmp_path, monkeypatch)
-    done = remove_the_third(shop, DQSHELL_DATABASE="shop")
-    assert (done.code, done.stderr, leader_of(shop, [1, 2])) == (0, Facts("not checked", "'shop'"), 1)
-
-
-@pytest.mark.slow
-def test_a_long_transaction_survives_the_removal_of_a_stopped_voter(shop: Sandbox) -> None:
-    shop.kill(3)
+def test_a_long_transaction_survives_the_drain_undrain_and_removal_of_a_follower(shop: Sandbox) -> None:
+    node = shop.addresses[2]
     with Session(shop.addresses, "shop") as writer:
         writer.run("BEGIN")
         writer.run("INSERT INTO t VALUES (1)")
+        assert run(shop, "drain", node).stdout == Facts("can go down")
+        assert run(shop, "undrain", node, "shop").stdout == Facts("has caught up")
+        shop.kill(3)
         done = remove_the_third(shop)
-        assert (done.code, done.stderr) == (0, Facts("not checked", "the write lock of 'shop'"))
+        assert (done.code, "not proven" in done.stderr) == (0, False), done
         writer.run("COMMIT")
-
-
-@pytest.mark.slow
-@pytest.mark.servers(since="1.18.3")
-def test_a_stopped_voter_stays_if_the_others_cannot_commit(shop: Sandbox) -> None:
-    fill_the_second_disk(shop)
-    shop.kill(3)
-    refused = remove_the_third(shop, "--wait", "2", "--timeout", "2")
-    assert (refused.code, refused.stderr) == (7, Facts("not proven", "test write has failed"))
-    again = remove_the_third(shop, "--wait", "2", "--timeout", "2")
-    assert again.code in (3, 7), again  # the voter with the full disk may also stop following
-    shop.start(3)
-    assert run(shop, "shop", "--busy-timeout", "30", "INSERT INTO t VALUES (2)").code == 0
-
-
-def test_the_hanging_test_write_of_a_catch_up_check_is_noted_too(shop: Sandbox, monkeypatch) -> None:
-    def no_answer(*_: object) -> None:
-        raise NoAnswer("no answer")
-
-    monkeypatch.setattr("dqshell.cluster.readiness.catch_up.next_version", no_answer)
-    target = Target(shop.addresses, Network(), 1)
-    with pytest.raises(NoTestWrite, match="may be unable to commit") as raised:
-        has_stored_test_write(shop.addresses[1], "shop", shop.nodes[1].home, target, Listener())
-    assert raised.value.advice == Facts("start each voter that is down", "again")
-    with Session(shop.addresses, "shop") as session:
-        session.connect()
-        assert PendingWrite.of(session).hangs()
 
 
 def test_nobody_is_told_to_look_for_the_change_of_an_interrupted_test_write(shop: Sandbox, monkeypatch) -> None:
@@ -360,47 +317,11 @@ def test_nobody_is_told_to_look_for_the_change_of_an_interrupted_test_write(shop
     assert "transfer" not in raised.value.advice
 
 
-def test_undrain_beside_a_long_transaction_works_when_it_is_run_again_as_advised(shop: Sandbox) -> None:
-    node = shop.addresses[2]
-    assert run(shop, "drain", "-y", node).code == 0
-    with Session(shop.addresses, "shop") as session, session.atomic(write=True):
-        session.run("INSERT INTO t VALUES (77)")
-        failed = run(shop, "undrain", "-y", node, "shop", "--wait", "1")
-    assert (failed.code, failed.stderr) == (124, Facts("locked", "not known whether", "again when"))
-    assert run(shop, "undrain", "-y", node, "shop").stdout == Facts("has caught up")
-
-
-@pytest.mark.servers(since="1.18.3")
-def test_a_noted_write_hangs_no_longer_once_it_has_committed(shop: Sandbox) -> None:
-    with Session(shop.addresses, "shop") as session:
-        if not PendingWrite.of(session).counter:
-            pytest.skip("this server's SQLite lacks sqlite_dbpage")
-        PendingWrite.of(session).note()
-        assert PendingWrite.of(session).hangs()
-        session.run("PRAGMA user_version = 0")
-        assert not PendingWrite.of(session).hangs()
-
-
 def test_the_drain_of_a_stopped_voter_is_proven_without_an_election(shop: Sandbox) -> None:
     shop.kill(3)
     done = run(shop, "drain", "--yes", "-f", "json", shop.addresses[2])
     [result] = json.loads(done.stdout)
     assert (result["proven"], result["steps"], leader_of(shop, [1, 2])) == (True, [Facts("mark", "drained")], 1)
-
-
-@pytest.mark.servers(since="1.18.3")
-@pytest.mark.parametrize("is_deleted_here", [False, True])
-def test_a_deleted_database_does_not_keep_a_stopped_voter(shop: Sandbox, is_deleted_here: bool) -> None:
-    assert within("-s", shop.addresses[0], "scratch", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
-    if is_deleted_here:
-        assert run(shop, "--yes", "scratch", "PRAGMA delete_database").code == 0
-    else:
-        with Session(shop.addresses, "scratch") as session:
-            session.delete_database()
-    shop.kill(3)
-    done = remove_the_third(shop, "-v")
-    expected = Facts("test write in 'shop'") if is_deleted_here else Facts("not checked", "no database 'scratch'")
-    assert (done.code, done.stderr) == (0, expected)
 
 
 def test_a_transfer_spares_a_transaction_although_another_database_was_found_later(shop: Sandbox) -> None:
@@ -414,7 +335,7 @@ def test_a_transfer_spares_a_transaction_although_another_database_was_found_lat
                 writer.run("COMMIT")
             take_write_lock(connection, seconds)
 
-        with patch("dqshell.cluster.leadership.transfer_guards.take_write_lock", commit_first):
+        with patch("dqshell.cluster.leadership.write_locks.take_write_lock", commit_first):
             assert run(shop, "transfer", "--yes").code == 0
     assert run(shop, "shop", "SELECT a FROM t").stdout == "1\n"
 
@@ -422,12 +343,12 @@ def test_a_transfer_spares_a_transaction_although_another_database_was_found_lat
 @pytest.mark.slow
 @pytest.mark.timing
 @pytest.mark.servers(since="1.18.3")
-def test_the_hint_of_a_removal_that_hangs_brings_the_writes_back(shop: Sandbox, tmp_path: Path, monkeypatch) -> None:
-    fill_the_second_disk(shop)
+def test_the_hint_of_a_forced_removal_that_hangs_brings_the_writes_back(shop: Sandbox) -> None:
+    resource.prlimit(shop.status()[1].pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    assert run(shop, "shop", "INSERT INTO t VALUES (1)").code == 0
     shop.kill(3)
-    become_a_new_user(tmp_path, monkeypatch)
-    done = remove_the_third(shop, "--wait", "2", "--timeout", "2")
-    assert (done.code, done.stderr) == (5, Facts("not checked", "disks of", shop.addresses[1], "restart"))
+    done = remove_the_third(shop, "--force", "--wait", "2", "--timeout", "2")
+    assert (done.code, done.stderr) == (5, Facts("not proven", "disks of", shop.addresses[1], "restart"))
     shop.kill(2)
     shop.start(2)
     wait_until(lambda: run(shop, "shop", "INSERT INTO t VALUES (2)").code == 0, "writes do not come back")

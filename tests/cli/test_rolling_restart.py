@@ -32,12 +32,16 @@ slow = pytest.mark.slow
 
 
 class Site(Machines):
-    """A cluster whose machines restart their nodes at once, unless `reboot` is replaced."""
+    """A cluster whose machines restart their nodes at once, unless `reboot` is replaced.
 
-    def __init__(self, cluster: Sandbox, home: Path) -> None:
+    The user of `home` knows its `database`, which has the table `t`.
+    """
+
+    def __init__(self, cluster: Sandbox, home: Path, database: str = "shop") -> None:
         super().__init__(home, lambda address, _: restart(cluster, address))
         self.cluster = cluster
         self.servers = "-s", ",".join(cluster.addresses)
+        assert self.run("--yes", database, "CREATE TABLE IF NOT EXISTS t (n)", DQSHELL_CREATE="").code == 0
 
     def roll(self, *arguments: str, **variables: str) -> Finished:
         return self.rolling_restart(*self.servers, *arguments, **variables)
@@ -77,28 +81,19 @@ def do_nothing(*_: object) -> None:
     pass
 
 
-# `most` holds even if each handover is slow. tests/cluster/verdicts/test_elections.py has the exact counts.
 @pytest.mark.timing
 @pytest.mark.parametrize(
-    ("voters", "standbys", "options", "most"),
-    [
-        (3, 0, [], 6),
-        pytest.param(3, 0, ["--no-proof"], 1, marks=slow),
-        pytest.param(3, 2, [], 1, marks=slow),
-        pytest.param(5, 0, [], 10, marks=slow),
-        pytest.param(5, 0, ["--no-proof"], 1, marks=slow),
-        pytest.param(2, 0, [], 1, marks=slow),
-    ],
+    ("voters", "standbys"),
+    [(3, 0), pytest.param(3, 2, marks=slow), pytest.param(5, 0, marks=slow), pytest.param(2, 0, marks=slow)],
 )
-def test_all_nodes_restart_with_few_elections_and_end_as_they_were(
-    voters: int, standbys: int, options: list[str], most: int, fresh_cluster: ClusterFactory, tmp_path: Path
+def test_all_nodes_restart_with_one_election_and_end_as_they_were(
+    voters: int, standbys: int, fresh_cluster: ClusterFactory, tmp_path: Path
 ) -> None:
     cluster = fresh_cluster(voters, STEADY_LATENCY_MS, standbys)
     site = Site(cluster, tmp_path)
     for address in cluster.addresses[voters:]:
         assert site.run("assign", "--yes", address, "standby").code == 0
     assert site.run("weight", cluster.addresses[1], "7").code == 0
-    assert site.run("shop", "CREATE TABLE t (n)").code == 0
     restarts: dict[str, float] = {}
 
     def reboot(address: str, _: object) -> None:
@@ -108,14 +103,14 @@ def test_all_nodes_restart_with_few_elections_and_end_as_they_were(
     site.reboot = reboot
     before, term = site.roles_and_weights(), term_of(cluster)
     with Writer(cluster, "shop") as writer:
-        done = site.roll("--database", "shop", "-f", "json", *options)
+        done = site.roll("--database", "shop", "-f", "json")
         writer.catch_up()
     assert done.code == 0, done
     rows = json.loads(done.stdout)
     assert [(row["node"], row["state"], row["exit_code"]) for row in rows] == [(one, "done", 255) for one in site.asked]
     assert sorted(site.asked) == cluster.addresses
     assert "going down" in done.stderr, "the output of the command"
-    assert term_of(cluster) - term <= most, done
+    assert term_of(cluster) - term == 1, done
     assert site.roles_and_weights() == before
     assert list(tmp_path.rglob("*.json")) == []
     assert site.run("shop", "SELECT name FROM sqlite_master").stdout == "t\n"
@@ -132,20 +127,17 @@ def test_all_nodes_restart_with_few_elections_and_end_as_they_were(
 def test_the_cluster_is_sound_afterwards(tmp_path: Path) -> None:
     with running_cluster() as cluster:
         site = Site(cluster, tmp_path)
-        assert site.run("shop", "CREATE TABLE t (n)").code == 0
         with Writer(cluster, "shop"):
-            for words in ["--database", "shop"], []:
-                (tmp_path / "dqshell" / "databases").unlink(missing_ok=True)
-                done = site.roll(*words)
-                assert (done.code, done.stdout) == (0, Facts("restarted 3 nodes", "3 online")), done
+            done = site.roll()
+        assert (done.code, done.stdout) == (0, Facts("restarted 3 nodes", "3 online")), done
         check(cluster, "shop")
 
 
-def test_a_dry_run_and_a_run_without_yes_change_nothing(cluster: Sandbox, tmp_path: Path) -> None:
-    site, term = Site(cluster, tmp_path), term_of(cluster)
+def test_a_dry_run_and_a_run_without_yes_change_nothing(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+    site, term = Site(cluster, tmp_path, database), term_of(cluster)
     shown = site.run("plan", "rolling-restart")
-    assert (shown.code, shown.stdout) == (0, Facts(*cluster.addresses, "quorum check", "moves 3 times")), shown
-    assert site.run("library", ".rolling-restart --dry-run").stdout == Facts("moves 3 times")
+    assert (shown.code, shown.stdout) == (0, Facts(*cluster.addresses, "temporary spare", "moves once")), shown
+    assert site.run(database, ".rolling-restart --dry-run").stdout == Facts("moves once")
     assert site.run("rolling-restart", "--dry-run", "--no-proof").stdout == Facts("moves once", "not proven")
     rows = json.loads(site.run("rolling-restart", "--dry-run", "-f", "json", site.follower).stdout)
     assert [list(row)[:7] for row in rows] == [["node", "name", "role", "state", "exit_code", "seconds", "steps"]]
@@ -229,7 +221,7 @@ def test_an_interrupted_run_goes_on_and_restarts_no_node_twice(site: Site, endin
     done = site.roll("-f", "json")
     assert (done.code, states(done)) == (0, ["done earlier", "done", "done"]), done
     assert sorted(site.asked) == site.cluster.addresses
-    assert term_of(site.cluster) - term <= 6, "even if each handover is slow"
+    assert term_of(site.cluster) - term == 1
 
 
 @slow
@@ -366,7 +358,6 @@ def test_a_command_that_still_runs_is_waited_for_also_by_the_next_run(site: Site
 def test_a_write_transaction_may_end_before_the_leadership_moves(site: Site) -> None:
     results: list[Any] = []
     with Session(site.cluster.addresses, "shop", create=True) as session:
-        session.run("CREATE TABLE t (n)")
         session.run("BEGIN IMMEDIATE")
         session.run("INSERT INTO t VALUES (1)")
         leader = session.node

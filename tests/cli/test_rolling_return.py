@@ -148,9 +148,8 @@ def test_the_advice_of_undrain_on_another_machine_leaves_three_voters(fresh_clus
 
 @pytest.mark.timing
 @pytest.mark.sampled(1)
-@pytest.mark.parametrize("command", ["transfer --away-from", "drain --no-proof", "remove --no-proof"])
+@pytest.mark.parametrize("command", ["transfer --away-from", "drain", "remove"])
 def test_every_handover_lets_a_running_write_end(site, command):
-    assert site.run("shop", "CREATE TABLE t (n)", DQSHELL_CREATE="").code == 0
     results = []
     with Session(site.cluster.addresses, "shop") as session:
         session.run("BEGIN IMMEDIATE")
@@ -218,7 +217,7 @@ LXD = "-C", "lxd", "--transport", "tcp"
 
 @pytest.fixture
 def lxd(fresh_cluster, tmp_path):
-    site = Site(fresh_cluster(3, STEADY_LATENCY_MS, 1), tmp_path)
+    site = Site(fresh_cluster(3, STEADY_LATENCY_MS, 1), tmp_path, "db.bin")
     rows = ", ".join(f"('m{site.number(address)}', '{address}')" for address in site.cluster.addresses)
     script = f"""
         CREATE TABLE nodes (id INTEGER PRIMARY KEY, name, address, schema DEFAULT 60, api_extensions DEFAULT 300,
@@ -356,15 +355,14 @@ def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, m
 
 
 @pytest.mark.slow
-def test_a_voter_that_must_not_lead_does_not_stop_a_run_if_the_application_has_a_substitute(lxd):
+def test_voters_that_must_not_lead_still_pass_the_quorum_check(lxd):
     assert lxd.run("db.bin", "UPDATE nodes SET state = 2").code == 0
-    done = lxd.roll(*LXD, "-q", lxd.follower)
-    assert (done.code, done.stderr) == (0, Facts("warning", "is evacuated", "not proven")), done
+    done = lxd.roll(*LXD, lxd.follower)
+    assert (done.code, "not proven" in done.stderr) == (0, False), done
 
 
 @slow
 def test_a_voter_that_the_application_has_chosen_meanwhile_does_not_fail_the_next_check(lxd):
-    """The earlier leaders were not named by it, but only because it had no vote then."""
     first, second, third, spare = lxd.cluster.addresses
     assert lxd.run("transfer", "--yes", first).code == 0
 

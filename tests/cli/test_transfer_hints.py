@@ -1,4 +1,7 @@
-"""On dqlite 1.18.2, a transfer crashes a leader that has a write transaction, so no hint advises one."""
+"""On dqlite 1.18.2, a transfer crashes a leader that has a write transaction, so no hint advises one.
+
+On later releases, a transfer that is to end a transaction needs --unsafe, because it would wait for that transaction.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,8 @@ from tests.driver.simulated import CTRL_C, N1, NEWEST, V1_18_1, V1_18_2
 pytestmark = pytest.mark.parametrize("kind", [V1_18_1, V1_18_2, NEWEST], ids=str)
 
 
-def check(advice, kind):
+def check(advice, kind, ends_a_transaction=True):
+    assert ("--unsafe" in advice) == (kind is NEWEST and ends_a_transaction), advice
     assert ("transfer" in advice) == (kind is not V1_18_2), advice
     assert kind is not V1_18_2 or f"restart {N1}" in advice.lower()
 
@@ -41,4 +45,4 @@ def test_for_a_leader_that_must_be_restarted(sim, on_sim, kind):
     sim.kind = kind
     with sim.network.connect(N1) as connection:
         set_mark(connection, RestartMark.CUT_RESULT)
-    check(on_sim("health").stdout, kind)
+    check(on_sim("health").stdout, kind, ends_a_transaction=False)

@@ -1,0 +1,146 @@
+"""Maintenance exits with 0 only if the next step is safe, as in `drain NODE && reboot`, and it stops no cluster."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from tests.aftermath.client import EXEC_SQL, QUERY_SQL, VOTER
+from tests.cli.shop import BRIEFLY, ENDLESS, shop
+from tests.cluster.reboots import term_of
+from tests.facts import Facts
+
+__all__ = ["shop"]
+
+
+def test_a_script_needs_no_option_for_a_drain_that_is_checked_without_an_election(shop):
+    node, term, roles = shop.followers[0], term_of(shop.cluster), shop.roles()
+    assert shop.run("drain", "--dry-run", node).stdout == Facts("temporary spare")
+    done = shop.run("drain", "-f", "json", node)
+    [result] = json.loads(done.stdout)
+    assert (done.code, result["proven"], result["steps"]) == (0, True, [f"mark {node} as drained"]), done
+    assert (term_of(shop.cluster), shop.roles()) == (term, roles)
+
+
+def test_beside_a_full_disk_a_drain_is_refused_unless_the_check_is_waived(shop):
+    full, node = shop.followers
+    shop.fill_disk(full)
+    roles = shop.roles()
+    refused = shop.run("drain", *BRIEFLY, node)
+    assert (refused.code, refused.stderr) == (7, Facts("not done", full)), refused
+    assert (shop.is_marked(node), shop.roles()) == (False, roles)
+    for waiver in "--no-proof", "--force":
+        done = shop.run("drain", *BRIEFLY, waiver, node)
+        assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("not proven"), False), done
+    shop.restart(full)
+    done = shop.run("drain", node)
+    assert (done.code, done.stdout) == (0, Facts("can go down")), done
+    shop.kill(node)
+    shop.write()
+
+
+@pytest.mark.parametrize("words", [["drain"], ["rolling-restart", "--dry-run"]])
+def test_no_node_goes_down_beside_one_that_may_be_shutting_down_until_the_hint_is_followed(shop, words):
+    early, node = shop.followers
+    assert shop.run("drain", early).code == 0
+    back = shop.run("undrain", "-q", early)
+    assert (back.code, back.stderr) == (0, Facts("warning", f"{early} has not restarted")), back
+    refused = shop.run(*words, "--yes", node)
+    assert (refused.code, refused.stderr) == (7, Facts("not done", early, "shutting down")), refused
+    assert not shop.is_marked(node)
+    assert shop.follow(refused.stderr, "undrain " + early).code == 0
+    done = shop.run(*words, "--yes", node)
+    assert (done.code, "shutting down" in done.stderr) == (0, False), done
+
+
+def test_a_node_that_lags_stays_drained(shop):
+    node, other = shop.followers
+    assert shop.run("drain", node).code == 0
+    shop.restart(node)
+    shop.fill_disk(node)
+    lagging = shop.run("undrain", *BRIEFLY, node)
+    assert (lagging.code, lagging.stderr) == (124, Facts(f"{node} has not caught up", "no other node")), lagging
+    assert shop.run("drain", *BRIEFLY, "--no-proof", other).code == 7
+    shop.restart(node)
+    done = shop.run("undrain", "-f", "json", node)
+    assert (done.code, json.loads(done.stdout)[0]["caught_up"], shop.is_marked(node)) == (0, True, False), done
+    shop.kill(other)
+    shop.write()
+
+
+def test_a_rolling_restart_stops_no_voter_beside_one_that_lags_even_without_the_quorum_check(shop, monkeypatch):
+    restarted = []
+
+    def reboot(restart, *_):
+        restarted.append(restart._turn.address)
+        shop.restart(restarted[-1])
+        if len(restarted) == 1:
+            shop.fill_disk(restarted[0])
+
+    monkeypatch.setattr("dqshell.cluster.maintenance.rolling.restart.Restart.run_command", reboot)
+    words = "rolling-restart", "--yes", "--no-proof", "--stable", "0", "--exec", "true", *shop.followers
+    for _ in range(2):
+        done = shop.run(*words, *BRIEFLY)
+        assert (done.code, done.stderr, len(restarted)) == (124, Facts("has not caught up"), 1), done
+    shop.restart(restarted[0])
+    done = shop.run(*words)
+    assert (done.code, sorted(restarted)) == (0, sorted(shop.followers)), done
+
+
+def test_a_rolling_restart_stops_no_voter_after_its_command_has_failed(shop, tmp_path, monkeypatch):
+    monkeypatch.setattr("dqshell.cluster.maintenance.rolling.restart._FAILURE_GRACE_SECONDS", 0.2)
+    asked = tmp_path / "asked"
+    command = f'echo "$NODE" >> {asked}; exit 1'
+    for _ in range(2):
+        done = shop.run("rolling-restart", "--yes", "--no-proof", "--force", "--exec", command, *shop.followers)
+        assert (done.code, done.stderr) == (1, Facts("exit code 1", "has not restarted")), done
+    assert len(set(asked.read_text().split())) == 1
+
+
+@pytest.mark.parametrize("does_a_commit_hang", [False, True])
+def test_a_stopped_voter_is_not_removed_beside_a_full_disk_so_that_it_can_bring_the_writes_back(
+    shop, does_a_commit_hang, monkeypatch
+):
+    monkeypatch.setattr("dqshell.cluster.readiness.roll_call._REMOVAL_SECONDS", 1.0)
+    full, stopped = shop.followers
+    roles = shop.roles()
+    shop.fill_disk(full)
+    shop.kill(stopped)
+    with shop.client() as application:
+        if does_a_commit_hang:
+            application.send(EXEC_SQL, 0, "INSERT INTO t (v) VALUES (2)")
+        refused = shop.run("remove", "--yes", *BRIEFLY, stopped)
+        assert (refused.code, refused.stderr) == (7, Facts("not done", "unable to commit")), refused
+        shop.start(stopped)
+        shop.write()
+    if "temporary spare" in refused.stderr:
+        assert shop.follow(refused.stderr, "remove").code == 0
+    assert shop.roles() == roles
+
+
+def test_a_running_voter_is_removed_beside_a_full_disk_only_by_force(shop):
+    full, node = shop.followers
+    roles = shop.roles()
+    shop.fill_disk(full)
+    for words in ["remove", node], ["assign", node, "spare"]:
+        refused = shop.run(*words, "--yes", *BRIEFLY)
+        assert (refused.code, refused.stderr) == (7, Facts("not done", full)), refused
+    assert shop.roles() == roles
+    shop.write()
+    forced = shop.run("remove", "--dry-run", "--force", node)
+    assert (forced.code, forced.stdout) == (0, Facts("quorum check is skipped", "--force")), forced
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_frozen_voter_is_removed_beside_an_endless_query_without_an_election(shop):
+    frozen, other = shop.followers
+    term = term_of(shop.cluster)
+    shop.cluster.pause(shop.number(frozen))
+    with shop.client() as reader:
+        reader.send(QUERY_SQL, 0, ENDLESS)
+        done = shop.run("remove", "--yes", "--timeout", "2", frozen, DQSHELL_DATABASE="shop")
+        assert done.code == 0, done
+        shop.write()
+        assert (shop.roles(), term_of(shop.cluster)) == ({shop.leader: VOTER, other: VOTER}, term)
+        shop.kill(shop.leader)
