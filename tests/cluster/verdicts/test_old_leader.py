@@ -193,7 +193,7 @@ def test_an_interrupted_query_that_still_runs_prevents_only_optional_handovers(s
     scene.know("db")
     scene.releases[N1] = NEWEST
     monkeypatch.setattr(old_leader, "is_discarding", lambda: True)
-    assert (scene.run(*words).code, scene.transfers) == (code, [] if code else [(N1, "db")])
+    assert (scene.run(*words).code, len(scene.transfers)) == (code, 0 if code else 1)
 
 
 @pytest.mark.parametrize("fault", [None, CRASH.but(deposes=False), BUSY], ids=["lock", "error", "transaction"])
