@@ -89,7 +89,6 @@ def _matches(expected: str, seen: str) -> bool:
 VARYING = (
     (re.compile(f"notice: {re.escape(SEVERAL_DATABASES)}\\. {USE_ONLY_ONE}\n"), ""),  # on servers that do so
     (re.compile("|".join(re.escape(str(kind)) for kind in KINDS)), "RELEASE"),
-    (re.compile(r"notice: the quorum check may make \S+ the leader[^$]*?anything\n"), ""),  # on a busy machine
     (re.compile(r"notice: the cluster had no leader for \d+ s\n"), ""),
     (re.compile(r", \d+(?:\.\d+)? ms of it network"), ""),  # said where it takes long
     (re.compile(r"\b(?:[0-9a-f]{12,16}|\d{17,20})\b"), "ID"),

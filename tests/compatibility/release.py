@@ -41,7 +41,28 @@ class Change(NamedTuple):
 #     Change("docs/guides/data.md", "import library books.csv", "import library books.csv --yes", "It asks first."),
 #
 # A test finds its block by some words in it. If you replace those words, keep them in a comment of the example.
-CHANGES: list[Change] = []
+CHANGES = [
+    Change(
+        "README.md",
+        "to 127.0.0.1:9002, then to 127.0.0.1:9003, to\n"
+        "check that the other voters can commit. Open transactions may be rolled back.",
+        "to 127.0.0.1:9002. ...",
+        "The quorum check no longer moves the leadership.",
+    ),
+    Change("README.md", "and follows the leader, so", "and has caught up, so", "`undrain` always checks that."),
+    Change(
+        "docs/guides/operations.md",
+        "1. check that ... can commit without 127.0.0.1:9001: move the leadership to ...\n2. remove",
+        "first, a roll call ...\n1. remove",
+        "The quorum check is no longer a step.",
+    ),
+    Change(
+        "docs/guides/operations.md",
+        "0 more failures\n...\n",
+        "0 more failures\n",
+        "The quorum check no longer moves the leadership, so it rolls back no transaction.",
+    ),
+]
 
 # The tests that no such change can mend, each with the reason. They must fail. Name them as pytest does.
 BROKEN: dict[str, str] = {}

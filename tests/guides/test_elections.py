@@ -28,7 +28,7 @@ def succeed(nodes, *words):
 def elect(nodes):
     """Afterwards, node 1 leads again, so its directory is up to date."""
     for address in nodes.addresses[1], nodes.addresses[0]:
-        succeed(nodes, "transfer", "--yes", address)
+        succeed(nodes, "transfer", "--yes", "--database", "library", address)
 
 
 @pytest.fixture

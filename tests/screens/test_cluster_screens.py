@@ -54,7 +54,7 @@ def test_a_dead_node(desk):
     desk.check("drain-dry-run-strict", f"dqshell drain --strict --no-proof --dry-run {C}")
     desk.prepare(f"dqshell drain --strict --no-proof --yes {C} && exit 1; test $? = 7")
     desk.check("remove-dry-run", f"dqshell remove --dry-run {C}")
-    desk.check("remove-dead", f"dqshell remove {C}", "y", most_words=40)
+    desk.check("remove-dead", f"dqshell remove {C}", "y", most_words=50)
     desk.prepare("dqshell sandbox kill 2; while dqshell leader --wait 0; do :; done")
     desk.check("health-no-quorum", "dqshell health --wait 0")
     desk.check("health-stopped-here", "dqshell health --wait 0 --directory ~/.local/state/dqshell/sandbox/node2")
