@@ -7,6 +7,7 @@ keep its temporary spare.
 
 from __future__ import annotations
 
+from .. import temporary_spare
 from ..cluster.readiness.roll_call import call_roll
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
@@ -34,6 +35,8 @@ def who_has_caught_up(
         return caught_up
     finally:
         listener.waiting("")
+    # The roll call has removed a leftover, if there was one.
+    findings.problems = [problem for problem in findings.problems if problem.subject != temporary_spare.ADDRESS]
     for address, why in roll.absent.items():
         step = (
             "Take no other node down until it has caught up. If it has just restarted, repeat this command with a "

@@ -79,7 +79,9 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     add_local_faults(findings, context, view, scope)
     if leftover.stays(view, network):
         text = f"the temporary spare {temporary_spare.ADDRESS} of an earlier dqshell command is still listed"
-        findings.problems.append(Finding(text, f"To remove it, run:\n  {leftover.how_to_remove()}"))
+        findings.problems.append(
+            Finding(text, f"To remove it, run:\n  {leftover.how_to_remove()}", subject=temporary_spare.ADDRESS)
+        )
     findings.warnings += unfinished_maintenance(view.members())
     return ExtraFindings(scope, findings, members)
 

@@ -170,9 +170,8 @@ def _test_write(
         milliseconds, problem = prove_write(options.write_to, view, target, console, context.readonly, known)
         if problem:
             return WriteTest(None, problem, local)
+        findings.extend(local.wait(milliseconds, options.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)))
         if not calls_roll:
-            seconds = options.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)
-            findings.extend(local.wait(milliseconds, seconds))
             return WriteTest(milliseconds, "", local)
         committed = clock.monotonic()
         caught_up = who_has_caught_up(view, target, console, options.log_wait or target.network.timeout, findings)

@@ -67,7 +67,7 @@ class LocalWrite:
         if node is None or node.role in (None, SPARE):
             return
         self.address = node.address
-        if not reads_log:
+        if node.is_online and not reads_log:  # a roll call cannot ask any other
             return
         self._directory = running_directory(view, node.address, servers, given or "")
         try:
@@ -113,8 +113,9 @@ class LocalWrite:
 
     def take_from_roll_call(self, caught_up: Mapping[str, bool | None], milliseconds: float) -> None:
         """Use the result of a roll call in place of the log. It has ended `milliseconds` after the write began."""
-        self.is_stored = caught_up.get(self.address)
-        self.milliseconds = round(milliseconds, 1) if self.is_stored else None
+        if caught_up.get(self.address) is not None:
+            self.is_stored = caught_up[self.address]
+            self.milliseconds = round(milliseconds, 1) if self.is_stored else None
 
     def _stores_another(self, seconds: float) -> bool:
         """Make a second test write, and tell whether the node stores it. `target` is a copy with its own `wait`."""

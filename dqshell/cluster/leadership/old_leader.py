@@ -105,21 +105,21 @@ class Protection:
 
 def no_database(policy: Policy) -> Hindrance:
     """A configured database may be missed while a member is down, unless a command names it (see `has_database`)."""
-    has_option = "database" in writer().choices.options
-    if not policy.database:
-        way = "with --database" if has_option else "in the variable DQSHELL_DATABASE"
-        return Hindrance(
-            "it knows no database whose writes it could hold back", f"Name your application's database {way}."
+    choices, name = writer().choices, policy.database
+    reason = "it knows no database whose writes it could hold back"
+    if name:
+        reason = f"it has not found the database {name!r}, whose writes it must hold back"
+    if choices.command == "sql":  # a dot-command
+        remedy = "Open your application's database first, with `.use DATABASE`."
+    elif "database" in choices.options:
+        remedy = "Name your application's database with --database."
+    elif name:
+        remedy = (
+            f"If that name is right, let dqshell look for it with `{shell_command('dqshell', 'health', '--', name)}`."
         )
-    way = (
-        "give it with --database"
-        if has_option
-        else f"run `{shell_command('dqshell', 'health', '--', policy.database)}`"
-    )
-    return Hindrance(
-        f"it has not found the database {policy.database!r}, whose writes it must hold back",
-        f"Check that name. If it is right, {way}, so that dqshell asks the leader for it.",
-    )
+    else:
+        remedy = "Name your application's database in the variable DQSHELL_DATABASE."
+    return Hindrance(reason, remedy)
 
 
 @contextmanager

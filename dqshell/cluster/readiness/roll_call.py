@@ -73,6 +73,13 @@ class _Arrivals(NamedTuple):
     def interval(self) -> float:
         return self.removed - self.added
 
+    def phase(self, when: float) -> float:
+        """How far this moment is into a heartbeat interval, from 0 to 1, if both changes came with a heartbeat."""
+        return (when - self.removed) / self.interval % 1
+
+    def is_on_beat(self, when: float) -> bool:
+        return not 0.2 <= self.phase(when) <= 0.8
+
 
 def is_possible(members: Sized) -> bool:
     return len(members) >= _MIN_MEMBERS
@@ -150,7 +157,8 @@ class _Caller:
 
         A leader does that if it has had no answer from a follower since an election, or since the follower's restart.
         The changes then arrive in the rhythm of the heartbeats, whenever they are made. So the next change is made
-        after 60 % of one interval. It arrives in that rhythm if answers are lost, but later if the line is only slow.
+        in the middle of an interval. It arrives in that rhythm if answers are lost, but between two beats if the line
+        is only slow.
 
         If this process is held up, the change misses its heartbeat. So a slow follower is cleared only by two tests.
         """
@@ -158,24 +166,24 @@ class _Caller:
         for _ in range(_RHYTHM_TESTS):
             if before is None or before.interval <= _SLOW_CHANGE_SECONDS:
                 return False
-            beat = before.interval
-            clock.sleep(0.6 * beat)
-            now = self._add_and_remove([address]).get(address)
-            gaps = () if now is None else (now.added - before.removed, now.interval)
-            if gaps and all(abs(gap - beat) < 0.2 * beat for gap in gaps):
+            now = self._add_and_remove([address], off_beat_of=before).get(address)
+            if now is not None and before.is_on_beat(now.added) and before.is_on_beat(now.removed):
                 return True
             before = now
         return False
 
-    def _add_and_remove(self, addresses: Sequence[str]) -> dict[str, _Arrivals]:
+    def _add_and_remove(self, addresses: Sequence[str], off_beat_of: _Arrivals | None = None) -> dict[str, _Arrivals]:
         """Make both changes. Returns when each node showed them, for the nodes that showed both.
 
         A change that fails is made again, because the usual causes pass: another change is in progress, another call
-        has just taken the address, or the leadership has moved.
+        has just taken the address, or the leadership has moved. With `off_beat_of`, the first change waits for the
+        middle of an interval in that rhythm.
         """
         countdown = Countdown(self._target.patience, self._listener)
         while True:
             self.probe_without_spare()
+            if off_beat_of is not None:
+                clock.sleep((0.5 - off_beat_of.phase(clock.monotonic())) % 1 * off_beat_of.interval)
             spare = randbits(63) + 1
             try:
                 return self._with_spare(spare, addresses)
