@@ -63,7 +63,7 @@ def test_a_wiped_first_node_that_follows_is_found_and_removed_without_a_loss(lau
                 session.run(f"CREATE TABLE t{number} (x)")
 
     def dqshell(*words):
-        return within("-s", ",".join(sandbox.addresses), *words)
+        return within("-s", ",".join(sandbox.addresses), *words, DQSHELL_CREATE="")  # so that "shop" becomes known
 
     with running_sandbox(3, 0, launcher) as sandbox:
         first, second, third = sandbox.addresses

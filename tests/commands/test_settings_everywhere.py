@@ -270,7 +270,8 @@ def check_busy_timeout(site: Site, setting: str) -> None:
         assert "locked" in done.stdout + done.stderr, (case, done)
         assert site.sessions[-1].limits.busy == 0.02, case
         if case.place == COMMAND_LINE:
-            assert set(re.findall(r"--[a-z-]+", done.stderr)) <= options_of(command_of(case.use)), (case, done)
+            text = re.sub(r"dqshell transfer .*", "", done.stderr)
+            assert set(re.findall(r"--[a-z-]+", text)) <= options_of(command_of(case.use)), (case, done)
 
 
 READERS = ["models", "sql", "size", "export", "kube top", "kube get", "kube history", "kube export"]
@@ -301,6 +302,7 @@ def check_fresh(site: Site, setting: str) -> None:
 
 
 def check_leaders(site: Site, setting: str) -> None:
+    assert within("-s", site.servers, "d", "SELECT 1", DQSHELL_CREATE="").code == 0  # a handover needs a known database
     # These visit several voters, or move nothing here. They get their Policy in the same way.
     others = "add", "health --prove", "rolling-restart", "undrain"
     uses = [use for use in uses_that(Action.LEADERSHIP) if use not in others]

@@ -181,7 +181,7 @@ def test_a_strict_drain_gives_the_leadership_to_no_node_that_was_drained_during_
 
     simulated.before_request = drain_the_others
     talk = answer_yes(simulated, "drain B --strict --yes")
-    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "leadership has moved"), 1)
+    assert (talk.code, talk.said, len(led)) == (7, Facts("was drained", "may have moved"), 1)
 
 
 def test_a_result_tells_the_role_that_was_seen_afterwards(simulated):
