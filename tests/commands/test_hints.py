@@ -51,7 +51,7 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("monitoring.examination._OPTIONAL_TESTS", "--write"),
     ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
     ("cluster.maintenance.catch_up_check.not_checked", "--write"),  # likewise
-    ("cluster.leadership.old_leader.Obstacle.refusal", "--unsafe"),  # they look at the options of the command
+    ("cluster.leadership.old_leader.Hindrance.refusal", "--unsafe"),  # they look at the options of the command
     ("cluster.leadership.old_leader.no_database", "--database"),
     ("cluster.membership.quorum_check.check_by_elections", "--strict"),  # only `drain --strict` plans that step
 }
