@@ -128,18 +128,20 @@ def test_a_large_write_that_has_queued_up_behind_the_lock_does_not_fork_the_data
     @contextmanager
     def with_waiting_writers(_):
         with ExitStack() as stack:
-            for database in databases * 4:
+            for database in databases:
                 # Only the first statement of a request gets Busy. A later one waits, as with a busy timeout.
-                stack.enter_context(scene.client(database)).send(EXEC_SQL, 0, "BEGIN; END; UPDATE big SET v = v + 1")
+                writer = stack.enter_context(scene.client(database))
+                writer.send(EXEC_SQL, 0, "PRAGMA foreign_keys = 0; UPDATE big SET v = v + 1")
             time.sleep(0.1)
             yield
+            time.sleep(0.2)  # for a write that has started
 
     add_a_known_database(scene)
     for database in databases:
         rows = "WITH c(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM c WHERE i < 1500)"
         scene.execute(database, f"CREATE TABLE big AS {rows} SELECT 0 AS v, zeroblob(4000) FROM c")
     scene.during_handover(with_waiting_writers)
-    for node in [scene.second, scene.first] * 3:
+    for node in [scene.second, scene.first] * 4:
         assert scene.run("transfer", "--yes", node).code == 0
         for database in databases:
             with scene.client(database) as client:
