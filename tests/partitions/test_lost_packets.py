@@ -30,6 +30,7 @@ DB = "library"
 STEP = 0.5
 SOON = 30.0  # seconds; on a quiet machine, 3 to 7 are enough. The limit without evidence is 600
 QUICKLY = ("--timeout", str(STEP))
+ENDED_BY_A_TRANSFER = pytest.mark.servers(before="1.18.2", since="1.18.3")  # on 1.18.2, only a restart helps
 
 NewSite = Callable[..., Site]
 
@@ -113,6 +114,7 @@ def test_a_query_that_its_node_never_acknowledged_goes_on_although_it_has_no_bou
         assert session.run(recursive).fetchall() == [(9,)]
 
 
+@ENDED_BY_A_TRANSFER
 def test_after_the_advised_transfer_a_write_in_a_proxy_is_refused(site: Site) -> None:
     leader = prepared(site).by_role()[0]
     with site.as_referee(), site.network.connect(leader.address) as proxy:
@@ -269,6 +271,7 @@ def test_a_long_read_on_a_node_that_answers_others_is_waited_for(one: Site) -> N
 # Our own lock.
 
 
+@ENDED_BY_A_TRANSFER
 def test_our_own_lost_connection_is_named_and_a_transfer_ends_it(site: Site, tmp_path: Path) -> None:
     state = {"XDG_STATE_HOME": str(tmp_path)}
     write = ("-s", prepared(site).servers, "--busy-timeout", "0.1", DB, "INSERT INTO t VALUES (2)")
