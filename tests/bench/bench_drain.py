@@ -2,7 +2,7 @@
 
 Run it by `./dev bench drain`. A bare client writes all the time, on nodes with libdqlite's own timing. A pause is the
 time between two applied writes while dqshell runs, as a program of its own. Elections are counted by the term in the
-nodes' files.
+nodes' files. The time of a whole drain is compared with that of release 1.1.0, with which it takes turns.
 
 The baseline is the longest pause while bare TRANSFER requests pass the leadership once around the voters. It takes
 turns with the rolling restarts. It restarts no node, because that can cost an election of seconds if it is done by
@@ -17,22 +17,27 @@ five voters, it hits about one in five of the later rolling restarts, so the med
 from __future__ import annotations
 
 import statistics
+import subprocess
+import sys
 import tempfile
 import time
 from contextlib import contextmanager
+from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.bench import big
-from tests.cli.program import dqshell
+from tests.cli.program import ROOT, dqshell, surroundings
 from tests.cluster.reboots import Machines, Writer, restart, term_of
 from tests.driver.nodes import leader_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
+RELEASE = "9bc902fd"  # 1.1.0
 DRAINS = 7
 CLUSTERS = 3  # of each kind, for the rolling restarts
 ROLLING_RESTARTS = 3  # of the same cluster, so that the later ones meet connections from before a restart
@@ -40,8 +45,9 @@ STABLE = 1  # seconds between the return of a node and the next step
 
 
 class Cost(NamedTuple):
-    """Of one rolling restart. `pause`: the longest one, in milliseconds."""
+    """Of one command. `pause`: the longest one, in milliseconds."""
 
+    seconds: float
     elections: int
     failed_writes: int
     pause: float
@@ -58,32 +64,43 @@ def busy_cluster(voters: int, others: int, role: str) -> Iterator[tuple[Sandbox,
             yield sandbox, writer, Path(state)
 
 
-def pauses(voters: int, spares: int, leads: bool) -> list[float]:
-    """The longest pause of each drain, in milliseconds. `leads`: drain the leader, not a follower."""
-    found = []
+def cost_of(run: Callable[[], object], sandbox: Sandbox, writer: Writer) -> Cost:
+    term, failed, first, begun = term_of(sandbox), len(writer.failed), writer.catch_up(), time.monotonic()
+    run()
+    seconds = time.monotonic() - begun
+    return Cost(seconds, term_of(sandbox) - term, len(writer.failed) - failed, writer.longest_pause(first))
+
+
+def drains(voters: int, spares: int, leads: bool, release: Path) -> tuple[list[Cost], list[Cost]]:
+    """By today's dqshell, and by that in `release`. `leads`: drain the leader, not a follower."""
+    found: dict[Path, list[Cost]] = {ROOT: [], release: []}
     with busy_cluster(voters, spares, "spare") as (sandbox, writer, state):
-        for _ in range(DRAINS):
+
+        def run(tree: Path, *words: str) -> None:
+            line = [sys.executable, "-m", "dqshell", "-s", ",".join(sandbox.addresses), *words, "--yes"]
+            variables = surroundings(XDG_STATE_HOME=str(state / tree.name), DQSHELL_DATABASE="demo")
+            done = subprocess.run(line, cwd=tree, env=variables, capture_output=True, check=False)
+            assert done.returncode == 0, done
+
+        for tree in list(found) * DRAINS:
             leader = leader_of(sandbox, list(range(1, voters + 1)))
-            words = "-s", ",".join(sandbox.addresses), "--yes", sandbox.addresses[(leader - leads) % voters]
-            first = writer.catch_up()
-            done = dqshell("drain", *words, XDG_STATE_HOME=str(state))
-            assert "can go down" in done.stdout, done
-            found.append(writer.longest_pause(first))
-            assert dqshell("undrain", *words, XDG_STATE_HOME=str(state)).code == 0
-    return found
+            node = sandbox.addresses[(leader - leads) % voters]
+            found[tree].append(cost_of(partial(run, tree, "drain", node), sandbox, writer))
+            for _ in range(2):  # the second one says that the node is not about to restart
+                run(tree, "undrain", node)
+    return found[ROOT], found[release]
 
 
-def rolling_restarts(voters: int, standbys: int, *options: str) -> list[Cost]:
-    found = []
+def rolling_restarts(voters: int, standbys: int) -> list[Cost]:
     with busy_cluster(voters, standbys, "standby") as (sandbox, writer, state):
         machines = Machines(state, lambda address, _: restart(sandbox, address))
-        words = "-s", ",".join(sandbox.addresses), "--database", "demo", "--stable", str(STABLE), *options
-        for _ in range(ROLLING_RESTARTS):
-            term, failed, first = term_of(sandbox), len(writer.failed), writer.catch_up()
+
+        def run() -> None:
+            words = "-s", ",".join(sandbox.addresses), "--database", "demo", "--stable", str(STABLE)
             done = machines.rolling_restart(*words)
             assert done.code == 0, done
-            found.append(Cost(term_of(sandbox) - term, len(writer.failed) - failed, writer.longest_pause(first)))
-    return found
+
+        return [cost_of(run, sandbox, writer) for _ in range(ROLLING_RESTARTS)]
 
 
 def pause_of_transfers(voters: int, standbys: int) -> float:
@@ -97,30 +114,39 @@ def pause_of_transfers(voters: int, standbys: int) -> float:
         return writer.longest_pause(first)
 
 
+def report(what: str, costs: list[Cost]) -> float:
+    """Print a line. Returns the median of the longest pauses."""
+    _, elections, failed, pauses = zip(*costs, strict=True)
+    median: float = statistics.median(pauses)
+    print(
+        f"{what:<46} at most {max(elections)} elections and {max(failed)} failed writes; "
+        f"longest pause: median {median:4.0f} ms, longest {max(pauses):4.0f} ms",
+        flush=True,
+    )
+    return median
+
+
 def main() -> None:
-    medians = []
-    for voters, spares in (3, 0), (3, 1), (5, 0):
-        for leads in False, True:
-            found = pauses(voters, spares, leads)
-            medians.append(statistics.median(found))
-            what = f"{voters} voters{' and a spare' * spares}, {'the leader' if leads else 'a follower'}"
-            print(f"drain, {what:<34} median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms", flush=True)
-    beyond, bare = [], []
-    for voters, standbys, *options in (3, 0), (3, 2), (5, 0), (5, 2), (3, 0, "--no-proof"), (5, 0, "--no-proof"):
+    medians, beyond, bare = [], [], []
+    with tempfile.TemporaryDirectory() as release:
+        archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
+        subprocess.run(["tar", "-x"], input=archive, cwd=release, check=True)
+        subprocess.run([sys.executable, "-m", "compileall", "-q", release], check=True)
+        for (voters, spares), leads in product([(3, 0), (3, 1), (5, 0)], [False, True]):
+            costs, released = drains(voters, spares, leads, Path(release))
+            what = f"{'the leader' if leads else 'a follower'}, {voters} voters{' and a spare' * spares}"
+            medians.append(report(f"drain of {what}", costs))
+            report("  by 1.1.0", released)
+            beyond += [cost.elections - leads for cost in costs]
+            ours, theirs = ([cost.seconds for cost in side] for side in (costs, released))
+            print(f"time for {what}: {big.compared(ours, theirs, '1.1.0')}", flush=True)
+    for voters, standbys in (3, 0), (3, 2), (5, 0), (5, 2):
         costs = []
         for _ in range(CLUSTERS):
-            costs += rolling_restarts(voters, standbys, *options)
+            costs += rolling_restarts(voters, standbys)
             bare.append(pause_of_transfers(voters, standbys))
-        elections, failed, found = zip(*costs, strict=True)
-        medians.append(statistics.median(found))
-        beyond.append(max(elections) - (1 if options else voters + 1))
-        what = " ".join([f"{voters} voters, {standbys} stand-bys", *options])
-        print(
-            f"rolling restart, {what:<33} at most {max(elections)} elections and {max(failed)} failed writes; "
-            f"longest pause: median {medians[-1]:4.0f} ms, longest {max(found):4.0f} ms; "
-            f"bare {statistics.median(bare[-CLUSTERS:]):4.0f} ms",
-            flush=True,
-        )
+        medians.append(report(f"rolling restart, {voters} voters, {standbys} stand-bys", costs))
+        beyond += [cost.elections - 1 for cost in costs]
     print(f"the worst median: {big.compared([max(medians)], [statistics.median(bare)], 'bare transfers', 'ms')}")
     print(f"elections beyond those allowed: {max(0, *beyond)}")
 

@@ -126,8 +126,12 @@ GOALS = {
     ],
     # The election. It takes about half a second here, so a fifth allows for two rounds of the search for the leader.
     "failover": [("from the kill", "ratio", "<=", 1.2)],
-    # Bare transfers. We also hold the write lock and restart nodes, but usually no write may wait for a heartbeat.
-    "drain": [("the worst median", "ratio", "<=", 3.5), ("elections beyond", "allowed:", "<=", 0)],
+    "drain": [
+        # Bare transfers. We also hold the write lock and restart nodes, but usually no write may wait for a heartbeat.
+        ("the worst median", "ratio", "<=", 3.5),
+        # None is allowed for the drain of a follower, and one for that of the leader, or for a rolling restart.
+        ("elections beyond", "allowed:", "<=", 0),
+    ],
 }
 
 
