@@ -135,6 +135,9 @@ class Round:
         kind = "with kills" if self._was_killed else "without kills"
         events[f"rounds {kind}"] += 1
         self._restart_marked(also_the_leader=True)
+        for _ in range(2):  # a leader refuses changes for a minute or more if a promotion has timed out
+            with suppress(check.Damage):
+                check.readmit(cluster)
         check.readmit(cluster)
         for database in DATABASES * 2:  # on 1.18.2, a former leader is only sound after two commits
             check.on_leader(cluster, database, write_a_row, "write")
