@@ -144,7 +144,7 @@ def test_a_strict_drain_does_not_leave_the_leadership_far_away(three: Sandbox) -
         done = run(three, *via, "drain", "--strict", "--yes", near)
     assert (done.code, done.stdout) == (0, Facts("can go down")), done
     if server_version() == (1, 18, 2):
-        assert (by_role(three)[0], done.stderr) == (far, Facts(f"stays on {far}", "must not lead again"))
+        assert (by_role(three)[0], done.stderr) == (far, Facts(f"move the leadership to {far}")), "it must not return"
     else:
         assert by_role(three)[0] == leader
 

@@ -180,6 +180,13 @@ def test_the_prompt_does_not_hand_over_during_its_own_write_transaction(shop):
     assert (done.code, done.stderr, state_of(shop)) == (7, Facts("your own transaction", "COMMIT"), before), done
 
 
+def test_the_hint_of_a_prompt_on_another_database_leads_to_the_handover(shop):
+    refused = shop.run("--yes", "library", ".transfer")
+    assert (refused.code, refused.stderr) == (7, Facts("not found", "'library'", ".use DATABASE")), refused
+    done = shop.run("--yes", "library", ".use shop", ".transfer")
+    assert (done.code, shop.leader_now() in shop.followers, shop.is_marked(shop.leader)) == (0, True, False), done
+
+
 def test_unsafe_marks_no_leader_whose_lock_it_gets(shop):
     done = shop.run("transfer", "--yes", "--unsafe", "--database", "shop")
     assert (done.code, shop.leader_now() in shop.followers, shop.is_marked(shop.leader)) == (0, True, False), done
