@@ -175,8 +175,7 @@ def test_the_leader_stays_if_the_others_cannot_reach_each_other(site: Site) -> N
     site.deafen(b, c)
     assert run(site, "health").code == 0
     done = run(site, "drain", "--yes", leader.address)
-    code = 1 if server_version() == (1, 18, 2) else 7  # there, the handover cannot be taken back
-    assert (done.code, done.stdout, done.stderr) == (code, "", Facts("got no messages from")), done
+    assert (done.code, done.stdout, done.stderr) == (7, "", Facts("got no messages from")), done
     check_that_all_hear_the_leader(site, done)
     assert site.can_write()
 

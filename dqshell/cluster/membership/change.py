@@ -256,12 +256,13 @@ class _StepRunner:
         error = Refused(
             f"not done: {listed(deaf)} got no messages from the new leader {leader}", advice=CHECK_THE_NETWORK
         )
+        has_moved = error.amended(detail=f"the leadership has moved to {leader}")
         if old in self._policy.former_leaders:
-            raise partly_done(error, Partial(f"moved the leadership to {leader}"))
+            raise has_moved
         try:
             transfer.move(transfer.plan(view, old), self._target, self._listener, anywhere=False, policy=self._policy)
         except Refused:  # for example, because the old leader was marked for a restart
-            raise partly_done(error, Partial(f"moved the leadership to {leader}")) from None
+            raise has_moved from None
         raise error.amended(detail=f"{old} leads again")
 
     def _probe_again(self) -> View:

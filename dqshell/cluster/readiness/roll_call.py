@@ -20,6 +20,7 @@ leadership/elections.py).
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from collections.abc import Collection, Sequence, Sized
 from contextlib import suppress
 from dataclasses import dataclass
@@ -50,6 +51,7 @@ _MAX_PAUSE_SECONDS = 10.0  # between two calls, while a node catches up
 # A change that takes longer may have waited for the leader's next heartbeat. dqlite sends one every 500 ms by default.
 _SLOW_CHANGE_SECONDS = 0.1
 _RHYTHM_TESTS = 2
+_CLEARING_CALLS = 3  # in a row, after a node's answers were lost, because a single call may miss that
 
 _HAS_NOT_STORED = "has not stored the latest changes"
 _ANSWERS_ARE_LOST = "gets the leader's messages, but its answers are lost"
@@ -130,6 +132,7 @@ class _Caller:
         self._listener = listener
         self._awaited = awaited
         self._view = View([])
+        self._doubts: Counter[str] = Counter()  # how many more calls each node must pass
         self.has_removed_leftover = False
 
     @property
@@ -148,7 +151,11 @@ class _Caller:
         }
         if len(arrivals) >= needed:
             for address, times in arrivals.items():
-                if address != self._leader and times.interval > _SLOW_CHANGE_SECONDS and self._loses_answers(address):
+                is_slow = address != self._leader and times.interval > _SLOW_CHANGE_SECONDS
+                self._doubts[address] -= 1
+                if is_slow and self._loses_answers(address):
+                    self._doubts[address] = _CLEARING_CALLS
+                if self._doubts[address] > 0:
                     absent[address] = _ANSWERS_ARE_LOST
         return RollCall([address for address in arrivals if address not in absent], absent)
 
