@@ -176,7 +176,7 @@ def test_a_person_is_told_the_risk_and_may_take_it(shop, monkeypatch, words, ans
 
 def test_the_prompt_does_not_hand_over_during_its_own_write_transaction(shop):
     before = state_of(shop)
-    done = shop.run("--yes", "shop", "BEGIN", "INSERT INTO t (v) VALUES (1)", ".transfer")
+    done = shop.run("shop", "BEGIN", "INSERT INTO t (v) VALUES (1)", ".transfer")  # refused before its question
     assert (done.code, done.stderr, state_of(shop)) == (7, Facts("your own transaction", "COMMIT"), before), done
 
 
@@ -201,6 +201,8 @@ def test_unsafe_ends_a_transaction_and_marks_the_former_leader_until_its_restart
         assert (done.code, done.stderr) == (0, Facts("may have damaged", f"Restart {shop.leader} now")), done
         assert shop.health()["needs_restart"] == [shop.leader]
         assert shop.run("transfer", "--yes", shop.leader).code == 7
+        if words[0] == "drain":
+            assert shop.run("undrain", shop.leader).stderr == Facts("must still be restarted")
         shop.restart(shop.leader)
     shop.write()
     assert (shop.health()["needs_restart"], shop.agreed()) == ([], [(1,)])

@@ -7,8 +7,9 @@ import json
 import pytest
 
 from tests.aftermath.client import EXEC_SQL, QUERY_SQL, VOTER
-from tests.cli.shop import BRIEFLY, ENDLESS, shop
+from tests.cli.shop import BRIEFLY, ENDLESS, Shop, shop
 from tests.cluster.reboots import term_of
+from tests.conftest import STEADY_LATENCY_MS
 from tests.facts import Facts
 
 __all__ = ["shop"]
@@ -52,6 +53,16 @@ def test_no_node_goes_down_beside_one_that_may_be_shutting_down_until_the_hint_i
     assert shop.follow(refused.stderr, "undrain " + early).code == 0
     done = shop.run(*words, "--yes", node)
     assert (done.code, "shutting down" in done.stderr) == (0, False), done
+
+
+def test_the_leader_of_five_can_go_down_beside_one_full_disk_which_does_not_count(fresh_cluster, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    shop = Shop(fresh_cluster(5, STEADY_LATENCY_MS))
+    shop.fill_disk(shop.followers[0])
+    done = shop.run("drain", "--yes", "--database", "shop", shop.leader)
+    assert (done.code, done.stdout) == (0, Facts("can go down", "4 online")), done
+    shop.kill(shop.leader)
+    shop.write()
 
 
 def test_a_node_that_lags_stays_drained(shop):

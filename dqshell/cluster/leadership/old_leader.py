@@ -63,11 +63,16 @@ class Hindrance(NamedTuple):
             if "unsafe" not in writer().choices.options:
                 way = f"run `{shell_command('dqshell', 'transfer', '--unsafe')}`"
             advice += f"\nTo hand over anyway, {way}. You must then restart {leader}."
+        elif writer().choices.options.get("unsafe"):
+            advice += " --unsafe does not apply to a node that stays in service."
         return TransferWithheld(
             f"dqshell does not move the leadership, because {self.reason}. A handover during a write can damage the "
             f"data on {leader}",
             advice=advice,
         )
+
+
+OWN_TRANSACTION = Hindrance("your own transaction holds the write lock", "End it with COMMIT or ROLLBACK first.")
 
 
 class _HangUp(messages.Open):
@@ -106,13 +111,13 @@ class Protection:
 def no_database(policy: Policy) -> Hindrance:
     """A configured database may be missed while a member is down, unless a command names it (see `has_database`)."""
     choices, name = writer().choices, policy.database
-    reason = "it knows no database whose writes it could hold back"
+    reason = "it knows no database whose write lock it could take"
     if name:
-        reason = f"it has not found the database {name!r}, whose writes it must hold back"
+        reason = f"it has not found the database {name!r}, whose write lock it needs"
     if choices.command == "sql":  # a dot-command
         remedy = "Open your application's database first, with `.use DATABASE`."
     elif "database" in choices.options:
-        remedy = "Name your application's database with --database."
+        remedy = "Name your application's database with --database. A database that is still empty does not count."
     elif name:
         remedy = (
             f"If that name is right, let dqshell look for it with `{shell_command('dqshell', 'health', '--', name)}`."
@@ -156,7 +161,7 @@ def protecting(
         if databases is None:
             hindrance = no_database(policy)
         elif leader.address == policy.own_writer:
-            hindrance = Hindrance("your own transaction has written", "End it with COMMIT or ROLLBACK first.")
+            hindrance = OWN_TRANSACTION
         else:
             take = _take_one if is_harmed_by_transfers(release) else _take
             hindrance = take(locks, _BRIEF_WAIT_SECONDS if is_unsafe else target.patience, listener)
@@ -208,7 +213,8 @@ def _mark(leader: str, release: Releases, hindrance: Hindrance, network: Network
     """
     mark, cure = RestartMark.LOST_COMMIT, how_to_mend(leader)
     if is_harmed_by_transfers(release):
-        mark, cure = RestartMark.CUT_RESULT, f"Restart {leader} now, before it leads again"
+        mark = RestartMark.CUT_RESULT
+        cure = f"Restart {leader} now. On dqlite 1.18.2, such a node may crash when an open transaction ends"
     with network.connect(leader) as connection:
         set_mark(connection, mark)
     return (

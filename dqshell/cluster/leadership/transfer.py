@@ -179,10 +179,15 @@ def consequences(leaders: Sequence[str], network: Network) -> str:
     return " ".join(sentences)
 
 
+def needing_lock(leaders: Sequence[str], view: View, network: Network) -> list[str]:
+    """Those of these nodes that hand over only under a write lock."""
+    releases = {leader: release_of(leader, network) for leader in leaders if not view.find(leader).restart_reason}
+    return [leader for leader, release in releases.items() if release and needs_lock_for_handover(release)]
+
+
 def without_database(leaders: Sequence[str], view: View, network: Network, policy: Policy) -> list[str]:
     """Those of these nodes that need a write lock for their handover, if no database is known in which to take it."""
-    releases = {leader: release_of(leader, network) for leader in leaders if not view.find(leader).restart_reason}
-    needing = [leader for leader, release in releases.items() if release and needs_lock_for_handover(release)]
+    needing = needing_lock(leaders, view, network)
     return needing if needing and databases_to_lock(view, network, policy) is None else []
 
 
@@ -261,8 +266,9 @@ class _Move:
 
     def _try_until_moved(self) -> str:
         plan = self._plan
+        problem: Error | None = None
         for attempt in range(1, _MAX_ATTEMPTS + 1):
-            problem = self._attempt(plan)
+            problem = self._attempt(plan, earlier=problem)
             if problem is None:
                 return plan.next_leader.address
             _log.info(
@@ -295,12 +301,17 @@ class _Move:
             )
         raise self._after_moving_to(plan.leader.address, problem)
 
-    def _attempt(self, plan: TransferPlan) -> Error | None:
-        """Hand over once. Returns None on success, or an error after which another attempt may help."""
+    def _attempt(self, plan: TransferPlan, earlier: Error | None) -> Error | None:
+        """Hand over once. Returns None on success, or an error after which another attempt may help.
+
+        If the lock is refused after an `earlier` handover has failed, it may still be our own (see
+        `WriteLocks.keep_busy`). So that failure is then raised as the cause.
+        """
         try:
             self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
         except TransferWithheld as error:
-            raise self._after_moving_to(plan.leader.address, error) from None
+            cause = earlier if isinstance(earlier, (LeaderElsewhere, AdministrationFailed)) else error
+            raise self._after_moving_to(plan.leader.address, cause) from None
         except LeaderElsewhere as error:
             self._gaps.append(error.gap or None)
             self._times_taken_back += error.leader == plan.leader.address

@@ -40,10 +40,17 @@ _MAX_SHUTDOWN_SECONDS = 900.0  # seconds that a machine may take to stop its wor
 
 @dataclass(frozen=True)
 class DrainResult:
-    """The result of a drain. `is_proven`: the other voters can commit without the node."""
+    """The result of a drain. `is_proven`: the other voters can commit without the node.
+
+    Among the `members` afterwards, a voter that has missed the roll call does not count as online.
+    """
 
     is_proven: bool
-    quorum_state: QuorumState
+    members: Members
+
+    @property
+    def quorum_state(self) -> QuorumState:
+        return QuorumState(self.members)
 
 
 def drain(
@@ -159,7 +166,8 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
             f"{node.address} must not go down. The cluster has changed during the drain: {_each_once(dangers)}",
             advice=_keep_running(node),
         )
-    return DrainResult(admin.is_proven and not dangers, QuorumState(members))
+    counted = [one.changed(online=False) if one.address in admin.policy.lagging else one for one in members]
+    return DrainResult(admin.is_proven and not dangers, counted)
 
 
 def _keep_running(node: Member) -> str:

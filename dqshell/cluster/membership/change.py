@@ -180,6 +180,7 @@ class _StepRunner:
         self._probe_again()
         try:
             check_by_roll_call(check, self._target, self._listener, self._policy)
+            self._approval.spared |= self._policy.lagging
         except NotProven as error:
             if not self._force:
                 raise

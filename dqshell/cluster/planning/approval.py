@@ -77,6 +77,7 @@ class Approval:
     was_asked  a person has seen the plan, and has answered
     scope      what the command assumes beyond the steps
     lapsed_by  the differences that have ended the approval; empty while it holds
+    spared     the addresses of voters that a roll call has done without, so that their state does not matter
 
     If the plan is a drain, `plan.leaves` is the id of the drained member, and `_leaving` is that member. A step whose
     `role` is None removes its member. `next_leaders` are the nodes that get the leadership in the steps of a plan.
@@ -87,6 +88,7 @@ class Approval:
     ) -> None:
         self.plan = plan
         self.lapsed_by: list[MemberDifference] = []
+        self.spared: set[str] = set()
         self._force = force
         self._was_asked = was_asked
         self._scope = scope or Assumptions()
@@ -254,13 +256,14 @@ class Approval:
         """Whether it matters that this member has stopped answering, is cut off, or was drained.
 
         It always matters for a member that the command has declared as `needed`. It does not matter for a member that
-        the plan gives up, or under --force with --yes. Otherwise it matters in three cases: the member is to get a vote
-        or the leadership, it was drained during our own drain, or it is a voter and the plan rests on the voters.
+        the plan gives up or has `spared`, or under --force with --yes.
+        Otherwise it matters in three cases: the member is to get a vote or the leadership, it was drained during our
+        own drain, or it is a voter and the plan rests on the voters.
         """
         address = difference.address
         if address in self._scope.needed:
             return True
-        if address in self._given_up or self._ignores_dangers:
+        if address in self._given_up or address in self.spared or self._ignores_dangers:
             return False
         if difference.change is DifferenceKind.DRAINED and all(one.address != address for one in self.plan.before):
             return False  # a node that we have added may still have the marker from when it was removed

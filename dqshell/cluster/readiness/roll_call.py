@@ -260,6 +260,7 @@ class _Caller:
     def _remove(self, spare: int, seconds: float) -> None:
         """Remove the spare through whichever node leads, unless it is gone. Raises Refused if that fails."""
         countdown = Countdown(seconds, self._listener)
+        is_told = False
         while True:
             try:
                 with borrow(self._target.network, self._leader, Connection.all_servers) as (connection, servers):
@@ -269,10 +270,13 @@ class _Caller:
                 return
             except DatabaseError as error:
                 _log.info("the temporary spare is not removed yet: %s", error.for_log)
+            if _SHOW_SECONDS < countdown.elapsed < seconds and not is_told:
+                self._listener.notice(f"waiting up to {seconds:g} s for the cluster to remove the temporary spare")
+                is_told = True
             if not countdown.keep_waiting("waiting for the cluster to commit the removal of the temporary spare"):
                 raise Refused(
-                    f"the cluster has committed no change of its members for {seconds:g} s, so the temporary spare "
-                    f"{temporary_spare.ADDRESS} of the roll call is still listed",
+                    f"the cluster has committed no change of its members for {seconds:g} s. Its writes probably "
+                    f"hang, too. The temporary spare {temporary_spare.ADDRESS} of the roll call is still listed",
                     advice="Start each voter that is down, and check the disks of the other voters. When writes work "
                     f"again, remove the spare:\n  {how_to_remove()}",
                 )

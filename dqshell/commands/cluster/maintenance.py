@@ -139,7 +139,7 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     else:
         text += f"; right now: {result.quorum_state}"
     steps = [*marking, *admin.taken]
-    return _drain_result(admin, node, steps, members, admin.known_members(), text, is_proven=result.is_proven)
+    return _drain_result(admin, node, steps, members, result.members, text, is_proven=result.is_proven)
 
 
 def _probe_before_drain(admin: InteractiveAdmin, wanted: str) -> tuple[Member, Members]:
@@ -393,6 +393,8 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain) -> None:
     if undraining.may_lag and roll_call.is_possible(undraining.members):
         admin.explain(about_roll_call(f"that {undraining.node.address} has caught up"))
         admin.conditions.append("the node catches up")
+    if reason := admin.view.find(undraining.node.address).restart_reason:
+        admin.console.warning(f"{undraining.node.address} must still be restarted: {reason}")
     if undraining.is_early:
         admin.console.warning(
             f"{undraining.node.address} has not restarted since it was {undraining.marker}. If its machine is "

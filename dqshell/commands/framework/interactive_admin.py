@@ -33,8 +33,8 @@ from typing import TYPE_CHECKING
 
 import click
 
-from ...cluster.leadership.old_leader import no_database
-from ...cluster.leadership.transfer import consequence, consequences, risk_to_quorum, without_database
+from ...cluster.leadership.old_leader import OWN_TRANSACTION, no_database
+from ...cluster.leadership.transfer import consequence, consequences, needing_lock, risk_to_quorum, without_database
 from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
 from ...cluster.membership.quorum_check import with_roll_calls
 from ...cluster.planning.approval import Approval, Assumptions
@@ -138,10 +138,14 @@ class InteractiveAdmin(ClusterAdmin):
         return checked
 
     def check_handovers(self, leaders: Sequence[str], is_optional: bool = False) -> None:
-        """Refuse before the first step if these nodes cannot hand over safely, because no database is known.
+        """Refuse before the first step if these nodes are known to be unable to hand over safely.
 
-        A person may accept the risk instead, unless the handovers are optional. `approve` then names it.
+        If no database is known, a person may accept the risk instead, unless the handovers are optional. `approve` then
+        names it.
         """
+        own = [leader for leader in leaders if leader == self.policy.own_writer]
+        if needing_lock(own, self.view, self.target.network) and (is_optional or not self.policy.unsafe):
+            raise OWN_TRANSACTION.refusal(own[0], is_optional)
         lacking = without_database(leaders, self.view, self.target.network, self.policy)
         if lacking and (is_optional or not (self.policy.unsafe or self.console.will_ask)):
             raise no_database(self.policy).refusal(lacking[0], is_optional)

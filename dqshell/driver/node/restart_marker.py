@@ -44,7 +44,10 @@ class RestartMark(Enum):
         """What happened to the node, and what may follow."""
         if self is RestartMark.CUT_RESULT:
             return "a client has left a query or a transaction open on it, which can make it crash later"
-        return "it lost the leadership during a large commit, and may keep changes that the other nodes do not have"
+        return (
+            "it lost the leadership, perhaps during a large commit, and may keep changes that the other nodes do not "
+            "have"
+        )
 
 
 # A more exact reason for CUT_RESULT, for the releases on which only a query can stay open, and no transaction.
