@@ -14,7 +14,7 @@ from ..errors import InterfaceError
 
 
 class WrongEncoding(InterfaceError):
-    """A file has bytes that are not valid in `encoding`. It `is_mixed` if valid UTF-8 beyond ASCII came before."""
+    """A file has bytes that are not valid in `encoding`. It `is_mixed` if it also has valid UTF-8 beyond ASCII."""
 
     def __init__(self, message: str, encoding: str, is_mixed: bool = False) -> None:
         super().__init__(message)
@@ -41,7 +41,7 @@ def recoded(pieces: Iterable[bytes], encoding: str, name: str) -> Iterator[bytes
         except UnicodeDecodeError as error:
             before, byte = error.object[: error.start], error.object[error.start]
             line = 1 + (newlines + before.count(b"\n") or returns + before.count(b"\r"))
-            is_mixed = encoding.startswith("utf-8") and not (is_ascii and before.isascii())
+            is_mixed = encoding.startswith("utf-8") and (not is_ascii or _is_mostly_utf8(error.object))
             raise WrongEncoding(f"{problem}: line {line} has the byte 0x{byte:02x}", encoding, is_mixed) from None
         except UnicodeError as error:  # for example, UTF-16 lacks its byte order mark
             raise WrongEncoding(f"{problem}: {error}", encoding) from None
@@ -51,3 +51,9 @@ def recoded(pieces: Iterable[bytes], encoding: str, name: str) -> Iterator[bytes
             returns += data.count(b"\r")
         if data:  # otherwise the piece is only a part of a character
             yield data
+
+
+def _is_mostly_utf8(data: bytes) -> bool:
+    """Whether at least half of the characters beyond ASCII are valid. In Windows-1252, a few may be so by chance."""
+    text = data.decode("utf-8", "replace")
+    return 2 * text.count("\ufffd") <= sum(not character.isascii() for character in text)

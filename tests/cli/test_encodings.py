@@ -85,8 +85,10 @@ def test_no_option_makes_a_bad_record_of_a_wrong_encoding(run: Run, database: st
     assert (run(database, SUMMARY).stdout, Path("bad").read_text()) == ("1|1|old\n", "of an earlier run")
 
 
-def test_one_stray_byte_among_utf_8_is_to_be_corrected(run: Run, database: str) -> None:
-    Path("a.csv").write_bytes(CSV.replace(b"plain", "plaîn".encode(), 1))
+@pytest.mark.parametrize("is_first", [False, True])
+def test_one_stray_byte_among_utf_8_is_to_be_corrected(run: Run, database: str, is_first: bool) -> None:
+    accent = "plaîn".encode()
+    Path("a.csv").write_bytes(CSV + b"0," + accent if is_first else CSV.replace(b"plain", accent, 1))
     done = run("import", database, "a.csv", "t")
     assert (done.code, done.stderr) == (2, Facts(f"line {ROWS + 1}", "Correct that line", "would garble"))
 

@@ -64,7 +64,7 @@ class Hindrance(NamedTuple):
                 way = f"run `{shell_command('dqshell', 'transfer', '--unsafe')}`"
             advice += f"\nTo hand over anyway, {way}. You must then restart {leader}."
         elif writer().choices.options.get("unsafe"):
-            advice += " --unsafe does not apply to a node that stays in service."
+            advice += " --unsafe does not apply to the elections of a check."
         return TransferWithheld(
             f"dqshell does not move the leadership, because {self.reason}. A handover during a write can damage the "
             f"data on {leader}",

@@ -92,15 +92,17 @@ def check_by_roll_call(check: RollCallCheck, target: Target, listener: Listener,
         roll = roll_call.call_roll(check.voters, check.needed, target, listener, seconds, policy.awaited)
     except Refused as error:
         raise _not_proven(check.node, error.reason, error.advice) from None
+    is_news = not policy.lagging.issuperset(roll.absent)
     policy.lagging = set(roll.absent)
     problems = joined(*(f"{address} {why}" for address, why in roll.absent.items()))
     if len(roll.present) < check.needed:
         advice = (
             "A voter that has just restarted may still be catching up, and a longer --wait gives it time. Otherwise, "
-            f"{run_health_on(list(roll.absent) or check.voters)}, and check the firewalls between the voters."
+            f"{run_health_on(list(roll.absent) or check.voters)}, which also checks its disk. Check the "
+            "firewalls between the voters, too."
         )
         raise _not_proven(check.node, problems or "the voters have changed", advice)
-    if problems:
+    if is_news:
         listener.notice(f"{problems}, but {listed(roll.present)} can commit without {check.node.address}")
 
 

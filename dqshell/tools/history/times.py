@@ -29,7 +29,7 @@ _NAME_BESIDE_OFFSET = re.compile(r"(UTC|GMT)(?=[+-])|(?<= [+-]\d{4}) [A-Z]{3,5}$
 _DAY_WORD = re.compile(r"\b(TODAY|YESTERDAY)\b,?")
 _DAYS_BACK = {"TODAY": 0, "YESTERDAY": 1}
 _COLON_AFTER_DATE = re.compile(r"(?<=/[A-Z]{3}/\d{4}):")  # in a web server's log: 24/Dec/2026:02:13:05
-_TIME_OF_DAY = re.compile(r"(?<![-+:\d])\d\d?:\d\d")
+_TIME_OF_DAY = re.compile(r"(?<![-+:\d])\d\d?(?::\d\d| ?[AP]M)")
 
 # dateutil takes whatever a text leaves out from a default. These two differ in each field, and in their weekdays.
 _DEFAULT = datetime(2000, 1, 1, 0, 0, 0)

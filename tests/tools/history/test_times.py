@@ -76,6 +76,7 @@ def test_times_are_understood(typed: str, meant: str) -> None:
     [
         "",
         "soon",
+        "02:13 11pm",
         "2026-12-24 02:13 02:20",
         "25:00",
         "2026-13-01",

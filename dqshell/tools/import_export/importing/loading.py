@@ -366,7 +366,7 @@ class FileLoader:
             options += self.missing_options
         if error.is_mixed:
             then = f" Then run the import with `{shell_command(*options)}`." if options else ""
-            return f"Correct that line. Earlier lines are in UTF-8, so --encoding cp1252 would garble them.{then}"
+            return f"Correct that line. Other lines are in UTF-8, so --encoding cp1252 would garble them.{then}"
         # Windows-1252 is the likely one only if neither the user nor a byte order mark has chosen another encoding.
         likely = "cp1252" if error.encoding == "utf-8" else "NAME"
         options = ["--encoding", likely, *options]
