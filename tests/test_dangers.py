@@ -20,8 +20,6 @@ HARM = re.compile(r"\b(crash(es)?|aborts?|die|needs a restart|must be restarted)
 HIDDEN = {"notice", "detail", "confirm", "waiting", "progress", "greet", "stuck", "tell"}
 HARMLESS = (
     "Whether the node must be restarted.",  # this and the next are help texts, found by a name with two meanings
-    "which may crash a lagging node",  # the reason why no copy is made
-    "crash or damage data (a bug of dqlite 1.18.2)",  # the reason why no quorum check is made
     "known to crash a node, which dqshell otherwise refuses",
     "as a crash would",
     "You still see results, errors, and warnings that data may be lost or that a node may crash",

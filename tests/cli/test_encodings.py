@@ -54,7 +54,7 @@ def run(servers: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
     monkeypatch.chdir(tmp_path)
     for name, data in FILES.items():
         Path(name).write_bytes(data)
-    return lambda *words, stdin=b"": within("-s", servers, *words, stdin=stdin)
+    return lambda *words, **more: within("-s", servers, *words, **more)
 
 
 def hinted_options(done: Finished) -> list[str]:
@@ -68,7 +68,7 @@ def hinted_command(done: Finished) -> list[str]:
 @pytest.mark.parametrize("name", FILES)
 def test_a_file_is_refused_before_its_database_is_created(run: Run, database: str, name: str) -> None:
     words = "import", database, name, "--table", "t"
-    done = run(*words)
+    done = run(*words, DQSHELL_CREATE="")  # with "true", merely connecting creates it on an old server
     assert (done.code, done.stderr, "Correct" in done.stderr) == (2, REFUSAL, False)
     assert "nothing was imported" in done.stderr
     assert run("--readonly", database, "SELECT 1").code != 0, "the database exists"

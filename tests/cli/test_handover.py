@@ -116,7 +116,7 @@ def test_without_a_database_a_script_is_refused_before_the_first_step(shop):
         for option in "--yes", "--dry-run":
             done = shop.run(*words, option)
             assert (done.code, done.stderr) == (7, Facts("knows no database", way, "--unsafe")), done
-        assert shop.run(*words, "--dry-run", "--unsafe").stdout == Facts("may damage", shop.leader)
+        assert shop.run(*words, "--dry-run", "--unsafe").stderr == Facts("may damage", shop.leader)
     assert shop.run("drain", "--yes", "--force", "--no-proof", shop.leader).code == 7
     misspelt = shop.run("transfer", "--yes", DQSHELL_DATABASE="shopp")
     assert (misspelt.code, misspelt.stderr) == (7, Facts("not found", "'shopp'")), misspelt

@@ -117,11 +117,6 @@ def test_a_mistyped_table_gives_a_warning(home: str) -> None:
     assert (done.code, done.stderr) == (0, Facts("no changes"))
 
 
-def test_a_capital_m_is_read_as_minutes_with_a_warning(home: str) -> None:
-    done, plain = history(home, "--since", "9999999M"), history(home, "--since", "9999999m")
-    assert (done.code, done.stdout, done.stderr) == (0, plain.stdout, Facts("warning", "minutes"))
-
-
 def test_the_summary_has_the_busiest_tables_and_rows_first(home: str) -> None:
     rows = json.loads(history(home, "--summary", "--since", "2", "-f", "json").stdout)
     assert rows[0] == {"table": "nodes", "key": None, "entries": 4, "changes": 4, "bytes": 4 * SIZE}

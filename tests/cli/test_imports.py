@@ -73,7 +73,7 @@ def test_a_plain_query_imports_nothing_for_mistakes_or_other_formats(cluster: Sa
     assert not modules & {"difflib", "json"}
 
 
-@pytest.mark.parametrize("words", [["nodes"], ["leader"], ["transfer", "--yes"]])
+@pytest.mark.parametrize("words", [["nodes"], ["leader"], ["transfer", "--dry-run", "--unsafe"]])
 def test_cluster_commands_do_without_the_prompt(words: list[str], cluster: Sandbox) -> None:
     assert not imported("-s", ",".join(cluster.addresses), *words) & NEVER_IN_A_CLUSTER_COMMAND
 

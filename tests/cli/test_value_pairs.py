@@ -126,8 +126,8 @@ def test_a_text_that_a_file_cannot_hold_stays(tables, format, text):
     fill(tables, [("TEXT", text)])
     before = tables.stored()
     assert tables.export(format) == Facts("notice", "c0", ".sql")
-    is_refused = format == "json" and "char(0)" in text
-    assert (tables.update(format).code, tables.stored()) == (int(is_refused), before)
+    code = {("json", True): 1, ("csv", False): 2}.get((format, "char(0)" in text), 0)  # 2: it is not UTF-8
+    assert (tables.update(format).code, tables.stored()) == (code, before)
 
 
 def test_edits_are_applied_however_small_they_are(tables):

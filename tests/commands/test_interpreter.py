@@ -20,6 +20,7 @@ from dqshell.errors.facts import ExitCode
 from dqshell.sql.executor import RunOptions
 from dqshell.system.interrupts import note
 from tests.cli.program import within
+from tests.driver.nodes import leader_of, transfer
 from tests.facts import Facts
 from tests.memory import Shell, console, said
 
@@ -179,15 +180,15 @@ def test_odd_line_separators_are_blanks_and_not_lines(shell: Shell) -> None:
 def test_a_transaction_that_is_lost_says_so_until_it_is_ended(cluster: Sandbox, database: str) -> None:
     with Session(cluster.addresses, database) as session:
         shell = Shell(Interpreter(session, console(assume_yes=True), keep_going=True))
-        out = shell.run(
-            "CREATE TABLE t (a);\nBEGIN;\nINSERT INTO t VALUES (1);\n.transfer\nINSERT INTO t VALUES (2);\nCOMMIT;\n"
-            "SELECT count(*) FROM t;\n"
-        )
+        shell.run("CREATE TABLE t (a);\nBEGIN;\nINSERT INTO t VALUES (1);\n")
+        leader = leader_of(cluster)
+        transfer(cluster, leader, leader % len(cluster.nodes) + 1)
+        out = shell.run("INSERT INTO t VALUES (2);\nCOMMIT;\nSELECT count(*) FROM t;\n")
     assert out.splitlines()[-1] == "0"
     errors = shell.errors
-    for line in (5, 6):
+    for line in (1, 2):
         assert f"error: line {line}: " in errors
-    assert "error: line 7" not in errors
+    assert "error: line 3" not in errors
     assert shell.interpreter.exit_code is ExitCode.NOT_APPLIED
 
 

@@ -47,8 +47,7 @@ def test_a_terminal_has_a_width(terminal: TextIO) -> None:
 
 
 ECHO = """
-from dqshell.system.environment import Environment, OutputStream
-from dqshell.errors import Cancelled
+from dqshell.system.environment import Environment
 environment = Environment()
 environment.stdout.write(environment.stdin.read().decode("utf-8", "surrogateescape") + "\\n\\r\\n")
 environment.stdout.flush()

@@ -99,7 +99,7 @@ class InteractiveAdmin(ClusterAdmin):
         self.console = console
         self.has_format = has_format
         self.conditions: list[str] = []  # what only a real run checks, such as "the quorum check succeeds"
-        self._unprotected: list[str] = []  # the nodes that will hand over without a lock, if a person agrees
+        self._asks_about_risk = False  # a yes to the question also allows a handover without the lock
         self.servers = ""  # the setting "servers", which may name a cluster.yaml
 
     def running_directory(self, address: str) -> str:
@@ -140,8 +140,7 @@ class InteractiveAdmin(ClusterAdmin):
     def check_handovers(self, leaders: Sequence[str], is_optional: bool = False) -> None:
         """Refuse before the first step if these nodes are known to be unable to hand over safely.
 
-        If no database is known, a person may accept the risk instead, unless the handovers are optional. `approve` then
-        names it.
+        If no database is known, a person may accept the risk instead, unless the handovers are optional.
         """
         own = [leader for leader in leaders if leader == self.policy.own_writer]
         if needing_lock(own, self.view, self.target.network) and (is_optional or not self.policy.unsafe):
@@ -149,16 +148,13 @@ class InteractiveAdmin(ClusterAdmin):
         lacking = without_database(leaders, self.view, self.target.network, self.policy)
         if lacking and (is_optional or not (self.policy.unsafe or self.console.will_ask)):
             raise no_database(self.policy).refusal(lacking[0], is_optional)
-        self._unprotected += lacking
-        if lacking and self.dry_run:
-            self.tell(self._about_unprotected())
-
-    def _about_unprotected(self) -> str:
-        hindrance = no_database(self.policy)
-        return (
-            f"dqshell cannot hold back running writes, because {hindrance.reason}, so the handover may damage the data "
-            f"on {listed(self._unprotected)}, which you must then restart. {hindrance.remedy}"
-        )
+        if lacking and (self.dry_run or self.console.will_ask):
+            self._asks_about_risk = True
+            hindrance = no_database(self.policy)
+            self.console.warning(
+                f"dqshell cannot hold back running writes, because {hindrance.reason}, so the handover may damage the "
+                f"data on {listed(lacking)}, which you must then restart. {hindrance.remedy}"
+            )
 
     def _explain_plan(self, plan: Plan) -> None:
         for line in plan.lines(self.console.on_terminal):
@@ -293,8 +289,7 @@ class InteractiveAdmin(ClusterAdmin):
         self.policy.awaited.update(voter.address for voter in plan.new_voters if voter.online)
         was_asked = question is not None and self.console.will_ask
         self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
-        if self._unprotected and was_asked:
-            summary = [*summary, self._about_unprotected()]
+        if self._asks_about_risk and was_asked:
             self.policy.unsafe = True  # it takes effect only after a yes
         self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy, summary)
         return self.approval

@@ -121,7 +121,7 @@ def test_the_prompt_names_values_and_asks(live: Running, tmp_path: Path) -> None
     live.write("/registry/pods/shop/web-1", value)
     with Terminal(*live.servers, live.session.database, home=tmp_path) as terminal:
         select = "SELECT value FROM kine WHERE id = 3;"
-        assert f"| <Pod shop/web-1, {len(value)} B> |" in terminal.run(select)
+        assert f"| <Pod shop/web-1, {len(value)} bytes> |" in terminal.run(select)
         terminal.run(f".once {tmp_path}/out")
         terminal.run(select)
         assert "<Pod" not in (tmp_path / "out").read_text("latin-1")

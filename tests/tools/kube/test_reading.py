@@ -208,8 +208,8 @@ def test_mistakes_get_a_message(live: Running, file: File, free_port: int) -> No
     assert within("kube", "gett", *live.servers).code == 2
 
 
-def test_a_database_called_kube_still_takes_sql(live: Running) -> None:
-    assert within(*live.servers, "kube", "SELECT 7").stdout == "7\n"
+def test_a_database_called_kube_takes_sql_after_the_word_sql(live: Running) -> None:
+    assert within(*live.servers, "sql", "kube", "SELECT 7").stdout == "7\n"
 
 
 @pytest.mark.slow
