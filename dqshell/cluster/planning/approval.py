@@ -19,7 +19,7 @@ the dead node, so this difference does not matter.
 
 If a person was asked, two more differences matter: the member that is given up answers again, or it leads now. The plan
 would then have had steps or warnings that this person has not seen. --force with --yes approves any danger in advance,
-so changes of the other voters then matter only if the plan has a quorum check.
+so changes of the other voters then matter only if the plan has a round of elections.
 """
 
 from __future__ import annotations
@@ -147,7 +147,7 @@ class Approval:
         """
         failed_part = Plan(self._expected, self._steps_left.steps[:1])
         if view.authority is None or failed_part.has_check:  # no authority: no node lists our members
-            return error  # a quorum check tells what it has seen of each voter
+            return error  # a round of elections tells what it has seen of each voter
         found = [
             one
             for one in differences(self._expected, _members_of(view))

@@ -75,7 +75,7 @@ class Health:
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
-        `proof`: the result of the quorum check of --prove. `gathered`: what was found beyond the answers of the
+        `proof`: the result of the elections of --prove. `gathered`: what was found beyond the answers of the
         nodes. `names`: the application's names for the nodes, by address. `lagging`: the nodes that were absent at
         a roll call."""
         self.leader = view.leader.address if view.leader else None

@@ -12,14 +12,18 @@ from ...errors import Error
 
 def databases_of_sandbox(leader: Node) -> list[str] | None:
     """All databases of the cluster that this node leads; None unless that is the user's sandbox."""
-    from ...tools.history.log import open_newest  # slow to import
-    from ...tools.recovery.data_places import find_data
-
     try:
         nodes = {(node.id, node.address): node for node in sandbox.read(sandbox.default_directory()).nodes}
         if not all((member.id, member.address) in nodes for member in leader.members):
             return None
-        with find_data([nodes[leader.id or 0, leader.address].home]) as places, open_newest(places) as log:
-            return list(log.databases())
+        return _databases_in(nodes[leader.id or 0, leader.address].home)
     except Error:
         return None
+
+
+def _databases_in(directory: str) -> list[str]:
+    from ...tools.history.log import open_newest  # slow to import
+    from ...tools.recovery.data_places import find_data
+
+    with find_data([directory]) as places, open_newest(places) as log:
+        return list(log.databases())
