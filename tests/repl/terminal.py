@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 ENTER, TAB, BACKSPACE, UP = "\r", "\t", "\x7f", "\x1b[A"
 CTRL_C, CTRL_D, CTRL_L, CTRL_R = "\x03", "\x04", "\x0c", "\x12"
+_LATE = " has ended"  # the notice about a query that an earlier test has interrupted may come at any time
 
 
 class Terminal(Screen):
@@ -40,7 +41,9 @@ class Terminal(Screen):
         """Have nothing but an empty prompt on the screen."""
         self.prompt()
         self.type(CTRL_L)
-        self.wait_for(lambda: self.row == 0 and self._at_prompt, "an empty screen")
+        self.wait_for(lambda: self._at_prompt and (self.row == 0 or self.lines[0].endswith(_LATE)), "an empty screen")
+        if self.row:
+            self.clear()
 
     @property
     def pid(self) -> int:
