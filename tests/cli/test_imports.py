@@ -73,9 +73,11 @@ def test_a_plain_query_imports_nothing_for_mistakes_or_other_formats(cluster: Sa
     assert not modules & {"difflib", "json"}
 
 
-@pytest.mark.parametrize("words", [["nodes"], ["leader"], ["transfer", "--dry-run", "--unsafe"]])
+@pytest.mark.parametrize("words", [["nodes"], ["leader"], ["transfer", "--yes", "--database", "known"]])
 def test_cluster_commands_do_without_the_prompt(words: list[str], cluster: Sandbox) -> None:
-    assert not imported("-s", ",".join(cluster.addresses), *words) & NEVER_IN_A_CLUSTER_COMMAND
+    servers = "-s", ",".join(cluster.addresses)
+    assert within(*servers, "known", "CREATE TABLE IF NOT EXISTS t (a)").code == 0  # a handover needs its lock
+    assert not imported(*servers, *words) & NEVER_IN_A_CLUSTER_COMMAND
 
 
 def test_the_version_needs_neither_click_nor_the_driver() -> None:
