@@ -13,7 +13,7 @@ from __future__ import annotations
 from ..driver import Session
 from ..errors import DatabaseError
 from ..output.console import Console
-from ..sqltext.extent import affected, dropped_column
+from ..sqltext.extent import affected, dropped_column, self_comparison
 from ..sqltext.quoting import text_literal
 from ..sqltext.statement import Statement
 from ..sqltext.target import StatementTarget
@@ -52,9 +52,19 @@ def ask_about(statement: Statement, session: Session, console: Console) -> None:
         if statement.verb in ("DROP", "DELETE"):
             reached, sentence = _cascade(session, target)
             question += sentence
+        question += _cause(statement)
     console.confirm(question)
     if console.will_ask:
         session.foreign_keys.announced = reached  # so that no notice names these tables again
+
+
+def _cause(statement: Statement) -> str:
+    """What the question adds if the statement has a WHERE that only seems to choose rows."""
+    comparison = self_comparison(statement)
+    if not comparison:
+        return ""
+    cause = f". The condition `{comparison}` compares a column with itself, so it is true for every value but NULL"
+    return f"{cause}. Double quotes name a column; a text needs single quotes" if '"' in comparison else cause
 
 
 def _cascade(session: Session, table: StatementTarget) -> tuple[list[str], str]:

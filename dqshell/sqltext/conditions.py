@@ -55,7 +55,7 @@ def column_name(nodes: Sequence[TreeNode]) -> ColumnName | None:
 def conditions(clause: Sequence[TreeNode]) -> Iterator[Condition]:
     """The conditions of a clause, except those that are constant."""
     is_one = any(node.word in ("OR", "CASE") for node in clause)
-    for part in [clause] if is_one else _between_ands(clause):
+    for part in [clause] if is_one else between_ands(clause):
         if len(part) == 1 and part[0].inside and not part[0].is_subquery:
             yield from conditions(part[0].inside)
         elif columns := tuple(_columns(part)):
@@ -63,7 +63,7 @@ def conditions(clause: Sequence[TreeNode]) -> Iterator[Condition]:
             yield condition._replace(columns=columns, sql=written(_without_tables(part)))
 
 
-def _between_ands(clause: Sequence[TreeNode]) -> Iterator[list[TreeNode]]:
+def between_ands(clause: Sequence[TreeNode]) -> Iterator[list[TreeNode]]:
     """Split a clause at each AND, except the one that belongs to a BETWEEN."""
     part: list[TreeNode] = []
     is_in_between = False

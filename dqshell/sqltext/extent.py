@@ -4,6 +4,7 @@ sql/destructive.py asks for confirmation before such a statement. Only the text 
 
     DELETE FROM t WHERE id = 7                    chosen rows
     DELETE FROM t WHERE 1 = 1                     the whole table, like a DELETE without WHERE
+    DELETE FROM t WHERE key = "key"               the whole table, because both sides are the same column
     UPDATE t SET a = u.a FROM u WHERE u.id = 7    the whole table, because the condition names no column of t
     REPLACE INTO t SELECT * FROM u                the whole table, because any row may be overwritten
     ALTER TABLE t DROP COLUMN a                   a whole column
@@ -12,16 +13,18 @@ sql/destructive.py asks for confirmation before such a statement. Only the text 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import pairwise, takewhile
+from itertools import chain, islice, pairwise, takewhile
 
-from .quoting import fold, folded_name, unquoted
+from .conditions import between_ands
+from .quoting import fold, folded_name, quoted, unquoted
 from .statement import Statement
 from .target import StatementTarget
 from .tokens import outside_parentheses, read_tokens, tokens
+from .tree import TreeNode, items, leaves, read_tree, split, written
 
-_ALWAYS_TRUE = (["1"], ["TRUE"], ["1", "=", "1"])
-_ENDS_CONDITION = ("RETURNING", "ORDER", "LIMIT")
-_OPERATORS = frozenset("AND OR NOT IS NULL IN LIKE GLOB BETWEEN".split())
+_KEYWORDS = frozenset("AND OR NOT IS NULL TRUE IN LIKE GLOB BETWEEN COLLATE".split())
+_COMPARING = frozenset("= < > ! IS NOT DISTINCT FROM IN LIKE GLOB".split())  # the tokens of operators
+_TRUE_FOR_EQUALS = ("=", "= =", "< =", "> =", "IS", "IS NOT DISTINCT FROM", "IN", "LIKE", "GLOB")
 
 
 def affected(statement: Statement) -> StatementTarget | None:
@@ -33,11 +36,10 @@ def affected(statement: Statement) -> StatementTarget | None:
         return target
     if not statement.changes_rows:
         return None
-    words = list(tokens(statement.sql, target.end))
     if statement.verb in ("DELETE", "UPDATE"):
-        is_whole = not _chooses_rows(words, target)
+        is_whole = not _chooses_rows(statement)
     else:
-        is_whole = _overwrites_from_query(words, target)
+        is_whole = _overwrites_from_query(statement, target)
     return target if is_whole else None
 
 
@@ -51,49 +53,105 @@ def dropped_column(statement: Statement) -> str | None:
     return None
 
 
-def _chooses_rows(words: Sequence[str], table: StatementTarget) -> bool:
-    """Whether a DELETE or UPDATE has a WHERE that may leave out rows of its table. `words` follow the table's name."""
-    condition = _condition(words)
-    if condition is None or condition in _ALWAYS_TRUE:
+def self_comparison(statement: Statement) -> str:
+    """The comparison of a column with itself by which a WHERE lets all rows pass, as it was written; or ""."""
+    for part in _always_true(_condition(statement), _own_name(statement)):
+        if any(_is_name(node.word) for node in leaves(part)):
+            return written(part).strip()
+    return ""
+
+
+def _own_name(statement: Statement) -> str:
+    """The name by which the statement's conditions call its table."""
+    assert statement.target is not None
+    match list(islice(tokens(statement.sql, statement.target.end), 2)):
+        case ["AS", alias]:
+            return folded_name(alias)
+    return fold(statement.target.name)
+
+
+def _condition(statement: Statement) -> list[TreeNode]:
+    """The statement's own WHERE clause. A statement without one is read as if it had WHERE 1."""
+    parts = split(read_tree(statement.sql), ("WHERE", "RETURNING", "ORDER", "LIMIT", "ON"))
+    return next((part for keyword, part in parts if keyword == "WHERE"), [TreeNode("1")])
+
+
+def _chooses_rows(statement: Statement) -> bool:
+    """Whether a DELETE or UPDATE has a WHERE that may leave out rows of its table."""
+    condition, own_name = _condition(statement), _own_name(statement)
+    if _always_true(condition, own_name):
         return False
     # In UPDATE ... FROM, it is easy to forget the part of the condition that joins the tables. So a condition chooses
     # no rows if all its columns belong to other tables. A `qualifier` is the table before a column, as `u` in `u.id`.
-    own_name = folded_name(words[1]) if words[0] == "AS" else fold(table.name)
-    qualifiers = {folded_name(word) for word, following in pairwise(condition) if following == "."}
-    return not qualifiers or own_name in qualifiers or _has_unqualified_name(condition)
-
-
-def _condition(words: Sequence[str]) -> list[str] | None:
-    """The words of the statement's own WHERE clause; None if it has none."""
-    depth = 0
-    for place, word in enumerate(words):
-        if word == "(":
-            depth += 1
-        elif word == ")":
-            depth -= 1
-        elif word == "WHERE" and depth == 0:
-            return list(takewhile(lambda word: word not in _ENDS_CONDITION, words[place + 1 :]))
-    return None
+    words = list(tokens(written(condition)))
+    qualifiers = {folded_name(word) for word, following in pairwise(words) if following == "."}
+    return not qualifiers or own_name in qualifiers or _has_unqualified_name(words)
 
 
 def _has_unqualified_name(condition: Sequence[str]) -> bool:
     """Whether the condition has a name without a table before it, which may be a column of any table."""
     padded = ["", *condition, ""]
-    for before, word, after in zip(padded, condition, padded[2:], strict=False):
-        is_name = word[0].isalpha() or word[0] in '_"`[' or not word[0].isascii()
-        if is_name and word not in _OPERATORS and "." not in (before, after):
-            return True
-    return False
+    return any(
+        _is_name(word) and "." not in (before, after)
+        for before, word, after in zip(padded, condition, padded[2:], strict=False)
+    )
 
 
-def _overwrites_from_query(words: Sequence[str], table: StatementTarget) -> bool:
+def _is_name(word: str) -> bool:
+    return (word[0].isalpha() or word[0] in '_"`[' or not word[0].isascii()) and word not in _KEYWORDS
+
+
+def _overwrites_from_query(statement: Statement, table: StatementTarget) -> bool:
     """Whether an INSERT replaces or updates existing rows with all rows of another table."""
-    outer = list(outside_parentheses(iter(words)))
+    outer = list(outside_parentheses(tokens(statement.sql, table.end)))
     overwrites = table.on_conflict == "REPLACE" or ("DO", "UPDATE") in pairwise(outer)
     if not overwrites or "SELECT" not in outer or "FROM" not in outer:
         return False
-    condition = _condition(words)
-    if condition is None:
-        return True
     # Before ON CONFLICT, SQLite's grammar asks for a WHERE, so people write one that is always true.
-    return list(takewhile(lambda word: word != "ON", condition)) in _ALWAYS_TRUE
+    return bool(_always_true(_condition(statement), _own_name(statement)))
+
+
+def _always_true(condition: list[TreeNode], table: str) -> list[list[TreeNode]]:
+    """The parts that make a condition true for all rows, except for NULLs in them; none if it may leave out others."""
+    if len(condition) == 1 and condition[0].inside and not condition[0].is_subquery:
+        return _always_true(condition[0].inside, table)
+    if any(node.word == "CASE" for node in condition):  # the ANDs and ORs may belong to it
+        return []
+    if len(alternatives := split(condition, ["OR"])) > 1:
+        return [part for _, alternative in alternatives for part in _always_true(alternative, table)]
+    if len(demands := list(between_ands(condition))) > 1:
+        found = [_always_true(demand, table) for demand in demands]
+        return list(chain(*found)) if all(found) else []
+    is_constant = [node.word for node in condition] in (["1"], ["TRUE"])
+    return [condition] if is_constant or _has_equal_sides(condition, table) else []
+
+
+def _has_equal_sides(comparison: list[TreeNode], table: str) -> bool:
+    """Whether a comparison is true because it has the same expression on both sides."""
+    left = list(takewhile(lambda node: node.word not in _COMPARING, comparison))
+    operator = list(takewhile(_COMPARING.__contains__, (node.word for node in comparison[len(left) :])))
+    right = comparison[len(left) + len(operator) :]
+    if " ".join(operator) not in _TRUE_FOR_EQUALS:
+        return False
+    candidates = [right]
+    if operator == ["IN"] and right and not right[0].is_subquery:
+        candidates = items(right[0].inside)
+    value = _spelling(left, table)
+    if not value or "?" in value or "NULL" in value:  # each ? is another parameter
+        return False
+    return any(_spelling(candidate, table) == value for candidate in candidates)
+
+
+def _spelling(expression: list[TreeNode], table: str) -> list[str]:
+    """The tokens of an expression, with one spelling for each name, and without parentheses, COLLATE and `table.`."""
+    words: list[str] = []
+    for node in leaves(expression):
+        if node.text == "." and words[-2:] == [".", quoted(table)]:  # with a schema
+            del words[-3:]
+        elif (node.text == "." and words[-1:] == [quoted(table)]) or words[-1:] == ["COLLATE"]:
+            words.pop()
+        elif _is_name(node.word):
+            words.append(quoted(node.name))
+        else:
+            words.append(node.text if node.text[0] == "'" else node.word)
+    return words

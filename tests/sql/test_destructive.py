@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sqlite3
+from contextlib import closing
 from itertools import product
 from typing import TYPE_CHECKING
 
@@ -42,7 +44,9 @@ if TYPE_CHECKING:
         ("UPDATE users SET a = o.a FROM (SELECT a FROM o WHERE a) AS o", "table", "users"),
         ("UPDATE users SET a = o.a FROM o WHERE o.id = 7 AND o.name IS NOT 'x'", "table", "users"),
         ("UPDATE users AS u SET a = users.a FROM users WHERE users.id = 7", "table", "users"),
+        ("UPDATE users AS u SET a = o.a FROM o WHERE u.id = id", "table", "users"),
         ("REPLACE INTO users SELECT * FROM old", "table", "users"),
+        ('REPLACE INTO users SELECT * FROM old WHERE key = "key"', "table", "users"),
         ("INSERT INTO users SELECT * FROM old WHERE true ON CONFLICT DO UPDATE SET a = 1", "table", "users"),
     ],
 )
@@ -65,6 +69,9 @@ def test_what_is_affected_as_a_whole_is_seen(sql: str, kind: str, name: str) -> 
         ),
         "DELETE FROM t WHERE",
         "DELETE FROM t WHERE main.t.a = 1.5",
+        "DELETE FROM t WHERE ? = ?",
+        "DELETE FROM t WHERE =",
+        "UPDATE t SET a = main.a FROM o AS main WHERE main.id = id",
         "DELETE FROM t WHERE a IN (SELECT o.a FROM o)",
         "UPDATE t SET a = o.a FROM o WHERE o.id = T.id",
         "UPDATE t AS x SET a = o.a FROM o WHERE o.id = x.id",
@@ -80,6 +87,35 @@ def test_what_is_affected_as_a_whole_is_seen(sql: str, kind: str, name: str) -> 
 )
 def test_what_is_limited_or_nonsense_is_none(sql: str) -> None:
     assert affected(Statement(sql)) is None
+
+
+CONDITIONS = (
+    *('key = "key"', '"key" == key', "key = key", "t.key = key", 'main.t.key = "T"."KEY"', "[key] = `Key`"),
+    *('"key" IS key', 'key IS NOT DISTINCT FROM "key"', 'key LIKE "key"', 'key GLOB "key"', 'key >= "key"'),
+    *('key IN ("key")', "key IN ('port', \"key\")", 'id = 3 OR key = "key"', '(key = "key") AND (id = id OR id = 1)'),
+    *('lower(key) = LOWER("key")', 'key = "key" COLLATE NOCASE', '(key) = "key"', '(key, id) = ("key", "id")'),
+    *("2 = 2", "'a' = 'a'", "id = 1 OR 1 = 1", "(1)", '1 = 1 AND key = "key"', 'key /* x */ = "key" RETURNING id'),
+    # These leave rows out.
+    *("key = 'key'", 'key = "port"', 'key = "value"', 'key = "key" AND id = 3', 'key != "key"', 'key <> "key"'),
+    *('key IS NOT "key"', 'key NOT IN ("key")', 'NOT key = "key"', 'NOT (key = "key")', "id = id + 1", "id < id"),
+    *("id = -id", "'a' = 'A'", "NULL = NULL", '"7" = 7', "1 = 1 AND id = 2", "id BETWEEN 2 AND id = id AND id = 1"),
+    *('(key = "key" OR id = 1) AND id = 2', "id IN (SELECT 2 WHERE id = id)", "id IN (SELECT max(id) FROM t)"),
+    *("CASE WHEN id = 9 OR id = id OR id = 8 THEN id = 1 END", "lower(key) = upper(key)", "id IN ()"),
+)
+
+
+@pytest.mark.parametrize("beginning", ["DELETE FROM t", "UPDATE t SET value = 0"])
+def test_a_condition_limits_a_statement_if_sqlite_leaves_rows_out(beginning: str) -> None:
+    with closing(sqlite3.connect(":memory:")) as referee:
+        referee.execute('CREATE TABLE t(id, key, value, "7")')
+        referee.execute("INSERT INTO t VALUES (1, 'key', 'a', 7), (2, 'port', 'b', 8), (3, 'size', 'c', 9)")
+        referee.commit()
+        for condition in CONDITIONS:
+            sql = f"{beginning} WHERE {condition}"
+            referee.execute(sql).fetchall()
+            is_whole = referee.execute("SELECT changes()").fetchone() == (3,)
+            referee.rollback()
+            assert (affected(Statement(sql)) is not None) == is_whole, sql
 
 
 @pytest.fixture
@@ -113,6 +149,15 @@ def test_the_question_says_how_many_rows(session: Session, monkeypatch: pytest.M
     assert question("DROP INDEX i", session) == "This drops the index 'i'"
     monkeypatch.setattr(destructive, "_MAX_COUNTED_ROWS", 2)
     assert question("DELETE FROM users", session) == "This empties 'users', which has more than 2 rows"
+
+
+def test_the_question_names_a_column_that_is_compared_with_itself(session: Session) -> None:
+    asked = question('DELETE FROM users WHERE a = 7 OR a = "A"', session)
+    assert asked == Facts("empties 'users'", "3 rows", 'a = "A"', "with itself", "single quotes")
+    asked = question("UPDATE users SET a = 1 WHERE users.a = a", session)
+    assert asked == Facts("changes every row", "users.a = a", "with itself")
+    assert "quotes" not in asked
+    assert question("DELETE FROM users WHERE 1 = 1", session) == "This empties 'users', which has 3 rows"
 
 
 def test_nothing_is_asked_where_nothing_can_be_lost(session: Session) -> None:
