@@ -1,4 +1,4 @@
-"""Let SQLAlchemy work on a cluster: create_engine("dqlite://10.0.0.1:9001/library?begin=sqlite3").
+"""Let SQLAlchemy work on a cluster: create_engine("dqlite://10.0.0.1:9001/library").
 
 This is SQLAlchemy's own dialect for SQLite over `dqshell.driver`. What differs is listed in docs/reference/library.md.
 """

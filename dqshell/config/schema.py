@@ -275,7 +275,8 @@ CLUSTER = _table(
         "create",
         FLAG,
         "choose whether dqshell creates a database that does not exist. By default, dqshell asks you on a "
-        "terminal. Without a terminal, it creates the database and reports that",
+        "terminal. Without a terminal, it creates the database and reports that. But if the nodes may run dqlite "
+        "1.17.0 to 1.18.1, which a second database can crash, a script needs `--yes`, and a program this setting",
         variable="DQSHELL_CREATE",
         off="no_create",
     ),
@@ -303,11 +304,13 @@ CLUSTER = _table(
     ),
     SettingKey(
         "begin",
-        choice("deferred", "immediate", "sqlite3"),
-        "choose when a transaction begins in Python programs that use dqshell's driver. With `deferred`, any "
+        choice("optimistic", "deferred", "immediate", "sqlite3"),
+        "choose when a transaction begins in Python programs that use dqshell's driver. With `optimistic`, the first "
+        "write begins it, and fails if another client has written since the first query. With `deferred`, any "
         "statement begins a transaction. With `immediate`, any statement begins one, and waits for other "
-        "writers. With `sqlite3`, only INSERT, REPLACE, UPDATE and DELETE begin one",
-        "deferred",
+        "writers. With `sqlite3`, only INSERT, REPLACE, UPDATE and DELETE begin one, and earlier queries are not "
+        "checked",
+        "optimistic",
     ),
     SettingKey(
         "prompt_color",

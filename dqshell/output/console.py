@@ -627,6 +627,15 @@ class Console(Listener):
             question += f". The usual database is {self.usual_database!r}"
         self.confirm(question)
 
+    def creates_at_risk(self, database: str, risk: str) -> None:
+        """Ask before a database is created that may crash a node. Raises Refused."""
+        if not self.can_confirm:
+            how = "set DQSHELL_CREATE=true" if "yes" in self.lacks else "add --yes"
+            advice = f"{self.other_databases(database)} To create {database!r} all the same, {how}."
+            raise Refused(f"there is no database {database!r}, and it was not created: {risk}", advice=advice)
+        self.danger(risk)
+        self.creates(database, allowed=True)
+
     def no_such_database(self, database: str) -> str:
         """A message that a database does not exist, with the name that may have been meant."""
         return f"Nothing was ever created in the database {database!r}. {self.other_databases(database)}"

@@ -8,7 +8,7 @@ whether a statement such as `INSERT INTO item VALUES (last_insert_rowid())` depe
 from __future__ import annotations
 
 from .quoting import folded_name
-from .tokens import read_tokens, tokens
+from .tokens import tokens
 
 LAST_INSERT_ROWID, CHANGES, TOTAL_CHANGES = COUNTERS = ("last_insert_rowid", "changes", "total_changes")
 
@@ -21,15 +21,3 @@ def counters_called(sql: str) -> set[str]:
     words = [word for word in tokens(sql) if word != "*"]  # SQLite takes changes(*) for changes()
     names = {folded_name(word) for place, word in enumerate(words) if words[place + 1 : place + 3] == ["(", ")"]}
     return names.intersection(COUNTERS)
-
-
-def with_changes_replaced(sql: str, expression: str) -> tuple[str, str]:
-    """The SQL with an expression in place of each changes(), and how the first of those calls was spelled."""
-    words = [word for word in read_tokens(sql) if word != "*"]
-    spelling = ""
-    for place in reversed(range(len(words))):
-        if words[place + 1 : place + 3] == ["(", ")"] and folded_name(words[place]) == CHANGES:
-            begin, end = words[place].begin, words[place + 2].end
-            spelling = sql[begin:end]
-            sql = sql[:begin] + expression + sql[end:]
-    return sql, spelling

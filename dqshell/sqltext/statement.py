@@ -96,6 +96,11 @@ class Statement:
         """The table whose rows it changes, or the object that it creates, alters or drops."""
         return target_of(self.sql, self.verb)
 
+    @property
+    def may_shrink(self) -> bool:
+        """Whether it is a VACUUM, or sets auto_vacuum."""
+        return self.verb == "VACUUM" or (self.writes and self.pragma is not None and self.pragma[0] == "auto_vacuum")
+
     def mentions(self, text: str) -> bool:
         """Whether this text, given in small letters, occurs anywhere in the SQL, even in a comment or a value.
 

@@ -128,9 +128,8 @@ def needs_copy(database: str, view: View, network: Network, policy: Policy) -> b
 
 
 def _is_known(database: str, view: View, network: Network, policy: Policy) -> bool:
-    application = network.application
-    if application is not None and application.home and database == application.database:
-        return True  # the application is installed on this machine, and the addresses come from its files
+    if network.has_database_of_application(database):
+        return True
     return database in (policy.existing or ()) or database in _surely_existing(view, network, policy)
 
 

@@ -124,6 +124,7 @@ class Connection(Exchange, ABC):
         self._decoder = RowDecoder()
         self._database: str | None = None
         self._query = ""  # the statement whose rows are awaited
+        self._first: tuple[str, Page] | None = None  # see `asking_first`
         self.is_checking = False  # whether that query is the driver's own, to check the user's statement
         self._is_dumping = False
 
@@ -240,21 +241,34 @@ class Connection(Exchange, ABC):
         self._database = database
 
     def exec(
-        self, sql: str, params: Params = (), meanwhile: Meanwhile | None = None, reply_timeout: Patience | None = None
+        self,
+        sql: str,
+        params: Params = (),
+        meanwhile: Meanwhile | None = None,
+        reply_timeout: Patience | None = None,
+        behind: Sequence[str] = (),
     ) -> messages.Result:
         """Run a statement that returns no rows. Returns the last insert id and the number of affected rows.
 
         Raises the error class that matches the server's failure. `meanwhile` is called until the answer arrives, or
-        until it returns False because nothing is left to do. It must not raise.
+        until it returns False because nothing is left to do. It must not raise. `behind`: as for `query`.
         """
-        return self._exec(messages.encode_sql(messages.ExecSql, sql, params), sql, meanwhile, reply_timeout)
+        return self._exec(messages.encode_sql(messages.ExecSql, sql, params), sql, meanwhile, reply_timeout, behind)
 
     @_waits_for_checkpoint
     def _exec(
-        self, request: bytes, sql: str, meanwhile: Meanwhile | None, reply_timeout: Patience | None
+        self,
+        request: bytes,
+        sql: str,
+        meanwhile: Meanwhile | None,
+        reply_timeout: Patience | None,
+        behind: Sequence[str] = (),
     ) -> messages.Result:
         reply_timeout = reply_timeout or self.reply_timeout
-        self._send(request, reply_timeout)
+        for following in behind:
+            request += messages.encode_sql(messages.QuerySql, following)
+        self._send(request, reply_timeout, has_queries=bool(behind))
+        self._ahead.extend(behind)
         if meanwhile is not None:
             try:
                 while meanwhile() and not self._stream.has_news():
@@ -282,9 +296,27 @@ class Connection(Exchange, ABC):
             for following in behind:
                 request += messages.encode_sql(messages.QuerySql, following)
             make_room(self, [sql, *behind], reply_timeout)
+            if self._first is not None:
+                self._ask_first(*self._first, request, reply_timeout)
             self._send(request, reply_timeout, has_queries=True)
             self._ahead.extend(behind)
         return self._rows(sql, reply_timeout)
+
+    @contextmanager
+    def asking_first(self, sql: str) -> Iterator[Page]:
+        """Send this short query in front of the next one, which must have none `behind`. Yields a list for its rows."""
+        rows: Page = []
+        self._first = sql, rows
+        try:
+            yield rows
+        finally:
+            self._first = None
+
+    def _ask_first(self, sql: str, rows: Page, following: bytes, reply_timeout: Patience | None) -> None:
+        self._send(messages.encode_sql(messages.QuerySql, sql) + following, reply_timeout, has_queries=True)
+        self._ahead.append(following)
+        rows += self._rows(sql, reply_timeout).fetchall()
+        self._first = None
 
     def arrived(self, queries: Iterable[str]) -> Iterator[tuple[list[str], Page]]:
         """The columns and rows of these queries, which were sent in advance, as far as they are here already.

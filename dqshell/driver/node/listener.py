@@ -73,3 +73,10 @@ class Listener:
         """A statement is about to create something in a new database. Raises Refused if that is not allowed."""
         if not allowed:
             raise Refused(f"there is no database {database!r}: nothing was ever created in a database of that name")
+
+    def creates_at_risk(self, database: str, risk: str) -> None:
+        """In place of `creates`, if a second database may crash a node. Raises Refused unless the user agrees."""
+        raise Refused(
+            f"there is no database {database!r}, and it was not created: {risk}",
+            advice="Check the name. To create the database all the same, pass create=True.",
+        )

@@ -2,8 +2,7 @@
 
 connecting.py has `connect`, which returns the connection of connection.py, where the cursors are, too. They use
 adapting.py for parameters, fetching.py for rows, and executemany.py for many rows at once. transactions.py repeats a
-transaction after a failover. Unlike in sqlite3, even a query begins a transaction by default; overlapping.py and
-postponed_pragma.py deal with two consequences of that.
+transaction after a failover. first_query.py keeps a write from losing an update that came after the program's query.
 """
 
 from .connecting import connect

@@ -23,15 +23,12 @@ def connect(
 
     `servers`: addresses, a DSN, or the name of a cluster, like "prod". `settings`: those of a cluster in the
     configuration file, like `exactly_once=True`. What is not given is looked up as for the command line. Raises Error.
-
-    Pass `begin="sqlite3"`, above all in a server or a pool. By default, even a query begins a transaction, and
-    transactions that always overlap can crash a leader of dqlite 1.18.2 or later.
     """
     is_autocommit = autocommit_flag(autocommit)
     if "isolation_level" in settings:
         raise ConfigurationError(
             "there is no setting 'isolation_level'",
-            advice='In place of isolation_level=None, pass autocommit=True. For any other level, pass begin="sqlite3".',
+            advice="In place of isolation_level=None, pass autocommit=True. Leave any other level out.",
         )
     if database is not None:
         settings["database"] = database

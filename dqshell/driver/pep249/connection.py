@@ -1,6 +1,6 @@
 """PEP 249 (DB-API 2.0) over a Session: connections with transactions, and cursors.
 
-The first statement begins a transaction, which lasts until `commit` or `rollback`; the setting `begin` chooses how.
+The first write begins a transaction, which lasts until `commit` or `rollback`; the setting `begin` has other choices.
 With `autocommit`, only an explicit BEGIN begins a transaction. After a transaction was lost with its leader, every
 statement raises TransactionLost until `rollback`.
 
@@ -21,7 +21,8 @@ from warnings import warn
 from ... import errors
 from ...config.schema import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
-from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, statements
+from ...sqltext.quoting import fold
+from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, parsed, statements
 from ...wording import counted
 from ..node.connection import Connection as NodeConnection
 from ..node.signals import came_after_commit, verdict_of
@@ -34,8 +35,7 @@ from ..sessions.transaction import Stage
 from .adapting import sql_parameters
 from .executemany import ManyRows, after_changes
 from .fetching import Unfetched, row_maker
-from .overlapping import OVERLAPS
-from .postponed_pragma import PostponedPragma
+from .first_query import FirstQuery
 
 _log = logging.getLogger(__name__)
 
@@ -69,6 +69,7 @@ def autocommit_flag(autocommit: object) -> bool:
 
 # The verbs of the statements before which no transaction is begun. "" is the verb of an empty statement.
 _BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))
+_IS_TEMPORARY = "SELECT 1 FROM sqlite_temp_master WHERE name = ? COLLATE NOCASE"
 
 
 class Connection:
@@ -84,16 +85,16 @@ class Connection:
     DataError, OperationalError, IntegrityError = errors.DataError, errors.OperationalError, errors.IntegrityError
     ProgrammingError, NotSupportedError = errors.ProgrammingError, errors.NotSupportedError
 
-    def __init__(self, session: Session, autocommit: bool = False, begin: str = "deferred") -> None:
+    def __init__(self, session: Session, autocommit: bool = False, begin: str = "optimistic") -> None:
         self.session = session
         self.row_factory: RowFactory | None = None
         self.text_factory: Callable[[bytes], Any] = str
         self.is_supervised = False  # True while run_transaction runs; only that function may end the transaction
-        self.has_only_read = False  # a query has begun the open transaction, and only queries have followed
         self._autocommit = autocommit
-        self._begin = begin  # the setting: "deferred", "immediate" or "sqlite3"
+        self._begin = begin  # the setting: "optimistic", "deferred", "immediate" or "sqlite3"
         self._level = ""  # what `isolation_level` was set to
-        self._foreign_keys = PostponedPragma(session)  # a PRAGMA foreign_keys that waits for its transaction
+        self._first_query = FirstQuery(session)
+        self._is_begun_by_query = False  # whether a query has begun the open transaction
         self._arriving: Unfetched | None = None  # the rows of the last result, which the node may still be sending
         self._many: ManyRows | None = None  # the running executemany, whose iterator of rows may run statements, too
         self._is_closed = False
@@ -138,8 +139,14 @@ class Connection:
 
     @property
     def in_transaction(self) -> bool:
-        """Whether a transaction is open, or was lost and not rolled back yet."""
-        return self.session.transaction.in_progress
+        """Whether a transaction is open, or was lost or refused and not rolled back yet."""
+        return self.session.transaction.in_progress or self._first_query.is_outdated
+
+    @property
+    def has_only_read(self) -> bool:
+        """Whether a query has begun the open transaction, which has neither changes nor savepoints."""
+        transaction = self.session.transaction
+        return self._is_begun_by_query and transaction.openers == [BEGIN] and not transaction.has_changes
 
     @property
     def has_returning(self) -> bool:
@@ -180,6 +187,7 @@ class Connection:
         self._notice_fork()
         with self._lock:
             self._check_open()
+            self._first_query.forget()
             if self.in_transaction:
                 if sql == ROLLBACK:
                     self._arriving = None  # the session gives up these rows
@@ -204,9 +212,11 @@ class Connection:
         if self._process != getpid():
             # Another thread of the parent may have held the lock during the fork.
             self._process, self._lock = getpid(), RLock()
+            # A program that has only read has nothing to lose, so the child need not roll back.
+            has_only_read = self.has_only_read
+            self._first_query.forget()
             self.session.check()
-            # A transaction that has only read has nothing to lose, so the child need not roll it back.
-            if self.has_only_read and self.session.transaction.is_inherited:
+            if has_only_read:
                 self.session.transaction.ended()
 
     def _receive(self) -> None:
@@ -221,9 +231,6 @@ class Connection:
         No transaction is begun while one is open, or while a lost one awaits `rollback`. A transaction whose BEGIN has
         failed (Stage.UNBEGUN) also counts as lost, but it has lost no work. So it needs no `rollback`, and the program
         may just try its statement again, as in sqlite3.
-
-        `has_only_read` stays true through queries, and through PRAGMAs that only set something for the connection
-        (`is_local`), because these leave the transaction nothing to commit. Any other statement makes it false.
         """
         self._check_open()
         ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
@@ -233,29 +240,45 @@ class Connection:
         self._receive()
         if self._many is not None:
             self._many.flush()
-        if self._foreign_keys.value is not None:
-            self._foreign_keys.before(statement)
         transaction = self.session.transaction
-        awaits_rollback = transaction.is_lost and transaction.stage is not Stage.UNBEGUN
-        if transaction.is_open or awaits_rollback:
-            if not statement.reads and self.has_only_read:
-                self.has_only_read = statement.is_local and bool(statement.pragma) and transaction.is_open
-            return
-        self.has_only_read = False
-        if may_begin and not ends:
-            self._begin_for(statement)
+        if ends:
+            self._first_query.forget()
+        if transaction.is_open:
+            if self._first_query.version is not None and self._writes_to_database(statement):
+                self._first_query.allow_write()
+        elif not transaction.is_lost or transaction.stage is Stage.UNBEGUN:
+            self._is_begun_by_query = False
+            if may_begin and not (ends or self._autocommit or statement.verb in _BEGIN_NO_TRANSACTION):
+                self._begin_for(statement)
 
     def _begin_for(self, statement: Statement) -> None:
-        """Begin a transaction, if the settings demand one for this statement."""
-        if self._autocommit or statement.verb in _BEGIN_NO_TRANSACTION:
-            return
-        # Python's sqlite3 begins a transaction only before INSERT, REPLACE, UPDATE and DELETE.
-        if self._begin != "sqlite3" or statement.changes_rows:
-            writes = self._begin == "immediate" or statement.writes
-            self.session.run("BEGIN IMMEDIATE" if writes else BEGIN)  # IMMEDIATE waits for other writers now
-            self.has_only_read = statement.reads
-            if not writes:
-                OVERLAPS.began(self.session)  # warns if read transactions overlap without a gap (see overlapping.py)
+        """Begin a transaction, if the setting `begin` demands one for this statement."""
+        session = self.session
+        if self._begin == "sqlite3":
+            if statement.changes_rows:
+                session.run("BEGIN IMMEDIATE")  # IMMEDIATE waits for other writers now
+        elif self._begin != "optimistic":
+            session.run("BEGIN IMMEDIATE" if self._begin == "immediate" or statement.writes else BEGIN)
+            self._is_begun_by_query = statement.reads
+            if statement.writes:
+                self._first_query.allow_write()  # it may have read in an earlier one; see `_allow_foreign_keys`
+        else:
+            session.transaction.ended()  # if the last BEGIN has failed, that must not stop a query
+            if statement.control == SAVEPOINT or self._writes_to_database(statement):
+                self._first_query.allow_write()
+            elif statement.writes:  # to a temporary table, which needs no lock
+                session.run(BEGIN)
+            elif statement.makes_temporary:  # it may copy rows
+                self._first_query.note()
+
+    def _writes_to_database(self, statement: Statement) -> bool:
+        """Whether the statement may write, and not only to a temporary table."""
+        if not (statement.writes and self.session.temporary.are_there):
+            return statement.writes
+        target = statement.target
+        if target is None or target.schema:
+            return target is None or fold(target.schema) != "temp"
+        return not self.session.run(_IS_TEMPORARY, [target.name]).fetchall()
 
     def _take_turn(self) -> RLock:
         """Acquire the connection's lock, and return it for the caller to release.
@@ -288,8 +311,13 @@ class Connection:
         lock = self._take_turn()  # as in `prepared`, whose generator would slow each statement down
         try:
             self._prepare(statement, may_begin)
-            is_pragma = statement.verb == "PRAGMA" and not values
-            result = self._pragma(statement) if is_pragma else self.session.run(statement, values)
+            if statement.verb == "PRAGMA" and not values:
+                result = self._pragma(statement)
+            elif statement.reads and may_begin and self._needs_version:
+                result = self.session.run(statement, values, with_version=True)
+                self._first_query.version = result.data_version
+            else:
+                result = self.session.run(statement, values)
             if result.columns is None:
                 return result, None
             self._arriving = rows = Unfetched(result.pages)
@@ -299,13 +327,15 @@ class Connection:
         finally:
             lock.release()
 
-    def _pragma(self, statement: Statement) -> Result:
-        """Run a PRAGMA. busy_timeout and a postponed foreign_keys are answered here, without asking the node.
+    @property
+    def _needs_version(self) -> bool:
+        """Whether a query is the first one that a later write may rest on, and no transaction protects that write."""
+        if self._begin != "optimistic" or self._autocommit or self.session.readonly:
+            return False
+        return self._first_query.version is None and not self.in_transaction
 
-        SQLite ignores a change of foreign_keys inside a transaction, which a mere query may have begun here. So if the
-        transaction has only read, the change is postponed until the transaction writes or ends. If it has written, the
-        change has no effect, and the program gets a warning.
-        """
+    def _pragma(self, statement: Statement) -> Result:
+        """Run a PRAGMA. busy_timeout is answered here, without asking the node."""
         name, argument = statement.pragma or ("", None)
         session = self.session
         if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # the client does the waiting
@@ -313,18 +343,26 @@ class Connection:
             if argument is not None:
                 session.limits.busy = int(argument) / 1000
             return Result.of_value(session.node, "timeout", round(session.limits.busy * 1000))
-        if name == "foreign_keys" and session.transaction.is_open:
-            if argument is None and self._foreign_keys.value is not None:  # report the postponed value as if it was set
-                return Result.of_value(session.node, name, self._foreign_keys.value)
-            if argument is not None and self.has_only_read:
-                self._foreign_keys.set(argument)
-                return Result(session.node)
-            if argument is not None and session.run("PRAGMA foreign_keys").fetchall() != [(turns_on(argument),)]:
-                warn(ignored_pragma(turns_on(argument)), RuntimeWarning, stacklevel=5)
+        if name == "foreign_keys" and argument is not None and session.transaction.is_open:
+            self._allow_foreign_keys(turns_on(argument))
         result = session.run(statement)
         if not result.columns and (reason := without_effect(session, statement)):
             warn(reason, RuntimeWarning, stacklevel=5)
         return result
+
+    def _allow_foreign_keys(self, on: bool) -> None:
+        """Before PRAGMA foreign_keys, which SQLite ignores inside a transaction: end the transaction, or warn.
+
+        It is ended if a mere query has begun it, because in sqlite3 the PRAGMA works after queries. The next write is
+        then checked like one that follows a query outside a transaction.
+        """
+        if self.session.run("PRAGMA foreign_keys").fetchall() == [(on,)]:
+            return
+        if self.has_only_read:
+            self._first_query.note()
+            self.session.run(ROLLBACK)
+        else:
+            warn(ignored_pragma(on), RuntimeWarning, stacklevel=6)
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         """Run a statement for many rows: inside a transaction, for all or none."""
@@ -345,9 +383,9 @@ def _for_programs(error: Error) -> Error:
     """The error of a session as this interface raises it."""
     if isinstance(error, BusySnapshot):
         return error.amended(
-            reason=f"{error.reason}: another connection wrote after this transaction had read (see the setting "
-            "`begin`)",
-            advice="Roll back, and run it again. To avoid this, connect with begin=sqlite3 or begin=immediate.",
+            reason=f"{error.reason}: another connection wrote after this one had read (see the setting `begin`)",
+            advice="Roll back, and run the transaction again. To wait for other writers before the first query, use "
+            "run_transaction, or connect with begin=immediate.",
         )
     # Programs for sqlite3 expect an OperationalError for the code SQLITE_ERROR.
     if type(error) is ProgrammingError and error.code == 1:

@@ -1,6 +1,7 @@
-"""Find out what remains of a statement that violated a constraint.
+"""Find out what remains of a change of rows that has failed.
 
-Normally nothing does. But under FAIL (INSERT OR FAIL, ON CONFLICT FAIL, RAISE(FAIL)), the rows that were changed before
+Normally nothing does. Inside a transaction, rows may stay after an error that SQLite has not foreseen; see
+statement_journal.py. And under FAIL (INSERT OR FAIL, ON CONFLICT FAIL, RAISE(FAIL)), the rows that were changed before
 the failure stay changed, as SQLite documents (lang_conflict.html). The server's error does not say so. On the same
 connection, changes() counts these rows, and returns 0 if there are none.
 
@@ -35,7 +36,7 @@ from ...wire.rows import Page
 from ...wording import counted
 from ..node.connection import Connection
 from .releases import OUR_NAME_PREFIX
-from .wrong_types import is_wrong_type, with_rows_in_doubt
+from .statement_journal import with_rows_in_doubt
 
 if TYPE_CHECKING:
     from ...sqltext.triggers import Trigger
@@ -50,13 +51,16 @@ _EFFECTS_QUERY = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type
     EXISTS (SELECT 1 FROM {objects} WHERE instr(upper(sql), 'FAIL'))"""
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
 _SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
+_WRONG_TYPE = (20, 3091)  # SQLITE_MISMATCH and SQLITE_CONSTRAINT_DATATYPE, to which no conflict clause applies
 
 
 def may_be_under_fail(error: DatabaseError) -> bool:
     """Whether FAIL applies to this kind of error. Only then does autocommit.py commit what the statement has left."""
-    if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY or is_wrong_type(error):
-        return False
-    return isinstance(error, IntegrityError)
+    return _is_constraint(error) and error.code != _SQLITE_CONSTRAINT_FOREIGNKEY
+
+
+def _is_constraint(error: DatabaseError) -> bool:
+    return isinstance(error, IntegrityError) and error.code not in _WRONG_TYPE
 
 
 def with_remains(
@@ -70,8 +74,7 @@ def with_remains(
     """The error with what remains of `statement`, which must be the last one that was run on the connection.
 
     There are three results: some rows stay, nothing stays, or that is unknown. `stays=True` marks an error after which
-    changes stay, or may stay in the open transaction. A wrong type for a column of a STRICT table is a case of its own,
-    which wrong_types.py handles.
+    changes stay, or may stay in the open transaction.
 
     Temporary objects are read only if the connection has some (`has_temporary`). On any other connection, the read
     would create the temporary schema. After that, a transaction cannot set temp_store, which CREATE TEMP needs on old
@@ -79,7 +82,7 @@ def with_remains(
 
     `counted_before`: what changes() returned right after the statement, if a COMMIT may have overwritten it since.
     """
-    if in_transaction and is_wrong_type(error):
+    if in_transaction and not _is_constraint(error):
         return with_rows_in_doubt(error, statement, connection)
     if not may_be_under_fail(error):
         return error

@@ -39,11 +39,6 @@ _MAX_WAL_PAGES = 8200
 _VERSIONS_PER_LEAP = 1 << 20  # versions of the schema; far more than statements bring about
 _MAX_LEAPS = 2047  # the version has 31 bits
 
-GROW = "CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000); DROP TABLE dqshell_pad"
-"""Brings a checkpoint about on every node, and leaves more than CHECKPOINT_PAGES, so that we can tell later."""
-
-_FIXED_SIZE = "PRAGMA auto_vacuum=NONE; VACUUM"
-
 # A virtual table makes its shadow tables with CREATE statements, so these count like any others.
 SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_version OR application_id,
     (SELECT count(*) FROM sqlite_master WHERE sql NOT NULL AND name NOT GLOB 'sqlite_*')
@@ -70,6 +65,11 @@ def how_to_rule_out_lag(database: str) -> str:
     """The end of a sentence on how to make sure that followers do not lag, without asking them for a copy."""
     check = shell_command("dqshell", "health", "--write", "--", database)
     return f"check that the followers have caught up (with only two members, on the follower's machine):\n  {check}"
+
+
+def how_to_end_auto_vacuum(database: str) -> str:
+    command = shell_command("dqshell", "sql", "--", database, "PRAGMA auto_vacuum=NONE; VACUUM")
+    return f"To turn auto_vacuum off, run:\n  {command}"
 
 
 class Shape(NamedTuple):
@@ -121,17 +121,7 @@ class Shape(NamedTuple):
             return ""
         return "dqshell cannot rule out that a VACUUM has shrunk this database"
 
-    def curing_command(self, database: str) -> str:
-        """The shell command that makes DUMP safe."""
-        script = f"{_FIXED_SIZE}; {GROW}" if self.auto_vacuum else GROW
-        return shell_command("dqshell", "sql", "--yes", "--", database, script)
-
-    def cure(self, database: str) -> str:
-        """The numbered steps that make DUMP safe."""
-        change = "End auto_vacuum, and add" if self.auto_vacuum else "Add"
-        return (
-            f"1. {change} 4.2 MB of free pages to the database:\n  {self.curing_command(database)}\n"
-            f"2. A copy can crash a follower until it has received that change, so "
-            f"{how_to_rule_out_lag(database)}\n"
-            "3. Run your command again."
-        )
+    @property
+    def needs_padding(self) -> bool:
+        """Whether there is a danger that more pages would end (see sessions/padding.py)."""
+        return bool(self.danger) and not self.auto_vacuum

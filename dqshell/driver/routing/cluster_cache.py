@@ -17,6 +17,7 @@ If such a file is lost, its facts are fetched from the cluster again.
 from __future__ import annotations
 
 import os
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
@@ -29,6 +30,10 @@ from .cluster_identity import distinctive, keys, same_cluster
 _CHANGED = "+"  # the cluster has these members now
 _RECOVERED = "-"  # it was recovered with these members, so earlier lines no longer hold
 _DELETED = "!"  # before a name: that database was deleted
+
+
+# For each path, the lines that could not be written. A program without a home folder then checks each name only once.
+_unwritten: defaultdict[str, list[str]] = defaultdict(list)
 
 
 class _LineFile:
@@ -44,15 +49,15 @@ class _LineFile:
         for path in directories.copies(self._path):
             with suppress(OSError):
                 lines += small_files.read(path, 2 * self._most).decode("utf-8", "surrogateescape").splitlines()
-        return lines
+        return lines + _unwritten[self._path]
 
     def add(self, line: str) -> None:
-        """Add a line, if the file can be written."""
+        """Add a line. If the file cannot be written, only this process gets it."""
         try:
             is_full = os.path.exists(self._path) and os.path.getsize(self._path) > self._most
             small_files.append(self._path, f"{line}\n".encode("utf-8", "surrogateescape"), anew=is_full)
         except OSError:
-            pass
+            _unwritten[self._path].append(line)
 
 
 def _as_words(members: Iterable[ServerInfo]) -> list[str]:
@@ -165,7 +170,7 @@ class Databases:
     These names are kept only in memory:
 
         usual    names from the user's configuration
-        vouched  configured names that may be opened without a check (see databases.look_up)
+        vouched  configured names that may be opened without a check where that harms no node (see databases.look_up)
         doubted  configured names that need a check even if an application uses the same name
         empty    names that were opened, and whose database had nothing in it
 
@@ -187,7 +192,8 @@ class Databases:
         """Whether the cluster with these members is known to have the database.
 
         The databases of known applications count as existing unless they are `doubted`, because a check may copy the
-        database, and these may be too large for that.
+        database, and these may be too large for that. That is a guess, so it must not decide where opening a missing
+        database harms the node.
         """
         if name in self.surely_there(members):
             return True

@@ -9,8 +9,8 @@ copies the whole database into the server's memory if it does. So we ask a follo
 found.
 
 Servers on which DUMP may crash are never sent that request. There, we open the name on the leader, and a database to
-which nothing was ever written counts as missing. That costs the leader one page of memory. The same is done on all
-servers with a name that the configuration or an earlier run says exists.
+which nothing was ever written counts as missing. That costs the leader one page of memory. The same is done with a
+name that an earlier run has found, and with a configured one unless a second database may crash the server.
 
 A node that stays silent after DUMP is making the copy, so the name exists. But if the caller goes on to make a backup,
 a second node would then be busy at the same time. Such a caller passes `preparing`: we then wait that many seconds for
@@ -63,17 +63,19 @@ def look_up(
     network: Network,
     known: Databases,
     listener: Listener,
-    kind: Releases | None = None,
+    kind: Releases,
     preparing: float = 0.0,
 ) -> str:
     """Return what `find` returns, but spare the nodes a copy if the cache `known` says that the database exists.
 
     It says so if an earlier run has found the name in this cluster (`surely_there`), or if the configuration names it
-    (`vouched`). Such a name is simply opened. But a vouched name is still looked for if an old server might take it for
-    another database. A name that was found is added to `known`.
+    (`vouched`). Such a name is simply opened. But a vouched name may be mistyped. So it is still looked for if opening
+    it may crash the leader, whose release is of this `kind`, or if an old server might take it for another database. A
+    name that was found is added to `known`.
     """
     was_seen = database in known.surely_there(members)
-    if was_seen or (database in known.vouched and not may_confuse(database, leader, network, preparing)):
+    is_vouched = database in known.vouched and not kind.may(MIXES_DATABASES)
+    if was_seen or (is_vouched and not may_confuse(database, leader, network, preparing)):
         name = database if _has_content(database, leader, network, known, listener) else ""
     else:
         name = find(database, leader, members, network, kind, preparing)

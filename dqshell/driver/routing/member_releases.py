@@ -44,6 +44,13 @@ def members_that_may(
     return _with_flaw(flaw, _ask(members, network, seconds))
 
 
+def some_member_runs(flaw: Releases, leader: Releases, members: Sequence[ServerInfo], network: Network) -> bool:
+    """Whether the kind of the `leader`, or that of another member that answers, may have this flaw."""
+    if leader.may(flaw) or len(members) == 1:
+        return leader.may(flaw)
+    return any(kind is not None and kind.may(flaw) for kind in _ask(members, network, WARNING_PROBE_SECONDS).values())
+
+
 def _ask(members: Sequence[ServerInfo], network: Network, seconds: float | None = None) -> dict[str, Releases | None]:
     """The kind of each member by its address; None if it does not answer.
 

@@ -55,6 +55,16 @@ class Network:
         """As `brief`, for a live display. It must show a silent node, however long the user would wait for one."""
         return min(self.brief(seconds), _MAX_UNSHOWN_SILENCE_SECONDS)
 
+    def has_database_of_application(self, name: str) -> bool:
+        """Whether this is the name of an application's database, and the nodes are certainly that application's.
+
+        They are if their addresses come from its files on this machine, or if we come through its own server.
+        """
+        application = self.application
+        if application is None or name != application.database:
+            return False
+        return bool(application.home) or self.transport == application.transport
+
     def connect(self, address: str, timeout: float | None = None) -> Connection:
         """Connect to one node. Raises NodeUnreachable, ConfigurationError."""
         if timeout is None:

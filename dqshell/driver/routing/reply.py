@@ -14,17 +14,20 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from ...errors.classes import GOES_ON, NoAnswer, TimedOut
 from ...system import clock
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
+from ..node.connection import Connection
 from ..quirks.releases import CRASHES_ON_LATE_READERS
 from .link import Link
 from .network import Listener
 
 _log = logging.getLogger(__name__)
+
+DATA_VERSION = "PRAGMA data_version"
 
 _PAUSE_SECONDS = 0.05  # at the start of a silence, the listener is told of a pause at this interval
 _MAX_REPORTED_PAUSES = 22  # together a little longer than the second for which a table holds its first rows back
@@ -138,6 +141,13 @@ class ReplyTimeout:
         self._time_asking_others += min(clock.monotonic() - begun, _CHECK_INTERVAL_SECONDS)
 
 
+class DataVersion(NamedTuple):
+    """The answer to DATA_VERSION. It changes when another connection commits, and holds only for its `connection`."""
+
+    connection: Connection | None
+    rows: Page
+
+
 class Result:
     """The result of a statement that was applied.
 
@@ -148,9 +158,9 @@ class Result:
 
     __slots__ = (
         "_close",
-        "_is_count_overwritten",
         "_rows",
         "columns",
+        "data_version",
         "last_insert_id",
         "node",
         "pages",
@@ -163,9 +173,9 @@ class Result:
         self.pages: Iterator[Page] = iter(())
         self.rows_affected: int | None = None
         self.last_insert_id: int | None = None
+        self.data_version: DataVersion | None = None  # from just before the query, if Session.run was asked for it
         self._close: Callable[[], None] | None = None
         self._rows: Rows | None = None
-        self._is_count_overwritten = False  # whether changes() on the server differs from `rows_affected` by now
 
     @classmethod
     def of_value(cls, node: str | None, column: str, value: Value) -> Result:

@@ -8,6 +8,9 @@ this is sufficient.
 A "vote" here is no election: we only ask the voters whom they follow. If A has answered a query, one of B and C must
 name A. If both name B, the check returns a "doubt", which the user sees as the reason why results may be out of date:
 "1 of 3 voters says that 10.0.0.1:9001 leads". A session makes these checks for its reads.
+
+A doubt alone is no failure, because a client may reach only the leader, and a handover also ends in one. But if a voter
+names a *rival* while A still claims to lead, A has been replaced without knowing it. Its rows must not be used.
 """
 
 from __future__ import annotations
@@ -98,6 +101,7 @@ class Vote:
         self._others = [voter.address for voter in self._all_voters if voter.id != voters.leader.id]
         self._seconds = voters.timeout if seconds is None else seconds
         self._following: set[str] = set()  # the other voters that have named the leader
+        self.rival = ""  # the address of another leader that a voter has named
         self._refusals = 0  # how many have named another leader or none, or have failed to answer
         if search:  # it has asked some voters already, and their answers count
             asked = search.asked
@@ -143,6 +147,7 @@ class Vote:
             "stale read check: %d of %d voters name %s as the leader", self._count, len(self._all_voters), leader
         )
         if self._missing <= 0:
+            self.rival = ""  # the voter that has named it is behind the times
             return ""
         verb = plural(self._count, "confirms", "confirm")
         return f"only {self._count} of {len(self._all_voters)} voters {verb} that {leader} is the leader"
@@ -155,6 +160,8 @@ class Vote:
             self._following.add(address)
         else:
             self._refusals += 1
+            if named is not None and named.address not in ("", leader.address):
+                self.rival = named.address
             self._ask(1)
 
 
@@ -174,6 +181,7 @@ class ReadCheck:
         self._keeps_transactions = kind.may(KEEPS_TRANSACTIONS)
         self._voters = voters
         self._doubt = "the voters were not asked"
+        self._rival = ""
         usual_timeout = _shorten_timeout(connection, self._voters)
         try:
             self._members = connection.cluster()  # they may have changed since the connection was made
@@ -185,7 +193,22 @@ class ReadCheck:
 
         Raises Cancelled.
         """
-        self._doubt = Vote(self._voters, self._members, seconds).doubt()
+        vote = Vote(self._voters, self._members, seconds)
+        self._doubt, self._rival = vote.doubt(), vote.rival
+
+    def refutation(self) -> str:
+        """How the voters have shown that the node was replaced without knowing it; "" if they have not."""
+        if not self._rival:
+            return ""
+        usual_timeout = _shorten_timeout(self._connection, self._voters)
+        try:
+            if self._connection.leader().address != self._voters.leader.address:
+                return ""  # it has handed over, or was told of its successor
+        except DatabaseError:
+            return ""
+        finally:
+            self._connection.timeout = usual_timeout
+        return f"they came from {self._voters.leader.address}, which claims to lead, but {self._rival} has replaced it"
 
     def doubt(self) -> str:
         """Why the rows may be out of date; "" if they were current.

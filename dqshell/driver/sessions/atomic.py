@@ -18,11 +18,13 @@ from typing import Protocol
 from ...errors import Error
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK
 from ..node.signals import is_interrupt, without_statement
+from .counters import Counters
 from .transaction import Transaction
 
 
 class _Session(Protocol):
     transaction: Transaction
+    counters: Counters
 
     def run(self, sql: str, *, meanwhile: Callable[[], bool] | None = None) -> object: ...
 
@@ -58,6 +60,8 @@ class Atomic:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
+        if self._writes:
+            self._session.counters.committed()
         if kind is not None or self._is_discarded or not self._writes:
             self._undo()
             return

@@ -14,8 +14,8 @@ interrupt, and when a result is given up. The counters are 0 there, and a script
 A counter is "disturbed" if our own statements have changed it on a connection that lives: the extra row that
 exactly_once writes with each commit (its commit token), or a batch that is run again. Reading it is refused, too.
 
-A virtual table may also overwrite changes(), in the COMMIT that we add to a statement (see autocommit.py). We know the
-right value then, so nothing is refused: sending.py writes that value into a statement that asks for it.
+A virtual table, such as a full-text index, may overwrite changes() in a COMMIT or RELEASE that we add to the user's
+statement. The counter is then lost, too.
 """
 
 from __future__ import annotations
@@ -45,6 +45,7 @@ _INSERTS = ("INSERT", "REPLACE")
 
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
+_BY_VIRTUAL_TABLE = "a virtual table, such as a full-text index, has overwritten it when dqshell committed the change"
 _BY_TOKEN = "it also counts the rows that dqshell writes for exactly_once"
 _COUNT_OF_BATCH = "after an earlier error, it may also count rows that were rolled back"
 _ROWID_OF_BATCH = "after an earlier foreign key error, it may return the id of a row that was rolled back"
@@ -83,7 +84,6 @@ class Counters:
         """Accept the values that the connection has."""
         self._nonzero: set[str] = set()  # counters that the connection may have set
         self._last_changes: int | None = 0  # what changes() should return; None if the server has not told us
-        self._overwritten_changes: int | None = None  # the right changes(), while a virtual table has overwritten it
         self._lost: dict[str, str] = {}  # the lost counters, each with the reason
         self._disturbed: dict[str, str] = {}  # the disturbed counters, each with the reason
         # The counters that the running statement may have set when its connection ended. They are lost unless it turns
@@ -106,8 +106,6 @@ class Counters:
             if refusal := self._refusal(connection, statement):
                 raise refusal
             behind = list(takewhile(lambda sql: self._refusal(connection, Statement(sql)) is None, behind))
-        if self._overwritten_changes is not None:
-            behind = list(takewhile(lambda sql: CHANGES not in counters_called(sql), behind))
         self._running = statement
         return behind
 
@@ -131,8 +129,6 @@ class Counters:
         elif statement.changes_rows:
             self._count(result.rows_affected)
             self._note_rowid(statement, result)
-            if result._is_count_overwritten:  # by a virtual table, in the COMMIT that we have added
-                self._overwritten_changes = result.rows_affected
 
     def _note_rowid(self, statement: Statement, result: Result) -> None:
         """Note whether a change of rows has set last_insert_rowid().
@@ -166,7 +162,6 @@ class Counters:
     def _count(self, changes: int | None) -> None:
         """A change of rows has set changes() on this connection."""
         self._last_changes = changes
-        self._overwritten_changes = None
         self._lost.pop(CHANGES, None)
         self._disturbed.pop(CHANGES, None)
         self._nonzero.add(TOTAL_CHANGES)  # it also counts the work of triggers, which `changes` does not
@@ -183,10 +178,14 @@ class Counters:
         self._nonzero.clear()
         self._disturbed.clear()
         self._last_changes = 0
-        self._overwritten_changes = None
         self._uses = None
         if self._running is not None:
             self._in_doubt = set_by(self._running)
+
+    def committed(self) -> None:
+        """Our own COMMIT or RELEASE has followed the user's statement, and may have changed changes()."""
+        if self._declared.has_virtual_tables:
+            self._lose([CHANGES], _BY_VIRTUAL_TABLE)
 
     def skipped(self, counters: Iterable[str]) -> None:
         """A script is resumed after statements that have set these counters in another process."""

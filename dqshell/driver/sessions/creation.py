@@ -11,25 +11,32 @@ statements are handled like this:
     DROP ... IF EXISTS              ignore
     anything else                   open the database if this statement creates something, or one that follows soon;
                                     otherwise refuse: there is no such database
+
+On dqlite 1.17.0 to 1.18.1, a second database crashes the nodes (MIXES_DATABASES). If the leader may have such a
+release, every name is looked up, also in the library, and a database is created only if the user agrees.
 """
 
 from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Iterable, Sequence
-from contextlib import closing
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from threading import Lock
 from typing import TYPE_CHECKING, Protocol
 
+from ...config import settings
 from ...errors import ProgrammingError, Refused
 from ...sqltext.parameters import parameter_names
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
+from ...system.deadline import Deadline
 from ...wire.messages import ServerInfo
 from ..node.connection import Connection, Unsent
 from ..quirks.refusals import changes_schema_table
+from ..quirks.releases import MIXES_DATABASES
 from ..routing.cluster_cache import Databases
 from ..routing.databases import look_up
-from ..routing.member_releases import risk_of_another_database
+from ..routing.member_releases import risk_of_another_database, some_member_runs
 from ..routing.reply import Result
 from .state import State
 
@@ -46,6 +53,8 @@ class Input(Protocol):
     def text(self) -> str: ...
 
 
+_looking = Lock()
+_POLL_SECONDS = 0.01
 _MAX_TRIAL_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A statement that needs more is accepted
 
 
@@ -55,11 +64,11 @@ class Creation:
     `allowed` says whether a missing database may be created:
 
         True   Yes, by any statement.
-        None   Yes, by a statement that creates something. `listener.creates` is called first, and may raise to refuse.
+        None   Yes, by a statement that creates something. The listener is told first, and may raise to refuse.
         False  No, so nothing is run in it. `listener.creates` is called with False, and raises the refusal.
 
     `known` has the names that were found in the cluster. Other names are looked up before they are opened. Without
-    `known`, any name is opened. Session calls these arguments `create` and `databases`.
+    `known`, any name is opened where that harms no node. Session calls these arguments `create` and `databases`.
 
     `is_settled` becomes true when no statement needs a check any more, because the database exists or may be created.
     """
@@ -90,17 +99,28 @@ class Creation:
         """
         if not self._is_chosen:
             return False
+        is_harmful = self._link.kind.may(MIXES_DATABASES)
+        if self._known is None and is_harmful:
+            self._known = Databases(settings.databases())
         if self.is_settled or self._known is None:
             return True
         self._other = ""
-        if not self._known.has(self._database, members):
+        if not self._is_trusted(self._known, members, is_harmful):
             link = self._link
-            opened = look_up(self._database, leader, members, link.network, self._known, link.listener, link.kind)
+            with _one_at_a_time(link.limits.wait):
+                opened = look_up(self._database, leader, members, link.network, self._known, link.listener, link.kind)
             if opened != self._database:
                 self._other = opened
                 return False
         self.is_settled = self._allowed is None
         return True
+
+    def _is_trusted(self, known: Databases, members: Sequence[ServerInfo], is_harmful: bool) -> bool:
+        """Whether the name needs no check. `is_harmful`: opening a missing database may crash the leader."""
+        if not is_harmful:
+            return known.has(self._database, members)
+        is_of_application = self._link.network.has_database_of_application(self._database)
+        return is_of_application or self._database in known.surely_there(members)
 
     def check(self, connection: Connection, statement: Statement) -> Result | None:
         """Check a statement that may create the database.
@@ -128,7 +148,10 @@ class Creation:
         if only_if_risky and not risk and not self.is_forbidden:
             return
         if risk and self._allowed is None:
-            link.listener.danger(risk)
+            if some_member_runs(MIXES_DATABASES, link.kind, link.members, link.network):
+                link.listener.creates_at_risk(self._database, risk)
+                return
+            link.listener.danger(risk)  # a member does not answer, so its release is unknown
         link.listener.creates(self._database, self._allowed is None)
 
     def _run_without(self, connection: Connection, statement: Statement) -> Result | None:
@@ -157,6 +180,8 @@ class Creation:
         reason = _obstacle(statement, (item.text for item in self.behind), self._link.settings.values())
         if reason is not None:
             advice = f"{self._names()} A new database begins with a CREATE statement."
+            if self._link.kind.may(MIXES_DATABASES):
+                advice += " On this release of dqlite, it also needs a yes, or the setting create=true."
             if reason and creates(statement):
                 advice = (
                     "Correct the SQL. dqshell has tried it only on this machine's SQLite. If the SQL needs the "
@@ -213,6 +238,22 @@ class Creation:
         return which_databases(self._known.names(self._link.members) if self._known else [], self._database)
 
 
+@contextmanager
+def _one_at_a_time(seconds: float) -> Iterator[None]:
+    """Wait so long for the look-up of another thread, whose result may spare the nodes a further copy.
+
+    The lock is polled, because a wait for it would block all greenlets if gevent has not patched it.
+    """
+    deadline = Deadline(seconds)
+    while not (has_lock := _looking.acquire(blocking=False)) and deadline.pause(_POLL_SECONDS):
+        pass
+    try:
+        yield
+    finally:
+        if has_lock:
+            _looking.release()
+
+
 def _drops_if_exists(statement: Statement) -> bool:
     return statement.verb == "DROP" and statement.target is not None and statement.target.is_conditional
 
@@ -233,11 +274,11 @@ def creates(statement: Statement) -> bool:
     return statement.verb == "CREATE" and not statement.is_local
 
 
-def _obstacle(statement: Statement, behind: Iterable[str], settings: Iterable[Statement] = ()) -> str | None:
+def _obstacle(statement: Statement, behind: Iterable[str], pragmas: Iterable[Statement] = ()) -> str | None:
     """Why these statements would create nothing in an empty database; None if they would create something.
 
     The reason is appended to "there is no database X", and is "" if that says it all.
-    `settings` are the PRAGMAs before them. Dot-commands among those `behind` are skipped.
+    `pragmas` are those before them. Dot-commands among those `behind` are skipped.
     """
     import sqlite3
 
@@ -245,7 +286,7 @@ def _obstacle(statement: Statement, behind: Iterable[str], settings: Iterable[St
         trial.set_progress_handler(lambda: 1, _MAX_TRIAL_STEPS)
         rest = (text for text in behind if not text.startswith((".", "\\")))
         try:
-            for one in *settings, statement:
+            for one in *pragmas, statement:
                 _try(one, trial)
             while not creates(statement):
                 statement = Statement(next(rest))

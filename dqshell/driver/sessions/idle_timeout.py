@@ -29,6 +29,7 @@ from ...sqltext.statement import COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, Stateme
 from ...system import clock
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
+from ..routing.reply import DATA_VERSION
 from .other_writers import OtherWriters
 from .state import State
 from .transaction import BEGIN_AGAIN, Lock
@@ -40,7 +41,6 @@ USUAL_IDLE_SECONDS = 30.0
 # watch must begin early: once they have written too much, opening our second connection would itself crash the node.
 _MIN_PAUSE_SECONDS = 0.25
 
-_VERSION = "PRAGMA data_version"
 _NEEDS_NO_SNAPSHOT = (COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO)
 
 
@@ -203,7 +203,7 @@ class IdleTransaction:
         """Roll back. A transaction that has only read is begun again by its `openers`: its BEGIN and its savepoints."""
         transaction = self._state.transaction
         if transaction.only_reads:
-            version = connection.query(_VERSION).fetchall()
+            version = connection.query(DATA_VERSION).fetchall()
             for sql in ROLLBACK, *transaction.openers:  # in one request, the openers would wait for other writers
                 connection.exec(sql)
             self._version = version
@@ -224,7 +224,7 @@ class IdleTransaction:
             self._version = None
         if self._version is None or statement.control in _NEEDS_NO_SNAPSHOT:
             return
-        is_same = connection.query(_VERSION).fetchall() == self._version
+        is_same = connection.query(DATA_VERSION).fetchall() == self._version
         _log.info("the idle transaction %s", "goes on with an equal snapshot" if is_same else "has lost its snapshot")
         if is_same:
             transaction.took_snapshot()

@@ -160,11 +160,11 @@ class LargeCommits:
         self._bytes_before = connection.bytes_sent
         return send("")
 
-    def begin_with_lock(self, connection: Connection, begin: str, limit: ReplyTimeout) -> Result:
-        """Send the user's BEGIN IMMEDIATE, with the first check behind it."""
+    def begin_with_lock(self, connection: Connection, begin: str, limit: ReplyTimeout, behind: Sequence[str]) -> Result:
+        """Send the user's BEGIN IMMEDIATE, with the first check. The queries `behind` are sent along."""
         self._bytes_before = connection.bytes_sent
         try:
-            return connection.exec(terminated(begin) + self._first_check(), reply_timeout=limit)
+            return connection.exec(terminated(begin) + self._first_check(), reply_timeout=limit, behind=behind)
         except DatabaseError as error:
             if self._take_numbers(error):
                 return Result(0, 0)  # the BEGIN has succeeded; it has no last_insert_id and no changed rows

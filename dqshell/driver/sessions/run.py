@@ -111,6 +111,8 @@ class Run:
             raise with_outcome(error, verdict)  # noqa: B904, because it sets the cause
         finally:
             self._sender.phase = Phase.UNSENT
+            if self._sender.has_lost_count:
+                self._state.counters.committed()
 
     # Attempts.
 
@@ -210,8 +212,9 @@ class Run:
 
     def _fail(self, error: DatabaseError, params: Params | BulkWork) -> Result:
         """Raise the error that says what became of the statement. Only a ROLLBACK may have succeeded all the same."""
-        is_bulk = isinstance(params, BulkWork)  # the caller of such work must roll back what remains of it
-        verdict = self.settlement.after_error(error, is_taken_back=is_bulk)
+        # The caller of bulk work must roll back what remains of it. Inside a transaction, executemany does so, too.
+        is_taken_back = isinstance(params, BulkWork) or (self._sender.is_repeated and self._state.transaction.is_open)
+        verdict = self.settlement.after_error(error, is_taken_back)
         if self._statement.control == ROLLBACK and isinstance(verdict, TransactionLost):
             return self.settlement.in_lost_transaction()
         try:
@@ -246,6 +249,7 @@ class Run:
             self._note_end(params, result.rows_affected or 0)
         if statement.reads:
             return
+        state.has_committed |= self._sender.is_committing
         if state.load.is_running and state.link.connection is not None:
             state.load.count(state.link.connection)
         if not state.transaction.is_open and state.link.connection is not None:

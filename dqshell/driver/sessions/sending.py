@@ -30,7 +30,6 @@ from ...errors.classes import (
     RowsExpected,
     RowsYielded,
 )
-from ...sqltext.counters import CHANGES, with_changes_replaced
 from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
@@ -44,7 +43,7 @@ from ..node.cut_results import safe_to_send_ahead
 from ..quirks.refusals import check_statement, holds_anyway, spills
 from ..quirks.releases import COUNTS_IN_A_BYTE, KEEPS_LOCK_AFTER_FAIL, needs_cleanup
 from ..routing.member_releases import check_members
-from ..routing.reply import ReplyTimeout, Result
+from ..routing.reply import DATA_VERSION, DataVersion, ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
 from .background import Keeper
 from .bulk_work import BulkWork
@@ -79,17 +78,19 @@ class Phase(Enum):
 class Sender:
     """Sends one statement, as often as `attempt` is called.
 
-    statement       as it is sent; it may have the values of its parameters, or that of changes(), written into it
+    statement       as it is sent; it may have the values of its parameters written into it
     once            adds the commit tokens of exactly_once (see exactly_once/); None if that is off
     behind          the SELECTs that will be run next, and may be sent along with this query
     is_repeated     the statement is run often, so it is prepared only once
     meanwhile       is called until the answer arrives, to do other work
+    with_version    the query is preceded by PRAGMA data_version, in the same round trip
     had_changes     whether its transaction had changes before it
     phase           how far the present attempt has come
     was_sent_ahead  the statement is a query that was sent along with another, so the next attempt only reads
     unread_rows     the result of a query that has succeeded, if not all of its rows have arrived yet
     kept_rows       how many rows the statement had changed when it failed; None unless our COMMIT may have overwritten
                     changes() since
+    has_lost_count  our COMMIT has overwritten changes()
 
     These parts of the session's `state` steer it:
 
@@ -115,22 +116,22 @@ class Sender:
     ) -> None:
         self.statement = statement
         self.phase = Phase.UNSENT
-        self.was_sent_ahead = False
+        self.was_sent_ahead = self.with_version = False
         self.unread_rows: Rows | None = None
         self.kept_rows: int | None = None
+        self.has_lost_count = False
         self.had_changes = state.transaction.has_changes
         self._state = state
         self._keeper = keeper
         self._creation = creation
         self.once = once
         self._behind: Sequence[str] = [query.sql for query in behind] if behind else ()
-        self._is_repeated = is_repeated
+        self.is_repeated = is_repeated
         self._meanwhile = meanwhile
         # No release crashes on an ordinary change of rows, so the most common statements skip those checks.
         is_ordinary = statement.changes_rows and not (statement.returning or statement.mentions("sqlite_"))
         self._is_checked = not (state.unsafe or is_ordinary)
         self._has_values_in_text = False  # whether `_with_many` has written the parameters into the SQL
-        self._replaced_call: tuple[str, str] | None = None  # our text for changes(), and the user's original text
         self._has_lost_leader = False  # whether a leader has already died in `_prepare`; see `_check_lost_leader`
         self._would_commit = False  # whether the present attempt makes changes permanent if it succeeds
         self._requests_before = 0  # how many requests the connection had sent before the statement
@@ -151,8 +152,7 @@ class Sender:
     def attempt(self, connection: Connection, params: Params | BulkWork) -> Result:
         """Run the statement on this connection. Raises Error.
 
-        `params` may be BulkWork, which sends many rows by itself. `counters._overwritten_changes` is the right value of
-        changes() while the server has a wrong one, and otherwise None.
+        `params` may be BulkWork, which sends many rows by itself.
         """
         if self.was_sent_ahead:
             self.was_sent_ahead = False
@@ -160,13 +160,9 @@ class Sender:
             return self._query(connection, (), ReplyTimeout(self._state.link), is_confirmed=False)
         if params and not isinstance(params, (BulkWork, Encoded)) and len(params) > MAX_PARAMS:
             params = self._with_many(connection, params)
-        if self._state.counters._overwritten_changes is not None and not isinstance(params, BulkWork):
-            self._write_in_changes(self._state.counters._overwritten_changes)
         result = self._prepare(connection, params)
         if result is None:
             result = self._send_wrapped(connection, params)
-        if self._replaced_call and result.columns:  # a column without an alias is named after its expression
-            result.columns = [name.replace(*self._replaced_call) for name in result.columns]
         if self._notice:
             self._state.link.listener.caveat(self._notice)
         return result
@@ -197,20 +193,8 @@ class Sender:
         _log.debug("this server takes at most %d parameters, so %d were written into the SQL", MAX_PARAMS, len(params))
         self.statement = Statement(sql)
         self._has_values_in_text = True
-        self._is_repeated = False
+        self.is_repeated = False
         return ()
-
-    def _write_in_changes(self, count: int) -> None:
-        """Replace changes() with its right value, which our COMMIT has overwritten on the server."""
-        from .counter_uses import called_by
-
-        if CHANGES in called_by(self.statement):
-            _log.debug("writing the value of changes() into the statement, because a virtual table has overwritten it")
-            expression = f"abs({count}/*changes*/)"  # after ORDER BY, a plain number would mean a column
-            sql, spelling = with_changes_replaced(self.statement.sql, expression)
-            self.statement = Statement(sql)
-            self._replaced_call = expression, spelling
-            self._is_repeated = False
 
     def _prepare(self, connection: Connection, params: Params | BulkWork) -> Result | None:
         """Make sure that the server survives the statement, and that we understand its answer. Returns a result if
@@ -347,9 +331,10 @@ class Sender:
         if may_overwrite:
             state.transaction.sent(self.statement, is_wrapped=True)  # we still have the write lock
         answer = state.commits.commit_open(connection)
-        if may_overwrite and self._result is not None:
+        if may_overwrite:
+            count = self.kept_rows if self._result is None else self._result.rows_affected
+            self.has_lost_count = answer.rows_affected != count
             state.transaction.succeeded(self.statement)
-            self._result._is_count_overwritten = answer.rows_affected != self._result.rows_affected
 
     @property
     def _measured(self) -> MeasuredDelete | None:
@@ -404,7 +389,11 @@ class Sender:
         if isinstance(params, BulkWork):
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)
-        if statement.yields_rows:
+        if statement.yields_rows and self.with_version:
+            with connection.asking_first(DATA_VERSION) as version:
+                result = self._query(connection, params, limit, is_confirmed)
+            result.data_version = DataVersion(connection, version)
+        elif statement.yields_rows:
             result = self._query(connection, params, limit, is_confirmed)
         else:
             execute = self._execute if state.transaction.is_open else self._execute_first
@@ -436,7 +425,7 @@ class Sender:
         if not (commits.are_dangerous and begins) or statement.deletes_database or (statement.control and params):
             return execute(before)
         if statement.control == BEGIN and statement.takes_write_lock:
-            return commits.begin_with_lock(connection, statement.sql, limit)
+            return commits.begin_with_lock(connection, statement.sql, limit, self._behind)
         if statement.control in _OPENERS:
             return commits.begin_without_lock(connection, statement.sql, limit)
         return commits.begin(connection, before, execute)
@@ -455,9 +444,10 @@ class Sender:
             return state.commits.commit(connection, first, COMMIT, params, meanwhile, limit)
         if self._would_commit and transaction.is_open and transaction.may_have_written:
             return state.commits.commit(connection, before, statement.sql, params, meanwhile, limit)
-        if self._is_repeated and not before:
+        if self.is_repeated and not before:
             return connection.exec_again(statement.sql, params, meanwhile, limit)
-        return connection.exec(before + statement.sql, params, meanwhile, limit)
+        behind = self._behind if statement.control == BEGIN and statement.takes_write_lock else ()
+        return connection.exec(before + statement.sql, params, meanwhile, limit, behind)
 
     def _note_success(self, connection: Connection, answer: messages.Result) -> Result:
         """Take note of a statement without rows that has succeeded."""

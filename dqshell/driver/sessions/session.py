@@ -20,6 +20,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
 from os import getpid
 from typing import TYPE_CHECKING
@@ -74,10 +75,10 @@ class Session:
                        that was not applied is run again, a transaction that was not applied raises an error
     journal            opens the file for tokens that could not be settled in time
     consent            called before the table of tokens is created; raises Refused to prevent it
-    create             True: a missing database is created. None: the same, but the listener is told first. False:
-                       nothing is run in a missing database (see Creation)
-    databases          the cache of known names, with which a name is looked up before it is opened; without it, any
-                       name is opened
+    create             True: a missing database is created. None: the same, but the listener is told first, and must
+                       agree if a second database may crash a node. False: nothing is run in a missing database
+    databases          the cache of known names, with which a name is looked up before it is opened; without it, a name
+                       is looked up only if opening a wrong one may crash the leader
     """
 
     def __init__(
@@ -142,6 +143,7 @@ class Session:
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters, self.declared, self.foreign_keys = state.counters, state.declared, state.foreign_keys
         self.retry_rule, self.load = state.retry_rule, state.load
+        self.was_padded = False  # whether free pages were added after the last VACUUM (see padding.py)
         self._process = getpid()
         self._run: Run | None = None  # that of the latest statement, for `in_flight`
         self._once: ExactlyOnce | None = None  # adds the commit tokens; the setter in the next line makes it
@@ -167,6 +169,11 @@ class Session:
     def was_cut_off(self) -> bool:
         """Whether the session had a connection and lost it."""
         return self.node is None and bool(self.members)
+
+    @property
+    def has_committed(self) -> bool:
+        """Whether a write of this session was applied."""
+        return self._state.has_committed
 
     @property
     def found_no_leader(self) -> bool:
@@ -235,6 +242,11 @@ class Session:
         """A session with the same settings on another database, of this or another cluster. Raises as the constructor
         does."""
         return self._like_this(servers or self.cluster, database, exactly_once=self.exactly_once)
+
+    def for_own_writes(self) -> Session:
+        """A session on the same database, which must exist, without commit tokens. It waits longer for the lock."""
+        limits = replace(self.limits, busy=max(self.limits.busy, self.limits.wait), statement=None)
+        return self._like_this(self.cluster, self.database, limits=limits, create=True)
 
     @property
     def known_databases(self) -> list[str]:
@@ -331,6 +343,7 @@ class Session:
         """Why rows that were read may be out of date; "" if all were current. Call it once, after reading.
 
         `seconds`: how long to wait for the voters; by default 2, or a longer `timeout` setting. Raises Cancelled.
+        Raises Outdated if the rows came from a node that another leader has replaced.
 
         `reads.take_lost` returns a reason that was noted earlier for reads that can no longer be confirmed.
         """
@@ -344,10 +357,13 @@ class Session:
                 return ""
             look.ask(seconds)
             with self.keeper:
-                return look.doubt()
+                if not (refutation := look.refutation()):
+                    return look.doubt()
+                self._state.drop(refutation)
         except DatabaseError as error:
             cause = f"{error.node or 'the leader'}: {error.message}"
             return f"dqshell could not check that they came from the leader ({cause})"
+        raise Outdated(f"results may be out of date: {refutation}")
 
     def confirm(self) -> None:
         """Confirm that all rows read so far were current. Raises Outdated if that fails within `limits.wait`
@@ -387,15 +403,17 @@ class Session:
         *,
         is_repeated: bool = False,
         meanwhile: Callable[[], bool] | None = None,
+        with_version: bool = False,
     ) -> Result:
         """Run one statement. Returns when it was applied, or when the first rows of a query have arrived.
 
         `params`: a value for each parameter, or a mapping by name without the sign (:name, @name, $name, ?1). BulkWork
         replaces them to do more than one statement. Raises an Error whose `outcome` says what became of the statement.
 
-        `behind`: SELECTs without parameters that will be run next, in this order. A query sends them along; running
-        something else instead does no harm. `is_repeated`: the statement is run often, so prepare it only once.
-        `meanwhile`: called until the answer arrives (see Connection.exec).
+        `behind`: SELECTs without parameters that will be run next, in this order. A query or a BEGIN IMMEDIATE sends
+        them along; running something else instead does no harm. `is_repeated`: the statement is run often, so prepare
+        it only once. `meanwhile`: called until the answer arrives (see Connection.exec). `with_version`: the result of
+        this query gets a `data_version`.
         """
         self._check_process()
         statement = sql if isinstance(sql, Statement) else parsed(sql)
@@ -411,7 +429,13 @@ class Session:
         if statement.deletes_database:
             self._check_deletion(is_meant=False)
         sender = Sender(self._state, self.keeper, self.creation, self._once, statement, behind, is_repeated, meanwhile)
-        return self._result_of(sender, params)
+        sender.with_version = with_version
+        result = self._result_of(sender, params)
+        if statement.verb == "VACUUM":
+            from .padding import pad_after_vacuum
+
+            self.was_padded = not self.unsafe and pad_after_vacuum(self)
+        return result
 
     def _result_of(self, sender: Sender, params: Params | Mapping[str, Value] | BulkWork) -> Result:
         self._run = run = Run(self._state, self.keeper, sender)

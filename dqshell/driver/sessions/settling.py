@@ -5,7 +5,7 @@ applies them, adds advice, and asks the server what the error alone does not tel
 
     after                              it finds out
     an error inside a transaction      whether the transaction is still open; a full disk, for example, can end it
-    a violated constraint              whether some rows stay, as with INSERT OR FAIL
+    a failed change of rows            whether some rows stay, as with INSERT OR FAIL
     an unanswered COMMIT with a token  whether it was applied, from the next leader (only with exactly_once)
     Ctrl-C                             whether the statement may have been committed, from how far it had come
 
@@ -45,7 +45,6 @@ from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..quirks.write_lock import despite_lock, how_to_get_the_lock
-from ..quirks.wrong_types import is_wrong_type
 from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
 from .outcome import judge
@@ -87,8 +86,6 @@ class Settlement:
 
         state.drop_if_closed(error)
         state.commits.settled(Outcome.UNKNOWN)  # after an unanswered large commit: warn, or mark the node for restart
-        if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not is_taken_back:
-            state.transaction.changed_nothing(self._sender.had_changes)  # these errors leave no part of a statement
         if isinstance(verdict, Busy):
             verdict = self._after_busy(verdict)
         if was_open:
@@ -99,9 +96,8 @@ class Settlement:
         # Under FAIL, a statement keeps the rows that it changed before the error. They are gone if its transaction
         # was rolled back. With exactly_once, even a single statement runs in a transaction that is rolled back.
         may_stay = state.transaction.is_open if was_open else self._once is None
-        # A value of a wrong type can leave earlier rows behind, too, but only in a transaction (see wrong_types.py).
-        is_about_a_row = isinstance(verdict, IntegrityError) or (was_open and is_wrong_type(verdict))
-        if may_stay and is_about_a_row and statement.changes_rows and not is_taken_back:
+        has_run = self._sender.phase is not Phase.UNSENT and verdict.code is not None and not isinstance(verdict, Busy)
+        if may_stay and has_run and statement.changes_rows and state.link.is_open and not is_taken_back:
             verdict = partial_effects.with_remains(
                 verdict,
                 statement,
@@ -111,6 +107,8 @@ class Settlement:
                 counted_before=self._sender.kept_rows,
             )
             state.drop_if_closed(error)
+        if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not (is_taken_back or verdict.stays):
+            state.transaction.changed_nothing(self._sender.had_changes)
         if not verdict.survives or isinstance(verdict, TimedOut):
             state.link.take_cause()  # the verdict says why the connection ended, so the next one needs no notice
         return self._with_caution(verdict)
@@ -152,8 +150,10 @@ class Settlement:
         """Find out whether the error has ended the open transaction."""
         link = self._state.link
         if link.connection is not None and not link.is_bare:  # bare: no database is open on it yet
-            # After COMMIT or OR ROLLBACK, nothing more is meant for the transaction. A full disk comes as a surprise.
-            is_expected = would_commit or isinstance(verdict, IntegrityError)
+            # After COMMIT, nothing more is meant for the transaction. A program that catches the error of OR ROLLBACK
+            # knows that, too, but the rest of a script does not. A full disk comes as a surprise to all.
+            is_caught = isinstance(verdict, IntegrityError) and not self._state.transaction.is_scripted
+            is_expected = would_commit or is_caught
             surprise = "" if is_expected else verdict.message
             self._check_still_open(link.connection, surprise, quietly=is_taken_back)
         elif would_commit:  # the error of the COMMIT tells the user, who need not roll back

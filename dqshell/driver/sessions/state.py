@@ -15,7 +15,7 @@ import logging
 from collections.abc import Callable
 from functools import partial
 
-from ...errors.classes import Cancelled, DatabaseError, NotSent
+from ...errors.classes import Cancelled, DatabaseError, NotLeader, NotSent
 from ...system import clock
 from ...system.interrupts import note, raise_if_interrupted
 from ...wire.messages import Cluster, Leader, QuerySql
@@ -93,6 +93,7 @@ class State:
         self.load = Load(link)
         self.rows: Rows | None = None
         self.has_written = False  # on this connection
+        self.has_committed = False  # on any connection
         self.look_back: Callable[[Connection], object] | None = None
 
     def check(self) -> None:
@@ -186,18 +187,25 @@ class State:
         On dqlite 1.18.2 (KEEPS_TRANSACTIONS), a transaction that was left open on a former leader hides later commits.
         There, each read needs both a vote before it and the check afterwards. So the voters are always asked, a failed
         vote is noted in `reads.lost`, and the result is always False.
+
+        If the voters name another leader, this closes the connection and raises NotLeader, so the read goes there.
         """
         link = self.link
         vote, link.vote = link.vote, None
         if vote is not None and vote.begun < since:  # it proves nothing about this read
             vote = None
-        if not link.kind.may(KEEPS_TRANSACTIONS):
-            return vote is not None and not vote.doubt(self._time_for_a_vote)
-        if vote is None and link.voters is not None:
+        needs_both = link.kind.may(KEEPS_TRANSACTIONS)
+        if vote is None and needs_both and link.voters is not None:
             vote = link.voters.ask()
-        if vote is not None and (doubt := vote.doubt(self._time_for_a_vote)):
+        if vote is None:
+            return False
+        doubt = vote.doubt(self._time_for_a_vote)
+        if vote.rival and link.connection is not None:
+            link.connection.close()
+            raise NotLeader(f"{vote.rival} has replaced it as the leader", node=link.address)
+        if doubt and needs_both:
             self.reads.lost = doubt
-        return False
+        return not (doubt or needs_both)
 
     @property
     def _time_for_a_vote(self) -> float:

@@ -56,7 +56,7 @@ class Stage(Enum):
 class Event(Enum):
     BEGAN = auto()
     BEGIN_FAILED = auto()
-    ENDED = auto()  # by the user's COMMIT, ROLLBACK or OR ROLLBACK, or with the session
+    ENDED = auto()  # by the user's COMMIT or ROLLBACK, a program's OR ROLLBACK, or with the session
     DISCONNECTED = auto()
     FORKED = auto()
     EXPIRED = auto()
@@ -72,7 +72,7 @@ TRANSITIONS = {
     Stage.NONE: {
         Event.BEGAN: Stage.OPEN,
         Event.BEGIN_FAILED: Stage.UNBEGUN,
-        Event.ROLLED_BACK: Stage.UNDONE,  # it has ended, but the user still counts on it, as with --transaction
+        Event.ROLLED_BACK: Stage.UNDONE,  # it has ended, but the user still counts on it
     },
     Stage.OPEN: {
         Event.ENDED: Stage.NONE,
@@ -125,13 +125,14 @@ class Transaction:
     began        when it was opened
     unbegun      if it is lost: the error for which it did not begin, or ""
     undone       if it is lost: the reason for which it was rolled back, or ""
+    is_scripted  its statements come from a script or the prompt, so OR ROLLBACK and RAISE(ROLLBACK) leave it lost
     """
 
     def __init__(self) -> None:
         self.stage = Stage.NONE
         self.is_open = self.is_lost = False
         self.lock = Lock.NONE
-        self.has_changes = False
+        self.has_changes = self.is_scripted = False
         self.began = 0.0
         self.unbegun = self.undone = ""
         self._is_outdated = False  # see `was_undone`
