@@ -77,6 +77,7 @@ class Executor:
         one_transaction: bool,
     ) -> None:
         self.session = session
+        session.transaction.is_scripted = True
         self.options = RunOptions(keep_going)
         self.recent = RecentStatements()
         self.one_transaction: OneTransaction | None = None
@@ -261,10 +262,6 @@ class Executor:
             self._combiner.ran(statement, self.session, done.seconds)
         self.options.after(self._console, done)
         self._console.summary(done, self.session.transaction.in_progress)
-        if statement.verb == "VACUUM" or (statement.pragma is not None and statement.pragma[0] == "auto_vacuum"):
-            from .shrunk import warn_of_copies
-
-            warn_of_copies(statement, self.session, self._console)
 
     # Several statements at a time.
 
@@ -401,7 +398,9 @@ def _parse(sql: str) -> Statement:
 
 
 def check_reads(session: Session, console: Console, step: str = "read the data again") -> None:
-    """Have a majority confirm that no read was stale. If it does not, warn, or raise Outdated with --fresh.
+    """Have a majority confirm that no read was stale. If it does not, warn.
+
+    Raises Outdated instead with --fresh, and if the rows came from a node that another leader has replaced.
 
     A `doubt` is the reason why the results may be out of date, or "" if they are confirmed. `step` is what the warning
     advises the user to do.

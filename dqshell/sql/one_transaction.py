@@ -73,16 +73,10 @@ class OneTransaction:
         self._kept = None
 
     def begin(self) -> None:
-        """Begin the transaction, unless it has begun.
-
-        If an error has ended it since, it is marked as lost, so that later statements are not committed one by one.
-        """
+        """Begin the transaction, unless it has begun."""
         if not self.has_begun:
             self.run(Statement("BEGIN IMMEDIATE"), ())
             self.has_begun = True
-        elif not self._session().transaction.in_progress:  # after OR ROLLBACK, `.bail off` lets the input go on
-            self._kept = None
-            self._session().transaction.was_undone("an earlier statement has failed")
 
     def skips(self, statement: Statement) -> bool:
         """Whether to skip the statement. Begins the transaction if it needs one. Raises InterfaceError for ROLLBACK.
@@ -126,6 +120,9 @@ class OneTransaction:
         except TransactionLost as error:
             self._run_again(error, attempts)
             return self._session().run(statement, params)
+        except Error:
+            self._kept = None  # with `.bail off`, a second attempt would go on as if this statement had not failed
+            raise
         self._size += sum(map(len, params.texts)) if isinstance(params, OneRequest) else len(statement.sql)
         # A new connection gets all settings at its start, so a second attempt would apply this one to earlier input.
         changes_rules = self.has_begun and statement.is_local and (statement.pragma or ("",))[0] in _PRAGMAS_WITH_RULES

@@ -25,8 +25,8 @@ from ...driver import Session
 from ...driver.sessions.transaction import Stage
 from ...errors import Error, InterfaceError, Interrupted, Outcome, ProgrammingError, Refused
 from ...errors.bugs import unforeseen
-from ...errors.classes import Cancelled, interrupted, interrupted_behind
-from ...errors.facts import CUT_SHORT, Effect, ExitCode
+from ...errors.classes import Cancelled, interrupted, interrupted_behind, partly_done
+from ...errors.facts import CUT_SHORT, Effect, ExitCode, Partial
 from ...output.console import Console, Declined, SeenEnough
 from ...output.report import InputPlace
 from ...sql.executor import Executor, check_reads
@@ -105,6 +105,7 @@ class Interpreter:
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
         self._beginning = ""  # the first part of the input, to recognize scripts for other database systems
         self._held_interrupt: tuple[Error, InputPlace | None] | None = None  # reported only if more than .quit follows
+        self._has_changed = False  # a dot-command, or an earlier session, may have changed something
         self._had_unconfirmed_reads = False  # results from before the current item may be stale reads
 
     @property
@@ -155,6 +156,10 @@ class Interpreter:
             temporary.disconnected()
             self.console.caveat(f"these temporary objects were lost with the last connection: {temporary.lost}")
         session.keeper.idle.is_attended = self.session.keeper.idle.is_attended
+        session.transaction.is_scripted = True
+        if self._in_script:
+            self.check_reads()  # only their own connection can confirm them
+        self._has_changed |= self.session.has_committed
         self.session.close()
         self._executor.session = session
         self.console.environment.choices.opened = session.database
@@ -452,6 +457,7 @@ class Interpreter:
             prepare_transaction(self._one_transaction, self, command, words)
         if self.options.echo:
             self.console.line(text)
+        self._has_changed |= command.changes
         if not (words and command.name in _GIVE_A_STATEMENT):
             return command.run(self, words)
         before, outcome = self.recent.latest, Outcome.NOT_APPLIED
@@ -494,6 +500,11 @@ class Interpreter:
         finally:
             if (latest := self.recent.latest) and latest is not before:
                 latest.values = params
+        ran = self._executor.ran
+        if ran is not None and ran.may_shrink and not self.is_on_files:
+            from .shrunk import after_shrinking
+
+            after_shrinking(ran, session, self.console)
 
     def run_phrase(self, sql: str, translation: str) -> bool:
         """Run the `translation` of another shell's statement, such as `.tables` for MySQL's SHOW TABLES.
@@ -622,6 +633,9 @@ class Interpreter:
         try:
             check_reads(self.session, self.console)
         except Error as error:
+            if self._in_script and (self._has_changed or self.session.has_committed):
+                advice = "Do not rely on these results. Repeat only the queries: the whole input would write twice."
+                error = partly_done(error, Partial("the changes that the input has made"), advice)
             self._report_failure(error, None)
 
     def _end_one_transaction(self) -> None:

@@ -39,6 +39,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ...driver import Session
+from ...driver.quirks.releases import identify
 from ...driver.routing.databases import look_up
 from ...driver.routing.leader import Search
 from ...errors import ConfigurationError, Error
@@ -174,7 +175,8 @@ def _has_database(call: Call, name: str) -> bool:
     with search.run(target.wait, at_most=target.patience) as leader:
         if databases.has(name, search.members):
             return True
-        return look_up(name, leader.address, search.members, target.network, databases, call.console) == name
+        kind = identify(leader)
+        return look_up(name, leader.address, search.members, target.network, databases, call.console, kind) == name
 
 
 def _reads_file(call: Call) -> bool:
@@ -392,7 +394,8 @@ def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = 
             members = search.members
             if databases.has(name, members):
                 return
-            if look_up(name, leader.address, members, session.network, databases, call.console) == name:
+            kind = identify(leader)
+            if look_up(name, leader.address, members, session.network, databases, call.console, kind) == name:
                 return
     except Error:
         if error is not None:
