@@ -10,7 +10,8 @@ and go-dqlite counts it when it hands out the votes. Hence these rules:
 - A cluster of fewer than three members gets no roll call, because a third member changes who votes there.
 - Each call is short, and removes its spare whatever happens. To wait for a node that lags, the call is repeated.
 - The spare of another call is waited for. If it stays, it counts as a leftover, and is removed.
-- The library, and commands that only look, never call the roll, because nobody would see a leftover.
+- The library never calls the roll, because nobody would see a leftover. Nor does a command that only looks, unless its
+  request for a copy could otherwise crash a follower.
 
 The roll call misses a link that has begun to lose a follower's answers while that follower was up to date. It also
 misses lost answers if heartbeats come more than ten times a second. Only elections find those (see

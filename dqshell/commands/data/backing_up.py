@@ -271,7 +271,7 @@ def from_cluster(
     `examine` is called with the path of the plain copy. `is_named` says that the database was an argument.
     """
     console, target = call.console, call.target
-    options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=is_named))
+    options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=is_named), cluster=target)
     copy = partial(
         back_up,
         database=database,

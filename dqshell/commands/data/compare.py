@@ -15,11 +15,12 @@ from itertools import chain
 import click
 
 from ...cluster.status.lookup import connect_to_leader
+from ...driver.sessions.padding import PADDING, pad
 from ...errors import Error, InterfaceError, ProgrammingError
 from ...errors.facts import ExitCode
 from ...shell_command import shell_command
 from ...tools.backups.compressed import is_sqlite_file
-from ...tools.backups.dump import CopyOptions
+from ...tools.backups.dump import CopyOptions, NeedsPadding
 from ...tools.compare.comparison import NodeComparison
 from ...tools.compare.directories import compare_directories
 from ...tools.compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, ComparisonResult
@@ -104,6 +105,9 @@ def compare(
     With --readonly, dqshell makes no test write. Only the writes of other clients can then show that a node is up to
     date. If nobody writes, dqshell cannot tell a difference from a lag, and exits with 1.
 
+    From dqlite 1.18.3 on, a node can crash when it copies a database of less than 4 MB that may have shrunk. dqshell
+    then asks whether it may add 4.2 MB of free pages, which ends that danger. In a script, give --yes.
+
     Compare a large database at a quiet time, because a node serves no other client while it makes a copy of the
     database in its memory. dqshell asks the nodes for their copies one after another. It asks the leader once for each
     other node, and more often if something seems to differ.
@@ -167,7 +171,8 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResul
     if not databases:
         command = shell_command("dqshell", "compare", "DATABASE")
         raise InterfaceError("name the database", advice=f"Run:\n  {command}\n{call.which_databases()}")
-    options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=bool(database)), may_lock=False)
+    known = call.known_databases(is_asked_for=bool(database))
+    options = CopyOptions(console, call.readonly, known, may_lock=False, cluster=target)
     for name in databases:
         with closing(NodeComparison(target, name, leader, console.progress, options)) as comparison:
             others = comparison.others()
@@ -177,7 +182,25 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResul
                     console.notice(advice)
             for address in others:
                 with _explaining_backups([name], ProgrammingError):  # there is no such database
-                    yield comparison.compare(address)
+                    try:
+                        yield comparison.compare(address)
+                    except NeedsPadding as refusal:
+                        _pad(call, name, refusal)
+                        yield comparison.compare(address)
+
+
+def _pad(call: Call, database: str, refusal: NeedsPadding) -> None:
+    """Ask the user, and then make it safe to copy the database from followers. Raises Error."""
+    console = call.console
+    question = f"To prevent that, dqshell will add {PADDING} to {database!r}, and change no data"
+    if call.readonly or not console.can_confirm:
+        options = "--yes --no-readonly" if call.readonly else "--yes"
+        raise refusal.amended(advice=f"With {options}, dqshell prevents that by adding {PADDING}. No data is changed.")
+    console.progress("")
+    console.confirm(f"A node of this release can crash when it copies a database that may have shrunk. {question}")
+    with call.target.session(database, console, create=True) as session:  # it exists, so it needs no check
+        if pad(session):
+            console.notice(f"dqshell has added {PADDING} to {database!r}, so that its nodes can copy it safely")
 
 
 def _row(result: ComparisonResult) -> tuple[str | int | list[str] | None, ...]:

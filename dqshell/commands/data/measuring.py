@@ -16,8 +16,7 @@ from typing import Any
 
 from ...cluster.status.target import Target
 from ...driver import Session
-from ...driver.quirks.releases import CANNOT_SHRINK, CRASHES_ON_DUMP
-from ...driver.quirks.shrinking import CHECKPOINT_PAGES, SHAPE, Shape
+from ...driver.quirks.releases import CANNOT_SHRINK
 from ...errors import Error, ProgrammingError
 from ...output.console import Console
 from ...sql.sizes import DatabaseSizes, can_measure, measure
@@ -51,7 +50,6 @@ def show_size(session: Session, console: Console, *, is_on_files: bool = False) 
     _show_sizes(console, sizes)
     if not is_on_files:
         _tell_about_disk(session, console, sizes)
-        _warn_of_dumps(session, console, sizes)
 
 
 def _tell_about_disk(session: Session, console: Console, sizes: DatabaseSizes) -> None:
@@ -71,23 +69,6 @@ def _tell_about_disk(session: Session, console: Console, sizes: DatabaseSizes) -
         f"{growth} With dqlite's default settings, the log frees that space after about 9,000 further write "
         f"transactions. A restart does not free it. If a disk is nearly full, make room on it first.{refusal}"
     )
-
-
-def _warn_of_dumps(session: Session, console: Console, sizes: DatabaseSizes) -> None:
-    """Warn if a VACUUM would shrink the database below CHECKPOINT_PAGES.
-
-    On some releases, a node may then crash when it is asked for a copy. `curing_command` makes the database large
-    enough again.
-    """
-    would_be_small = sizes.pages - sizes.gain < CHECKPOINT_PAGES <= sizes.pages
-    if would_be_small and console.is_for_a_person and session.kind.may(CRASHES_ON_DUMP):
-        shape = Shape.from_row(session.run(SHAPE).fetchall()[0])
-        console.caveat(
-            "after a VACUUM, a node may crash if another program dumps this database. "
-            "To prevent the crash, run this shell command after the VACUUM. It adds 4.2 MB of free pages to the "
-            "database:\n"
-            f"  {shape.curing_command(session.database)}"
-        )
 
 
 def _show_sizes(console: Console, sizes: DatabaseSizes) -> None:

@@ -12,7 +12,7 @@ it chooses:
     leader    between, and perhaps vacuumed       its pages by SQL; but DUMP once somebody commits, because that commit
                                                   runs any checkpoint that a reader had prevented
     leader    above 4 MB, with auto_vacuum        its pages by SQL; once somebody commits, under the write lock
-    follower  safe, as its leader tells           DUMP; if it may have been vacuumed, after time to catch up
+    follower  safe, as its leader tells           DUMP; if it may have been vacuumed, once it has caught up
     follower  not known to be safe                refused
 
 A checkpoint moves the changes from the write-ahead log (WAL) into the main file. Some leaders cannot send pages by SQL.
@@ -35,7 +35,7 @@ from ...driver.node.crashes import during_copy, may_ask_another, suspected, susp
 from ...driver.node.restart_marker import RestartMark, split_weight
 from ...driver.quirks.refusals import check_database
 from ...driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
-from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape
+from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_end_auto_vacuum
 from ...driver.quirks.write_lock import when_unlocked
 from ...driver.routing.cluster_cache import Databases
 from ...driver.routing.database_names import names_at, which_databases
@@ -74,6 +74,7 @@ class CopyOptions:
     databases  the databases that are known to exist. To check any other name, some nodes must make a second copy
     preparing  the seconds that a node may take to send its first byte; None for the default
     may_lock   False if the command needs copies of the followers too, so that the leader's alone is not worth the lock
+    cluster    the cluster, if the command may copy a follower, which may need a roll call first
     """
 
     listener: Listener = field(default_factory=Listener)
@@ -81,9 +82,10 @@ class CopyOptions:
     databases: Databases | None = None
     preparing: float | None = None
     may_lock: bool = True
+    cluster: Target | None = None
 
     def __post_init__(self) -> None:
-        self.followers = Followers(self.listener)
+        self.followers = Followers(self.listener, None if self.readonly else self.cluster)
         self.sizes: dict[str, int] = {}  # the bytes of each database, as far as a node has told them
 
 
@@ -210,6 +212,10 @@ class DumpUnsafe(EndangersServer):
     is_temporary = False  # True if the danger will pass, and other nodes may be safe
 
 
+class NeedsPadding(DumpUnsafe):
+    """DUMP would be safe if the database had more pages (see driver/sessions/padding.py)."""
+
+
 class DumpUnsafeNow(DumpUnsafe):
     """DUMP is unsafe on this node now. Another node may be safe to ask, or this one later."""
 
@@ -313,20 +319,16 @@ class _Copy:
 
     def _refuse_if_unsafe(self, shape: Shape) -> None:
         """Refuse a DUMP that is not known to be safe."""
-        if shape.danger:
-            check = shell_command("dqshell", "health", "--write", "--", self._database)
-            cure = shape.cure(self._database)
-            if self._options.may_lock:
-                advice = (
-                    "Use the command `backup` instead, and let it choose the node. It can copy from the leader in a "
-                    f"safe way.\nIf you need a copy from this very node, prevent the crash first:\n{cure}"
-                )
-            else:  # as for `compare`, which needs copies of the followers, too
-                advice = (
-                    f"If you only want to know whether a follower lags behind, run:\n  {check}\n"
-                    f"To compare the data, prevent the crash first:\n{cure}"
-                )
-            raise self._refusal(shape.danger, advice)
+        if not shape.danger:
+            return
+        if shape.auto_vacuum:
+            cure = how_to_end_auto_vacuum(self._database)
+        else:
+            compare = shell_command("dqshell", "compare", "--", self._database)
+            cure = f"To make copies of the followers safe, let this command add some free pages:\n  {compare}"
+        if self._options.may_lock:
+            cure = f"Use the command `backup` instead, and let it choose the node. It copies the leader safely.\n{cure}"
+        raise self._refusal(shape.danger, cure, NeedsPadding if shape.needs_padding else DumpUnsafe)
 
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:
         sentence = reason if reason.startswith("dqshell") else reason[0].upper() + reason[1:]

@@ -4,17 +4,20 @@ DUMP is the protocol's request for a copy of a database. Some releases crash on 
 checkpoint, which they make after 1,000 written pages (see driver/quirks/shrinking.py). The leader's answers show when
 that is over, but a follower runs no SQL, and may lag behind.
 
-The follower is in danger only while its own copy of the database is still below 1,000 pages. That is likely only if the
-leader's copy is not much larger, as after the SQL that dqshell advises to make DUMP safe (shrinking.GROW). So dump.py
-copies a database of 3,000 pages at once, but for one of 1,200 pages, it first waits here for one election timeout.
+So the roll is called, which shows whether the follower has stored all that the leader has. A read-only session and a
+cluster of two members get no roll call. There, dqshell can only wait, and says so:
 
-A voter that gets no whole message from its leader stops naming that leader after the election timeout. So a voter that
-still names it after the wait has received what was on its way. This is no proof: the voter may be working through a
-long backlog. A stand-by never names a leader, so dqshell can only wait for the same time.
+- A follower is in danger only while its own copy is below 1,000 pages. That is likely only if the leader's copy is not
+  much larger, as after padding. So a database of 3,000 pages is copied at once, and a smaller one after a wait.
+- A voter that gets no whole message from its leader stops naming that leader after the election timeout. So a voter
+  that still names it after that time has received what was on its way. This is no proof: the voter may be working
+  through a long backlog. A stand-by never names a leader, so dqshell can only wait for the same time.
 """
 
 from __future__ import annotations
 
+from ...cluster.readiness import roll_call
+from ...cluster.status.target import Target
 from ...driver import STANDBY, VOTER, Connection, Listener, Network
 from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_rule_out_lag
 from ...errors import Abandoned, DatabaseError, Interrupted
@@ -53,18 +56,33 @@ def leader_for(follower: Connection) -> str:
 
 
 class Followers:
-    """Waits for followers, and remembers for one command since when each database is known to be safe on the leader."""
+    """Waits for followers, once for each command. It calls the roll only if it is given the `cluster`."""
 
-    def __init__(self, listener: Listener | None = None) -> None:
+    def __init__(self, listener: Listener | None = None, cluster: Target | None = None) -> None:
         self._listener = listener or Listener()
-        self._deadlines: dict[tuple[str, int], Deadline] = {}  # by database and schema version, which a VACUUM raises
+        self._cluster = cluster
+        # Both are kept for each database and schema version, because a VACUUM raises that version.
+        self._present: set[tuple[str, int, str]] = set()  # with the follower's address
+        self._deadlines: dict[tuple[str, int], Deadline] = {}
 
     def keeps_up(self, follower: Connection, database: str, shape: Shape) -> bool:
-        """Give the follower time to catch up. Returns False if it loses its leader meanwhile. Raises DatabaseError.
+        """Wait for the follower to catch up. Returns False if it has not. Raises DatabaseError, Refused.
 
-        `shape` has the size and the schema version of the database on the leader. All followers share one deadline, so
-        a command that copies several of them waits only once.
+        `shape` has the size and the schema version of the database on the leader.
         """
+        key = database, shape.schema_version, follower.address
+        if key in self._present:
+            return True
+        cluster = self._cluster
+        if cluster is None or not roll_call.is_possible(follower.cluster()):
+            return self._seems_to_keep_up(follower, database, shape)
+        nodes = [follower.address]
+        if roll_call.call_roll(nodes, 1, cluster, self._listener, cluster.patience, awaited=nodes).present:
+            self._present.add(key)
+        return key in self._present
+
+    def _seems_to_keep_up(self, follower: Connection, database: str, shape: Shape) -> bool:
+        """Give the follower time to catch up. Returns False if it loses its leader meanwhile."""
         if not self._deadlines:  # warn only once for each command
             self._listener.danger(
                 f"after a VACUUM of {database!r}, a copy could crash a follower that still lags. dqshell asks no "
