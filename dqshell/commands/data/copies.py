@@ -20,7 +20,15 @@ from ..framework.call import Call
 from ..framework.options import busy_timeout_option, dry_run_option, exactly_once_option, show_options, yes_option
 from ..framework.parsing import DATABASE_OR_NEXT, DIRECTORY, FILE_OR_STREAM, Command, ValueKind
 from ..framework.result import CommandResult
-from .arguments import are_swapped, chosen_database, is_database, is_node_address, typed_options, wrong_order
+from .arguments import (
+    are_swapped,
+    chosen_database,
+    configured_database,
+    is_database,
+    is_node_address,
+    typed_options,
+    wrong_order,
+)
 from .fetching import dump_files
 
 
@@ -73,7 +81,7 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
     named = next(iter(words if leader else words[1:]), None)
     database = chosen_database(call, named, "dump", node or "--leader", "DATABASE", *typed_options(call, "output"))
     known = call.known_databases(is_asked_for=named is not None)
-    options = CopyOptions(listener=call.console, readonly=call.readonly, databases=known)
+    options = CopyOptions(listener=call.console, readonly=call.readonly, databases=known, cluster=call.target)
     files = dump_files(call.console, call.target, database, node, options, directory=output, unsafe=unsafe)
     rows = [{"file": path, "size": size} for path, size in files]
     return CommandResult(rows, ("file", "size"), [f"{path} {size}" for path, size in files])
@@ -134,7 +142,8 @@ def backup(
     call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
 ) -> CommandResult | ExitCode:
     """Copy DATABASE to FILE, which becomes an ordinary SQLite database. Without DATABASE, the configured database is
-    copied. The size and checksum of the backup go into its manifest, FILE.json.
+    copied, and FILE must then have a dot or a slash, or be a folder. The size and checksum of the backup go into its
+    manifest, FILE.json.
 
     If FILE ends in .gz, .bz2, .xz or .zip, the backup is compressed. If FILE is an existing folder, the backup is made
     in that folder.
@@ -177,16 +186,24 @@ def backup(
         raise InterfaceError("--at needs --directory")
     named, path = words if len(words) == 2 else (None, words[0])
     command = "backup", *typed_options(call, "node", "directory", "at"), "--"
-    if named is None and is_database(call, path):
-        advice = f"Type:\n  {shell_command('dqshell', *command, path, f'{path}.db')}"
-        raise InterfaceError(f"{path!r} is a database; also name the file to make", advice=advice)
+    if named is None and (is_database(call, path) or not _is_path(path)):
+        raise _database_or_file(call, path, command)
     database = chosen_database(call, named, *command, "DATABASE", path if _is_path(path) else "FILE")
-    if named is None and not _is_path(path):
-        call.console.warning(
-            f"dqshell backs up the database {database!r} into a file named {path!r}. If you meant the database "
-            f"{path!r}, give two arguments: the database, and then the file"
-        )
     return backing_up.make(call, database, path, node, directory, at, is_named=named is not None)
+
+
+def _database_or_file(call: Call, word: str, command: Sequence[str]) -> InterfaceError:
+    """The error for the only argument of `backup`, if it may be a database whose file was left out."""
+    of_word = shell_command("dqshell", *command, word, f"{word}.db")
+    configured = configured_database(call)
+    if configured in (None, word):
+        return InterfaceError("name both the database and the file to make", advice=f"Type:\n  {of_word}")
+    into_word = shell_command("dqshell", *command, configured, word)
+    return InterfaceError(
+        f"{word!r} may be a database or a file, so no backup was made",
+        advice=f"To back up the database {word!r}, type:\n  {of_word}\n"
+        f"To back up {configured!r} into a file of that name, type:\n  {into_word}",
+    )
 
 
 def _is_path(word: str) -> bool:

@@ -34,6 +34,7 @@ from ...render.renderer import Write
 from ...render.settings import Settings
 from ...shell_command import shell_command
 from ...sql.executor import check_reads
+from ...sqltext.quoting import fold
 from ...system import compression
 from ...tools.import_export import exporting
 from ...tools.import_export.importing.plan import ImportPlan
@@ -376,16 +377,37 @@ def _is_empty(session: Session) -> bool:
 def _check_new_table(call: Call, session: Session, plan: ImportPlan, options: Sequence[str]) -> None:
     """Raise InterfaceError unless the table that is named after the file may be created."""
     database = session.database
-    if call.database and call.database != database and _is_empty(session):
-        command = _import_command(call.database, plan.file, database, options)
-        advice = f"If {database!r} is the table, run:\n  {command}\n{call.which_databases(database)}"
-        raise InterfaceError(f"there is no database {database!r}", advice=advice)
+    if call.database != database and _is_empty(session) and (owner := _owner_of_table(call, session, plan.table)):
+        into_table = _import_command(owner, plan.file, database, options)
+        into_database = _import_command(database, plan.file, plan.table, options)
+        raise InterfaceError(
+            f"there is no database {database!r}, so nothing was imported",
+            advice=f"If {database!r} is the table, run:\n  {into_table}\n"
+            f"To create a database of that name, run:\n  {into_database}\n{call.which_databases(database)}",
+        )
     if not session.is_missing() and TargetTable(session, plan.table).ordinary_columns() is not None:
         command = _import_command(database, plan.file, plan.table, options)
         raise InterfaceError(
             f"the table {identifier(plan.table)} already exists, so nothing was imported",
             advice=f"To add the rows to it, run:\n  {command}",
         )
+
+
+def _owner_of_table(call: Call, session: Session, named_after_file: str) -> str:
+    """If the name of the session's missing database may be meant as a table: the database for it. Otherwise "".
+
+    It may if another database is configured, if the file has the same name, or if a known database has such a table.
+    """
+    if call.database:
+        return call.database
+    known = call.known_databases().surely_there(session.members)
+    for database in known:
+        with session.elsewhere(database) as other:
+            if TargetTable(other, session.database).ordinary_columns() is not None:
+                return database
+    if fold(named_after_file) != fold(session.database):
+        return ""
+    return known[0] if len(known) == 1 else "DATABASE"
 
 
 def settings_for(path: str, mode: str = "") -> Settings:
