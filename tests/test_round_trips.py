@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.commands.data.tables import settings_for
+from dqshell.commands.data.exporting import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.tools.import_export.exporting import TableExport, export_to_file

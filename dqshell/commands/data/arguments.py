@@ -24,6 +24,7 @@ from ..framework.call import Call
 from ..framework.parsing import ORDER
 
 if TYPE_CHECKING:
+    from ...driver import Session
     from ...tools.recovery.data_places import DataPlace
 
 
@@ -55,6 +56,11 @@ def is_database(call: Call, word: str) -> bool:
         or (word.isprintable() and Databases(settings.databases()).has_anywhere(word))
         or call.database_named(word, is_guess=True) != word
     )
+
+
+def is_empty(session: Session) -> bool:
+    """Whether the session's database does not exist, or has never been written to."""
+    return session.is_missing() or session.is_new()
 
 
 def typed_options(call: Call, *names: str) -> list[str]:

@@ -166,9 +166,9 @@ _ENTRIES = (
     ),
     CommandEntry("Data", "backup", "data.copies", "make a backup of a database, or verify one", may={Action.COPY}),
     CommandEntry(
-        "Data", "export", "data.tables", "write a table, or the result of a query, to a file", may={Action.COPY}
+        "Data", "export", "data.exporting", "write a table, or the result of a query, to a file", may={Action.COPY}
     ),
-    CommandEntry("Data", "import", "data.tables", "load a csv, tsv, JSON or xlsx file into a table", may=_CREATING),
+    CommandEntry("Data", "import", "data.importing", "load a csv, tsv, JSON or xlsx file into a table", may=_CREATING),
     CommandEntry("Data", "archive", "history.archive", "keep a node's history, for point-in-time recovery"),
     CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node", may={Action.COPY}),
     CommandEntry(

@@ -1,12 +1,10 @@
-"""Move rows between files and tables.
+"""The command `import`, which loads a file into a table. Its work is done in tools/import_export/importing/.
 
-This module has the commands `import` and `export`. Their work is done in tools/import_export/. Most functions here find
-out what the arguments mean, because the database may be left out if one is configured. If that is "shop":
+Most functions here find out what the arguments mean, because the database may be left out if one is configured. If that
+is "shop":
 
     import library books.csv   DATABASE FILE
     import books.csv books     FILE TABLE, in shop
-    export library books       DATABASE TABLE, to standard output
-    export books books.csv     TABLE FILE, from shop
     import jan.csv feb.csv     an error if both files exist; it must not create a database "jan.csv"
 
 For a likely mistake, the error shows the corrected command. `typed_options` returns the options that the user has
@@ -17,8 +15,7 @@ where a file is expected, but `b` seems to be the file.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 
 import click
 
@@ -26,14 +23,9 @@ from ...config.schema import number
 from ...driver import Session
 from ...errors import InterfaceError
 from ...errors.facts import ExitCode
-from ...output.console import Console
 from ...output.output_file import kind_of
-from ...output.progress import FileProgress, with_progress
 from ...render.literals import identifier
-from ...render.renderer import Write
-from ...render.settings import Settings
 from ...shell_command import shell_command
-from ...sql.executor import check_reads
 from ...sqltext.quoting import fold
 from ...system import compression
 from ...tools.import_export import exporting
@@ -43,36 +35,21 @@ from ...tools.import_export.importing.run import Import
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable
 from ...tools.import_export.importing.tokens import UsingTokens
-from ...tools.import_export.marks import EXACT, HEADERLESS, set_mark
 from ..framework.call import Call
 from ..framework.options import (
     busy_timeout_option,
-    choose,
     connection_options,
-    fresh_option,
-    is_to_be_run,
     one_of,
-    show_options,
-    statement_timeout_option,
     yes_option,
 )
 from ..framework.parsing import DATABASE_OR_NEXT, FILE_OR_STREAM, Command, PathKind, ValueKind
 from ..sql.kubernetes import warn_of_import
-from .arguments import are_swapped, chosen_database, is_database, typed_options, wrong_order
+from .arguments import are_swapped, chosen_database, is_database, is_empty, typed_options, wrong_order
 
-# Endings that an export must not get, because the file would not be what its name says.
-_UNSUPPORTED_ENDINGS = frozenset(
-    """
-    7z arrow avro db doc docx duckdb feather lz4 mdb numbers odb ods odt orc parquet pdf pptx rar sqlite sqlite3 tar tgz
-    xls xlsb xlsm zst
-    """.split()
-)
-_UNSUPPORTED_TEXT_ENDINGS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format
 # The options that a resumed or corrected import must have again.
 _OPTIONS_TO_REPEAT = """
     format headers columns skip_lines delimiter quote encoding sheet types null batch on_conflict on_error reject
     """.split()
-_WITH_HEADER = ("csv", "tsv", "tabs", "list", "xlsx")  # the modes that have a header only if it is asked for
 
 
 @click.command("import", cls=Command, changes=True)
@@ -277,7 +254,7 @@ def import_(
     else:
         source = ImportSource.open(file)
     with source, call.session(database, asks=False) as session:  # no question before the table of tokens is made
-        if _may_be_two_files(call, words, must_be_new) and _is_empty(session):
+        if _may_be_two_files(call, words, must_be_new) and is_empty(session):
             raise _two_files(call, words[0], None if must_be_new else table, options)
         if must_be_new:
             _check_new_table(call, session, plan, [*options, *typed_options(call, "skip")])
@@ -369,15 +346,10 @@ def _table_for(file: str) -> str:
     return os.path.splitext(name)[0] if name.isprintable() else ""
 
 
-def _is_empty(session: Session) -> bool:
-    """Whether the database does not exist, or has never been written to."""
-    return session.is_missing() or session.is_new()
-
-
 def _check_new_table(call: Call, session: Session, plan: ImportPlan, options: Sequence[str]) -> None:
     """Raise InterfaceError unless the table that is named after the file may be created."""
     database = session.database
-    if call.database != database and _is_empty(session) and (owner := _owner_of_table(call, session, plan.table)):
+    if call.database != database and is_empty(session) and (owner := _owner_of_table(call, session, plan.table)):
         into_table = _import_command(owner, plan.file, database, options)
         into_database = _import_command(database, plan.file, plan.table, options)
         raise InterfaceError(
@@ -408,217 +380,3 @@ def _owner_of_table(call: Call, session: Session, named_after_file: str) -> str:
     if fold(named_after_file) != fold(session.database):
         return ""
     return known[0] if len(known) == 1 else "DATABASE"
-
-
-def settings_for(path: str, mode: str = "") -> Settings:
-    """Return the settings for writing a file in this mode, or else in the one that its name says.
-
-    `ending` is the extension that tells the format. `packed` is the container, such as a compression, or "xlsx".
-    Raises InterfaceError if mode and name contradict each other, or if a result cannot be such a file.
-    """
-    ending, packed = kind_of(path)
-    is_packed_spreadsheet = ending == "xlsx" and packed != "xlsx"  # as in .xlsx.gz
-    if ending in _UNSUPPORTED_ENDINGS or is_packed_spreadsheet or (ending in _UNSUPPORTED_TEXT_ENDINGS and not mode):
-        raise InterfaceError(
-            f"{path}: results cannot be written as .{ending}",
-            advice="Use .csv, .tsv, .json, .jsonl, .sql, .md, .html or .xlsx. Text can be compressed, as in .csv.gz.",
-        )
-    settings = Settings()
-    if mode and (mode == "xlsx") is not (packed == "xlsx"):
-        raise InterfaceError(
-            f"the extension of {path} does not match the format {mode}",
-            advice="Change the file's name or the format. The extension .xlsx and the format xlsx can only be "
-            "used together.",
-        )
-    if packed == "xlsx":
-        settings.mode = "xlsx"
-    else:
-        choose(settings, mode or exporting.format_of(f".{ending}"))
-    return settings
-
-
-@click.command(cls=Command)
-@click.argument("database", type=DATABASE_OR_NEXT, required=False)
-@click.argument("table_argument", type=ValueKind("TABLE"), required=False)
-@click.argument("file", type=FILE_OR_STREAM, required=False)
-@click.option("--table", type=ValueKind("TABLE"), help="name the table to export, as the argument TABLE does")
-@click.option("--query", type=ValueKind("SQL"), help="export the result of this query instead of a table")
-@click.option("-o", "--output", type=FILE_OR_STREAM, help="write to this file  [default: standard output]")
-@click.option("--private", is_flag=True, help="let only the file's owner read it")
-@statement_timeout_option
-@fresh_option
-@show_options
-def export(
-    call: Call,
-    *words: str,
-    table: str | None,
-    query: str | None,
-    output: str | None,
-    private: bool,
-    format: str | None,
-    headers: bool,
-) -> None:
-    """Write TABLE, or the result of a query, to FILE. Without DATABASE, the configured database is read.
-
-    The format is chosen by -f, or by the extension of FILE. In csv, tsv and xlsx, the names of the columns are written
-    only if you give -H.
-
-    Examples:
-      dqshell export library books books.csv -H
-      dqshell export library --table books -o books.xlsx -H
-      dqshell export library --query "SELECT title FROM books" -f json
-
-    An export shows the data as it was at one point in time, even if other clients write while it runs.
-
-    dqshell creates or replaces FILE only when the export is complete. If the export fails, an existing file therefore
-    stays unchanged.
-
-    A new file gets the permissions that your umask allows, and a replaced file keeps its permissions. To let only the
-    owner read the file, give --private.
-    """
-    typed_words = words if output is None else ()
-    if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):
-        words, output = words[:-1], words[-1]
-    path = None if output in ("-", "/dev/stdout") else output  # never replace stdout, which may have other writers
-    other_options = typed_options(call, "table", "query", "format", "headers", "private")
-    options = other_options if output is None else [*other_options, "-o", output]
-    named, table = _database_and_table(call, words, table, query, options)
-    database = chosen_database(call, named, "export", *options, "--", "DATABASE", *words)
-    _check_output(path, private, format)
-    if path is None:
-        settings = call.console.settings
-    else:
-        call.values["format"] = None  # -f is the format of the file, not that of the console
-        settings = settings_for(path, format or "")
-        if headers:
-            settings.headers = True
-    console = call.console
-    if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
-        settings.table = table
-    with call.session(database, is_asked_for=named is not None) as session:
-        export: Callable[[Write], None]
-        # A word `is_to_be_run` if it looks like SQL or a dot-command.
-        if table in words and is_to_be_run(table) and TargetTable(session, table).ordinary_columns() is None:
-            command = shell_command("dqshell", "export", "--query", table, *options, "--", database)
-            raise InterfaceError(f"there is no table {table}", advice=f"Type:\n  {command}")
-        _check_last_word(call, session, typed_words, table, other_options)
-        if table is None:
-            export = partial(exporting.export_query, session, console, str(query), settings)
-        else:
-            export = exporting.TableExport(session, console, table, settings).run
-        check = partial(check_reads, session, console, "run the export again")
-        if path is None:
-            with with_progress(console.write, FileProgress.of_results(console)) as write:
-                export(write)
-            console.flush()
-            check()
-        else:
-            size = exporting.export_to_file(console, export, settings, path, check, private)
-            if size is not None:
-                _report_file(console, path, size, settings)
-
-
-def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
-    """Whether the last argument of an export is its file. `has_source`: an option names the table or the query.
-
-    With "shop" as the configured database:
-
-        library books x.csv   yes: there are more words than a database and a table need
-        books -               yes
-        shop x.csv            no: it is a table of shop
-        books x.csv           yes
-    """
-    if not words or not (words[-1] == "-" or exporting.is_file_name(words[-1])):
-        return False
-    without_database = 1 if has_source else 2  # the number of words in FILE or TABLE FILE, if no database is named
-    if len(words) != without_database:
-        return len(words) > without_database
-    return words[-1] == "-" or (bool(call.database) and words[0] != call.database)
-
-
-def _check_last_word(
-    call: Call, session: Session, words: Sequence[str], table: str | None, options: Sequence[str]
-) -> None:
-    """Raise InterfaceError if the table or database is missing, and the last word looks like a file, as sales.csv does.
-
-    The word may have been misread, so the advice shows how to give it as the output file, or as the table.
-    """
-    if not words or not {".", "/"}.intersection(words[-1]):
-        return
-    *others, last = words
-    is_empty = _is_empty(session)
-    if not is_empty and (table is None or TargetTable(session, table).ordinary_columns() is not None):
-        return
-    problem = f"there is no database {session.database!r}"
-    if table is not None and not is_empty:
-        problem = f"there is no table {identifier(table)}"
-    if last in (table, session.database):  # it was read as the table or database, as in `export library sales.dat`
-        arguments = [call.database or "DATABASE", *others] if is_empty else [*others, "TABLE"]
-        command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
-        names = f"\n{call.which_databases(session.database)}" if is_empty else ""
-        order = ""
-        if is_empty and others:
-            example = f", such as the configured {call.database!r}" if call.database else ""
-            order = f"If {others[0]!r} is a table, name its database before it{example}. "
-        advice = f"{order}If {last!r} is the output file, put -o before it:\n  {command}{names}"
-        raise InterfaceError(problem, advice=advice)
-    if others == [table]:  # it was read as the file, as in `export library sales.csv` with "shop" configured
-        command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
-        with_table = shell_command("dqshell", "export", *options, "-o", last, "--", *others, "TABLE")
-        raise InterfaceError(
-            problem,
-            advice=f"{table!r} was read as a table of the configured database {session.database!r}. If {table!r} is a "
-            f"database, also name the table to export:\n  {with_table}\n"
-            f"If {last!r} is that table, and not the output file, run:\n  {command}",
-        )
-
-
-def _database_and_table(
-    call: Call, words: Sequence[str], table: str | None, query: str | None, options: Sequence[str]
-) -> tuple[str | None, str | None]:
-    """The database and the table of an export. Each is None if it was not named. Raises InterfaceError."""
-    if table is not None and query is not None:
-        raise InterfaceError("--table and --query exclude each other")
-    has_source = table is not None or query is not None
-    if len(words) > (1 if has_source else 2):
-        advice = (
-            "Name either a table or a query, and only once. If the extra argument is the output file, put -o before it."
-        )
-        raise InterfaceError("export was given too many arguments", advice=advice)
-    if has_source:
-        return words[0] if words else None, table
-    if len(words) == 2:
-        return words[0], words[1]
-    if words and call.database and words[0] != call.database:
-        return None, words[0]
-    database = call.database or "DATABASE"
-    if words and is_database(call, words[0]):
-        database = words[0]
-    advice = f"Type:\n  {shell_command('dqshell', 'export', *options, '--', database, 'TABLE')}"
-    if database == "DATABASE":
-        advice += f"\n{call.which_databases()}"
-        raise InterfaceError("name a database and a table, because no database is configured", advice=advice)
-    raise InterfaceError("name a table, or use `--query SQL`", advice=advice)
-
-
-def _check_output(path: str | None, private: bool, format: str | None) -> None:
-    """Raise InterfaceError if an export cannot go to this file, or to standard output if that is None."""
-    if path is None:
-        if private:
-            raise InterfaceError("--private needs an output file, so add `-o FILE`")
-        if format == "xlsx":
-            raise InterfaceError("a spreadsheet can only be written to a file, so add `-o FILE.xlsx`")
-    elif os.path.isdir(path):
-        raise InterfaceError(f"--output: {path!r} is a directory")
-
-
-def _report_file(console: Console, path: str, size: int, settings: Settings) -> None:
-    """Report an exported file. Note in its extended attributes what an import cannot tell from its content."""
-    notice = f"{path}: {size:,} bytes"
-    if not settings.headers and settings.mode in _WITH_HEADER:
-        notice += ", without a header (-H adds one)"
-        if size:
-            set_mark(path, HEADERLESS)
-    if settings.mode == "tsv":
-        set_mark(path, EXACT)
-    console.conclude(notice)
