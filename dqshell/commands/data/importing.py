@@ -29,8 +29,8 @@ from ...shell_command import shell_command
 from ...sqltext.quoting import fold
 from ...system import compression
 from ...tools.import_export import exporting
+from ...tools.import_export.importing.form import form_of
 from ...tools.import_export.importing.plan import ImportPlan
-from ...tools.import_export.importing.reading import form_of
 from ...tools.import_export.importing.run import Import
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable
@@ -109,17 +109,16 @@ _OPTIONS_TO_REPEAT = """
 )
 @click.option(
     "--types",
-    type=ValueKind("detected|text|numeric"),
+    type=ValueKind("detected|text|numeric|decimal-point|decimal-comma"),
     multiple=True,
-    help="choose the type of all columns of a new table. For single columns, give a list such as "
-    "price=numeric,zip=text  [default: to detect the types]",
+    help="say what all columns have. decimal-point is for 1,234.5, and decimal-comma for 1.234,5. For single columns, "
+    "give a list such as price=numeric,zip=text  [default: to detect the types]",
 )
 @click.option("--null", type=ValueKind("TEXT"), help="read a field that equals TEXT as NULL")
 @click.option(
     "--batch",
     type=ValueKind("N", number(1, of=int).parse),
-    default=10000,
-    help="commit at most N rows in each transaction",
+    help="commit at most N rows in each transaction  [default: 10000, or what suits the table's indexes]",
 )
 @click.option(
     "--on-conflict",
@@ -158,7 +157,7 @@ def import_(
     sheet: str,
     types: Sequence[str],
     null: str | None,
-    batch: int,
+    batch: int | None,
     on_conflict: str | None,
     on_error: str | None,
     reject: str,
@@ -179,21 +178,19 @@ def import_(
     To add rows to an existing table, you must name that table. dqshell never adds rows to a table merely because the
     table has the same name as FILE.
 
-    dqshell detects the compression and the separators of FILE, and reports what it has found. A tsv file
-    may use the backslash escapes of PostgreSQL's COPY and of MySQL. A JSON file must have one object on each line, or
-    be an array of objects.
+    dqshell first reads FILE, and decides how its fields are separated and quoted, where its table begins, and how its
+    numbers are written. If FILE can be read in two ways, nothing is imported, and the message names the option that
+    decides. A JSON file must have one object on each line, or be an array of objects.
 
     If the table does not exist, dqshell creates it, and takes the names of the columns from the first record. To give
-    other names, use --columns. If the first record looks like data instead of names, you get a warning, unless you have
-    given -H.
+    other names, use --columns. A new column is numeric if all its values are numbers, such as 7, 120.50 or 1,50. A code
+    such as 007 makes it TEXT. To choose the types yourself, give --types.
 
-    A column of a new table is numeric if all its values in FILE are numbers that would read back unchanged, such as 7
-    or 1.5. A value such as 007 or 1.50 would lose a zero, so its column gets the type TEXT, like any other column. If
-    FILE is a pipe, all columns are TEXT. To choose the types yourself, give --types.
+    A record is bad if it has a text for a column whose type names a number, or an integer that would be rounded there.
 
     Use --on-conflict if some records may already be in the table. FILE must then have all columns of the primary key,
-    or of a unique index. A record is a duplicate if a row has the same values in those columns; a NULL never matches.
-    The dot-command .import does not have this option.
+    or of a unique index. A record is a duplicate if a row has the same values in those columns. A record with
+    NULL in its key is bad, but an empty INTEGER PRIMARY KEY adds a row. The dot-command .import lacks this option.
 
     `--on-conflict ignore` skips each duplicate. It does not skip records that are bad for any other reason.
 

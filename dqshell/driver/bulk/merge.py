@@ -12,8 +12,7 @@ So the rows go into a temporary table, whose trigger does the work for one row a
 
 Only a new row gets past the trigger. So the server's count of inserted rows is that of the new ones.
 
-The statements of the trigger are called "steps", and the importer writes them (importing/conflicts.py). A step can
-report a finding to the importer with a "note": it inserts a word, such as "keyless", into a second temporary table.
+The statements of the trigger are called "steps", and the importer writes them (importing/conflicts.py).
 
 A "place" is the position of a column in a row. A "lookalike" is a second value that a field of a file may stand for:
 `export` writes both the number 1 and the text '1' as 1 in CSV. It is sent in a further column beside the value.
@@ -29,7 +28,6 @@ from typing import NamedTuple
 from ...errors import DataError, IntegrityError
 from ...sqltext.statement import Statement
 from ...wire.messages import Result
-from ...wire.values import Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .batch import DEFAULT, InsertStatement
@@ -38,7 +36,6 @@ from .pack import Pack
 _INCOMING = "dqshell_incoming"
 _VALUE = "dqshell_value_"
 _LOOKALIKE = "dqshell_lookalike_"
-_NOTES = "dqshell_notes"
 
 
 class Merge(NamedTuple):
@@ -49,11 +46,9 @@ class Merge(NamedTuple):
     steps    returns the statements of the trigger, which get the values from `incoming_value`. Its arguments are:
              1. the places that were DEFAULT in all rows so far. Setting such a column to itself would fire its triggers
              2. the places that have had lookalikes, which the statements get from `incoming_lookalike`
-             3. the places in which a lookalike was a blob or an empty text
-    notes    collects the words that these statements `note`
 
-    `may_try_insert` allows a plain INSERT to be tried first, as long as there are no lookalikes. The caller sets it if
-    such an INSERT either does the same as the steps, or fails and leaves no trace.
+    `may_try_insert` allows a plain INSERT to be tried first, as long as there are no lookalikes, and no NULLs in the
+    places `needed`. The caller sets it if such an INSERT either does the same as the steps, or fails without a trace.
 
     A session can use only one Merge. It needs PRAGMA temp_store=MEMORY, because a temporary file crashes old servers.
     """
@@ -61,9 +56,9 @@ class Merge(NamedTuple):
     table: str
     columns: Sequence[str]
     updated: Sequence[str]
-    steps: Callable[[Collection[int], Collection[int], Collection[int]], Sequence[str]]
-    notes: set[str]
+    steps: Callable[[Collection[int], Collection[int]], Sequence[str]]
     may_try_insert: bool
+    needed: Sequence[int] = ()
 
 
 def incoming_value(place: int) -> str:
@@ -74,15 +69,6 @@ def incoming_value(place: int) -> str:
 def incoming_lookalike(place: int) -> str:
     """The SQL for the lookalike of a value of the row, which is NULL if it has none."""
     return f"NEW.{_LOOKALIKE}{place}"
-
-
-def note(words: str, clauses: str = "") -> str:
-    """A step that notes the words in this SQL expression, if a SELECT with these clauses has a row."""
-    return f"INSERT INTO {_NOTES} SELECT {words} {clauses}"
-
-
-def _is_blob_or_empty(lookalike: Value) -> bool:
-    return isinstance(lookalike, bytes) or lookalike == ""
 
 
 class MergeStatement(InsertStatement):
@@ -101,7 +87,6 @@ class MergeStatement(InsertStatement):
         self._assignments = ", ".join(f"{column} = {column}" for column in merge.updated)
         self._unused = set(range(self.width))  # places that have been DEFAULT in all rows so far
         self._lookalike_places: list[int] = []  # places that have had lookalikes
-        self._blob_or_empty: set[int] = set()  # places in which a lookalike was a blob or an empty text
         self._setups: dict[str, str] = {}  # the SQL from `_setup`, by the name of its temporary table
 
     def samples(self) -> list[tuple[str, int]]:
@@ -118,16 +103,14 @@ class MergeStatement(InsertStatement):
         that pack, even if the table declares another way to resolve conflicts, such as REPLACE.
         """
         self._lookalike_places = sorted(set(self._lookalike_places).union(*(pack.lookalikes for pack in self._to_send)))
-        if self._merge.may_try_insert and not self._lookalike_places:
+        needed = (pack.values[place :: self.width] for place in self._merge.needed for pack in self._to_send)
+        if self._merge.may_try_insert and not (self._lookalike_places or any(None in column for column in needed)):
             # A plain INSERT is faster while all rows are new. The trigger takes over at the first pack that fails.
             with suppress(IntegrityError, DataError):
                 super().send(connection, Statement(statement.sql.replace("INTO", "OR ABORT INTO", 1)), reply_timeout)
                 return
         for pack in self._to_send:
             self._unused = {place for place in self._unused if set(pack.values[place :: self.width]) == {DEFAULT}}
-            self._blob_or_empty.update(
-                place for place, column in pack.lookalikes.items() if any(map(_is_blob_or_empty, column))
-            )
         name = self._incoming
         if name not in self._setups:
             self._setups[name] = self._setup(name)
@@ -137,17 +120,15 @@ class MergeStatement(InsertStatement):
         sql = f"INSERT INTO {name} VALUES{','.join([row] * self._to_send[0].count)}"
         while self._to_send:
             self._send_next(connection, sql, self._to_send[0].with_lookalikes(self._lookalike_places), reply_timeout)
-        notes = connection.query(f"SELECT DISTINCT * FROM {_NOTES}", reply_timeout=reply_timeout())
-        self._merge.notes.update(word for (words,) in notes.fetchall() for word in str(words).split())
 
     @property
     def _incoming(self) -> str:
         """The name of the temporary table. It changes whenever the trigger needs other steps.
 
-        The steps depend on three collections of places, whose sizes are part of the name. Any change alters a size,
-        because `_unused` only shrinks, and `_lookalike_places` and `_blob_or_empty` only grow.
+        The steps depend on two collections of places, whose sizes are part of the name. Any change alters a size,
+        because `_unused` only shrinks, and `_lookalike_places` only grows.
         """
-        return f"{_INCOMING}_{len(self._unused)}_{len(self._lookalike_places)}_{len(self._blob_or_empty)}"
+        return f"{_INCOMING}_{len(self._unused)}_{len(self._lookalike_places)}"
 
     def _send_literals(
         self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
@@ -168,15 +149,14 @@ class MergeStatement(InsertStatement):
         return connection.exec_again(handing_on, reply_timeout=reply_timeout())
 
     def _setup(self, name: str) -> str:
-        """The SQL that makes the temporary table `name`, its trigger and the table of notes, and empties the tables."""
+        """The SQL that makes the temporary table `name` and its trigger, and empties the table."""
         merge = self._merge
         columns = [f"{column} AS {_VALUE}{place}" for place, column in enumerate(merge.columns)]
         columns += [f"NULL AS {_LOOKALIKE}{place}" for place in self._lookalike_places]
-        steps = "; ".join(merge.steps(self._unused, self._lookalike_places, self._blob_or_empty))
+        steps = "; ".join(merge.steps(self._unused, self._lookalike_places))
         return f"""CREATE TEMP TABLE IF NOT EXISTS {name} AS SELECT {", ".join(columns)} FROM {merge.table} LIMIT 0;
-            CREATE TEMP TABLE IF NOT EXISTS {_NOTES}(words);
             CREATE TEMP TRIGGER IF NOT EXISTS {name} BEFORE INSERT ON {name} BEGIN {steps}; END;
-            DELETE FROM {name}; DELETE FROM {_NOTES}"""
+            DELETE FROM {name}"""
 
     def parts(self, statement: Statement) -> Sequence[tuple[str, int]]:
         """The SQL by which retry_rule.py judges this work: an upsert that costs as much as the trigger.

@@ -20,6 +20,7 @@ STRICT_ANY = "STRICT ANY"
 
 # The types of SQLite, MySQL, PostgreSQL, SQL Server and Oracle.
 _FOR_BLOBS = re.compile(r"(LONG *)?(\w*BLOB|(VAR)?BINARY|BYTEA|BYTES|IMAGE|RAW)\b")
+_NUMBERS = re.compile(r"\b(U?(TINY|SMALL|MEDIUM|BIG)?INT(EGER)?|REAL|FLOAT|DOUBLE|DECIMAL|NUMERIC|NUMBER)\d*\b(?!\[)")
 
 
 def is_for_texts(kind: str) -> bool:
@@ -29,12 +30,22 @@ def is_for_texts(kind: str) -> bool:
 
 def is_for_numbers(kind: str) -> bool:
     """Whether an import reads texts as numbers for such a column."""
-    return "INT" in kind or not (kind == "" or "BLOB" in kind or is_for_texts(kind))
+    return "INT" in kind or not (kind in ("", STRICT_ANY) or "BLOB" in kind or is_for_texts(kind))
+
+
+def is_for_floats(kind: str) -> bool:
+    """Whether SQLite stores integers as floats in such a column."""
+    return "INT" not in kind and is_for_numbers(kind) and any(word in kind for word in ("REAL", "FLOA", "DOUB"))
+
+
+def names_a_number(kind: str) -> bool:
+    """Whether such a column is meant for numbers alone. UUID, JSON and POINT are not, although SQLite converts."""
+    return is_for_numbers(kind) and _NUMBERS.search(kind) is not None
 
 
 def converts_nothing(kind: str) -> bool:
     """Whether such a column can have 1, 1.0 and '1' as three values."""
-    return kind == STRICT_ANY or not (is_for_texts(kind) or is_for_numbers(kind))
+    return not (is_for_texts(kind) or is_for_numbers(kind))
 
 
 def takes_blobs(kind: str, is_json: bool) -> bool:

@@ -1,17 +1,22 @@
-"""Import files into tables: `.import` as in sqlite3, and `dqshell import`.
+r"""Import files into tables: `dqshell import`, `.import` and `\copy`.
 
-A file consists of records, such as the lines of csv, and a record of fields. They become rows in these stages:
+An import has two steps, and run.py leads through both. docs/reference/import.md has their rules.
 
-    ImportSource  the bytes of a file, a pipe or a command
-    DecodedText   the same, unpacked and in UTF-8
-    Records       its records, one by one, or many as a Pack of rows if they are ordinary; a class for each format
-    RowMaker      converts both to rows: one value for each column, with the right type
-    FileLoader    inserts them in batches, reads the next ones meanwhile, and knows how far it came
+1. survey.py reads the file, and decides its form and its columns. It refuses what is ambiguous, and writes nothing.
 
-`reading` opens a file as the right kind of Records, and `dialect` finds its separators. The rows are sent by Bulk, in
-driver/bulk/.
+       separators.py   what divides the fields
+       backslashes.py  what backslashes and quotes mean
+       header.py       where the table begins, and whether its first record names the columns
+       numbers.py      which columns have numbers, and how these are written
 
-`run` carries out the `plan` of `dqshell import`, for which `columns` matches the fields to the table, and `rejects`
-keeps the bad records. `conflicts`, `keys` and `lookalikes` are for --on-conflict. `like_sqlite3` is the `.import` of
-scripts.
+2. loading.py inserts the records in batches, and knows how far it came. A record, such as a line of csv, consists of
+   fields, and becomes a row in these stages:
+
+       ImportSource  the bytes of a file, a pipe or a command
+       Text          the same, unpacked and in UTF-8
+       Records       its records, one by one, or many as a Pack of rows if they are ordinary; a class for each format
+       RowMaker      converts both to rows, and finds the bad records among them
+       Bulk          sends the rows (driver/bulk/)
+
+conflicts.py, keys.py and lookalikes.py are for --on-conflict. like_sqlite3.py is the `.import` of scripts.
 """

@@ -1,194 +1,201 @@
-r"""Find out whether the backslashes in an imported text file are escapes or data, and choose its reader accordingly.
+r"""Decide what the backslashes and quotes in an imported text mean, from the signs in the whole of it.
 
 PostgreSQL's COPY, MySQL and `dqshell export` write escapes, such as \N for NULL and \t for a tab. In other files, a
-backslash is data, and the wrong reading would put a tab into C:\temp. So the beginning of the file, its `head`, is
-searched for signs of either. For a file with commas:
+backslash is data, and the wrong reading would put a tab into CORP\tom. So backslashes are escapes only if the user or
+the file says so, and if each of them can be one:
 
-    1,\N,a\,b               escapes, as MySQL writes them
+    1,\N,a\,b               escapes, because of \N
     1,"say \"hi\" now"      csv whose quotes are escaped instead of doubled
     1,C:\temp               data
-    1,\N,C:\Users           signs of both
+    1,\N,C:\Users           refused: it has signs of both
+    1<tab>CORP\tom          refused: between tabs, both readings are usual
 
-If the two readings would differ and nothing decides, the file is refused, and the user must choose with an option.
-reading.py is the caller. A `FileForm` has what the options and the file's name say about the format. `column` is always
-the separator between fields.
+Between tabs, quotes may be data, too. The reading wins that leaves fewer records with a wrong number of fields.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
 
-from ....driver import Listener
 from ....errors import InterfaceError
 from .delimited import DelimitedRecords, Separators
-from .dialect import FileForm
 from .escaped import WITHOUT_ESCAPES, EscapedRecords
-from .records import Readable
-from .text import DecodedText
+from .form import FileForm
+from .records import Readable, RecordsInLines, blocks, count_misfits
+from .text import Text
+
+Reader = Callable[[Readable], RecordsInLines]
 
 # Regular expressions for what may be in a file. < is the beginning of a field, > its end, and ~ the separator.
-_QUOTE = rb'<"'
-_DOUBLED = rb'<"(?:(?:[^"\t\n]*"")+[^"\t\n]*)?">'  # a quoted field that has doubled quotes, or is empty
+_QUOTE = rb'"(?<![^~\n]")'  # at the beginning of a field
+_DOUBLED = _QUOTE + rb'(?:(?:[^"\t\n]*"")+[^"\t\n]*)?">'  # a quoted field that has doubled quotes, or is empty
+_NEEDLESS = _QUOTE + rb'[^"\t\n,;]+">'  # quotes that no spreadsheet would have added
 _ESCAPED = rb'<"[^"]*\\"(?!["\r\n~]|\Z)'  # a quoted field that has \" inside
-_NULL = rb"<\\N>"
+_NULL = rb"\\(?<![^~\n]\\)N>"
+_OF_COPY = rb"\\(?<![^~\n]\\)(?:\\x[0-9a-f]*>|\.\r?$)"  # a blob, or the line behind the last record
 _PATH = rb'<"?[A-Za-z]:\\[^\\]'
-# The escapes that programs write, outside and inside quotes, except those of _LETTER.
-_ESCAPES = rb'\\[\\0\r\n,;|~]|<\\(?:"|\xef\xbb\xbf|[N.]>)'
-_ESCAPES_IN_QUOTES = rb'\\[\\0\r\n,;|~"]|<\\N>'
-_LETTER = rb"\\[bfnrtv]"  # escapes that may also be data, as in C:\temp
+# MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
+_OF_MYSQL = rb"(?<!\\)(?:\\\\)*\\(?:~|\r?$|0[0-7]?[^0-7])"
+# The escapes that programs write, outside and inside quotes.
+_ESCAPES = rb'\\(?:[\\0\r\n,;|~bfnrtv]|\Z)|<\\(?:"|\xef\xbb\xbf|[N.]>)'
+_ESCAPES_IN_QUOTES = rb'\\(?:[\\0\r\n,;|~"]|\Z)|<\\N>'
 # What is replaced in a file with escaped quotes. It is read in pieces, which may begin or end in the middle of a line.
 _REPLACED = rb"""\\[\\0\r\n,;|~"']"""
 _REPLACED_NULL = rb"(?<![^\r\n~])\\N(?![^\r\n~])"
+_PLAIN = {b'\\"': b'""', b"\\N": b"", b"\\0": b"\0"}  # any other escape just loses its backslash
+
+_AS_DATA = "`--quote none`"
 
 
-def is_like_csv(head: bytes, form: FileForm) -> bool:
-    r"""Whether a tsv file that begins with `head` has csv's quotes, or backslashes that are data.
+class Signs:
+    """What a text with this separator shows. It is read to its end, so that any fault in its encoding shows, too.
 
-    Raises InterfaceError if it can be read in two ways, as a path like C:\temp can. But if the user has named the
-    format tsv, such a path is no reason to refuse the file.
+    has_comma_number     it may have a number with a comma
+    has_data             a backslash cannot be an escape; `has_data_in_quotes` is the same for a file with quotes
     """
+
+    def __init__(self, text: Text, column: str) -> None:
+        self._column = column.encode()
+        self._found: set[bytes] = set()
+        self.has_backslash = self.has_data = self.has_data_in_quotes = self.has_comma_number = False
+        comma_number = re.compile(
+            rb'"[-+ ]*[0-9][0-9.\x27 \xc2\xa0\xe2\x80\xaf]*,[0-9]' if column == "," else rb",[0-9]"
+        )
+        of_quotes = [_QUOTE, _DOUBLED, _NEEDLESS] if column == "\t" else [_QUOTE]
+        with text.surveyed("form") as file:
+            for block, _ in blocks(file, b"\n"):
+                self.has_comma_number = self.has_comma_number or comma_number.search(block) is not None
+                if b'"' in block:
+                    self._look_for(of_quotes, block)
+                if b"\\" in block:
+                    self._look_at_backslashes(block)
+
+    def __contains__(self, pattern: bytes) -> bool:
+        return pattern in self._found
+
+    def _look_for(self, patterns: list[bytes], block: bytes) -> None:
+        self._found.update(one for one in patterns if one not in self and self._compile(one).search(block))
+
+    def _look_at_backslashes(self, block: bytes) -> None:
+        self.has_backslash = True
+        lines = b"\n".join([line for line in block.split(b"\n") if b"\\" in line])  # the others only cost time
+        self._look_for([_NULL, _OF_COPY, _PATH, _OF_MYSQL], lines)
+        if b'\\"' in block:
+            self._look_for([_ESCAPED], block)
+        self.has_data = self.has_data or b"\\" in self._compile(_ESCAPES).sub(b"", lines)
+        self.has_data_in_quotes = self.has_data_in_quotes or b"\\" in self._compile(_ESCAPES_IN_QUOTES).sub(b"", lines)
+
+    def _compile(self, pattern: bytes) -> re.Pattern[bytes]:
+        """Compile one of the patterns above, with its signs <, > and ~ spelled out."""
+        pattern = re.sub(rb"(?<!\(\?)<", rb"(?:^|(?<=~))", pattern).replace(b">", rb"(?=~|\r?$)")
+        return re.compile(pattern.replace(b"~", re.escape(self._column)), re.MULTILINE)
+
+
+def choose_reader(text: Text, form: FileForm, separators: Separators, signs: Signs) -> Reader:
+    """The reader for the records of a text. Sets `form.format` to csv or tsv. Raises InterfaceError."""
+    is_like_tsv = form.format == "tsv" or separators.column == "\t"
+    if form.quote is None and not _has_quoted_names(text.head, form, is_like_tsv):
+        if _has_escapes(form, signs, is_like_tsv):
+            form.format = "tsv"
+            return partial(EscapedRecords, column=separators.column, is_mysql=_OF_MYSQL in signs or not is_like_tsv)
+        if is_like_tsv and not _has_quotes(text, form, separators, signs):
+            _refuse_doubtful_backslashes(form, signs)
+            return partial(_delimited, replace(separators, quote=""), form.format == "csv" and form.has_nulls, b"")
+    form.format = "csv"
+    escapes = b"" if form.quote is not None else _escapes_in_quotes(form, signs)
+    return partial(_delimited, separators, form.has_nulls, escapes.replace(b"~", re.escape(separators.column.encode())))
+
+
+def _has_quoted_names(head: bytes, form: FileForm, is_like_tsv: bool) -> bool:
+    """Whether each field of the first line of tsv is in quotes. `export` never writes that."""
     first_line = head.lstrip().split(b"\n", form.skip_lines + 1)[: form.skip_lines + 1][-1]
     names = first_line.rstrip(b"\r").split(b"\t")
-    if all(len(name) > 1 and name[:1] == name[-1:] == b'"' for name in names):  # `export` never quotes all names
+    return is_like_tsv and all(len(name) > 1 and name[:1] == name[-1:] == b'"' for name in names)
+
+
+def _has_escapes(form: FileForm, signs: Signs, is_like_tsv: bool) -> bool:
+    """Whether the user or the file says that it has escapes in place of quotes, and nothing contradicts that."""
+    if signs.has_data:
+        return False
+    if form.format == "tsv" and (form.is_export or not form.is_guessed):
+        return signs.has_backslash or _QUOTE not in signs
+    if _PATH in signs or (_QUOTE in signs and form.format != "tsv"):
+        return False
+    return _NULL in signs or (is_like_tsv and _OF_COPY in signs)
+
+
+def _has_quotes(text: Text, form: FileForm, separators: Separators, signs: Signs) -> bool:
+    """Whether the quotes in a file with tabs enclose its fields. Raises InterfaceError if they may or may not."""
+    if _QUOTE not in signs or form.is_export:
+        return False
+    with_quotes, without = (_misfits(text, form, replace(separators, quote=quote)) for quote in ('"', ""))
+    if with_quotes != without:
+        return with_quotes < without
+    if form.format == "csv" or _DOUBLED in signs:
         return True
-    are_escapes = _are_escapes(head, b"\t", is_quoted=False)
-    if are_escapes is not None:
-        return not are_escapes
-    if form.is_guessed and _has(_PATH, head, b"\t"):  # the format comes only from the file's name
-        raise _uncertain()
-    return _has(_DOUBLED, head, b"\t")
+    if form.is_guessed and _NEEDLESS not in signs and not with_quotes:
+        raise InterfaceError(
+            "dqshell cannot tell whether the quotes in this file enclose its fields, or belong to them",
+            advice=f"If a spreadsheet has added them, give `--quote '\"'`. To keep them, give {_AS_DATA}.",
+        )
+    return False
 
 
-def open_delimited(
-    text: DecodedText, separators: Separators, form: FileForm, name: str, listener: Listener
-) -> DelimitedRecords | EscapedRecords:
-    """The records of a file that is not tsv. Raises InterfaceError if it can be read in two ways."""
-    file: Readable = text
-    if form.quote is None and b"\\" in text.head:  # with --quote, the user has said that backslashes are data
-        signs = _Signs(text.head, separators.column.encode())
-        signs.check(form.has_nulls)
-        if signs.is_from_mysql(name):
-            listener.caveat("the file is read with MySQL's escapes, as with `-f tsv`, so \\N is NULL")
-            form.format = "tsv"
-            return EscapedRecords(text, separators.column, is_mysql=True)
-        if signs.escapes_its_quotes():
-            listener.caveat(
-                'each \\" in a field is imported as ", without the backslash. To keep the backslashes, remove the '
-                f"imported rows, and import again with {WITHOUT_ESCAPES}"
-            )
-            file = _Requoted(text, signs.escape_pattern(form.has_nulls))
-    records = DelimitedRecords(file, separators)
-    records.has_nulls = form.has_nulls
+def _misfits(text: Text, form: FileForm, separators: Separators) -> int:
+    with text.surveyed("quotes") as file:
+        records = DelimitedRecords(file, separators)
+        records.skip_lines(form.skip_lines)
+        return count_misfits(records)
+
+
+def _refuse_doubtful_backslashes(form: FileForm, signs: Signs) -> None:
+    """In a file with tabs and without quotes: raise InterfaceError unless the backslashes are certainly data."""
+    if signs.has_backslash and not signs.has_data:
+        raise InterfaceError(
+            "dqshell cannot tell whether the backslashes in this file are data, or escapes such as \\n for a line end",
+            advice="If they are escapes, as in exports of psql, mysql or dqshell, confirm that with `-f tsv`. If they "
+            f"are ordinary characters, as in C:\\new, give {_AS_DATA}.",
+        )
+    _refuse_doubtful_null(form, signs)
+
+
+def _refuse_doubtful_null(form: FileForm, signs: Signs) -> None:
+    if _NULL in signs and form.has_nulls:  # with --null, the user has decided
+        raise InterfaceError(
+            "dqshell cannot tell whether \\N means NULL in this file, or is ordinary text like the file's other "
+            "backslashes",
+            advice=f"If \\N means NULL, add `--null '\\N'`. If it is ordinary text, add {WITHOUT_ESCAPES}.",
+        )
+
+
+def _escapes_in_quotes(form: FileForm, signs: Signs) -> bytes:
+    """The pattern of the escapes that must be replaced before the file is read as csv; b"" if there are none."""
+    are_all_escapes = _QUOTE in signs and not (signs.has_data_in_quotes or _PATH in signs)
+    if are_all_escapes and (_NULL in signs or _ESCAPED in signs):
+        # \N becomes an empty field, which is NULL. It stays if --null decides which text is NULL.
+        return _REPLACED + b"|" + _REPLACED_NULL if form.has_nulls else _REPLACED
+    _refuse_doubtful_null(form, signs)
+    return rb'\\"' if _ESCAPED in signs else b""  # the other backslashes are data
+
+
+def _delimited(separators: Separators, has_nulls: bool, escapes: bytes, file: Readable) -> DelimitedRecords:
+    records = DelimitedRecords(_Requoted(file, escapes) if escapes else file, separators)
+    records.has_nulls = has_nulls
     return records
 
 
-class _Signs:
-    """What the beginning of a file tells about its backslashes."""
-
-    def __init__(self, head: bytes, column: bytes) -> None:
-        self._head = head
-        self._column = column
-        self._is_quoted = _has(_QUOTE, head, column)
-        self._has_null = _has(_NULL, head, column)
-        has_path = _has(_PATH, head, column)
-        are_escapes = _are_escapes(head, column, self._is_quoted)
-        # A path such as C:\temp shows that they are data, even if each of them could be an escape.
-        self._are_escapes = are_escapes is True and not has_path
-        self._are_uncertain = are_escapes is None and not has_path
-
-    def check(self, has_nulls: bool) -> None:
-        r"""Raise InterfaceError if the file can be read in two ways.
-
-        That is so if it has \N although its other backslashes are data. It is also so if it has tabs and no quotes, and
-        each of its backslashes may be data or an escape.
-
-        `has_nulls` means that an empty field is NULL, because the user has not chosen a text for NULL with --null.
-        """
-        if self._has_null and has_nulls and not self._are_escapes:
-            raise InterfaceError(
-                "dqshell cannot tell whether \\N means NULL in this file, or is ordinary text like the file's other "
-                "backslashes",
-                advice=f"If \\N means NULL, add `--null '\\N'`. If it is ordinary text, add {WITHOUT_ESCAPES}.",
-            )
-        if not self._is_quoted and self._column == b"\t" and self._are_uncertain:
-            raise _uncertain()
-
-    def is_from_mysql(self, file_name: str) -> bool:
-        """Whether it looks like the output of MySQL's INTO OUTFILE, which has escapes instead of quotes.
-
-        The suffix .txt is a sign of that, because `mysqldump --tab` gives it to its files.
-        """
-        if self._is_quoted or not self._are_escapes:
-            return False
-        return self._has_null or self._column == b"\t" or file_name.lower().endswith(".txt")
-
-    def escapes_its_quotes(self) -> bool:
-        """Whether a quote inside quotes is written with a backslash, where csv would double it."""
-        if not self._is_quoted:
-            return False
-        return _has(_ESCAPED, self._head, self._column) or (self._has_null and self._are_escapes)
-
-    def escape_pattern(self, has_nulls: bool) -> bytes:
-        """The escapes that must be replaced before such a file is read as csv."""
-        if not self._are_escapes:  # the other backslashes are data, and stay
-            return rb'\\"'
-        # \N becomes an empty field, which is NULL. It stays if --null decides which text is NULL.
-        pattern = _REPLACED + b"|" + _REPLACED_NULL if has_nulls else _REPLACED
-        return pattern.replace(b"~", re.escape(self._column))
-
-
-def _uncertain() -> InterfaceError:
-    return InterfaceError(
-        "dqshell cannot tell whether the backslashes in this file are data, or escapes such as \\n for a line end",
-        advice="If they are escapes, as in exports of psql or mysql, confirm that with `-f tsv`. If they are ordinary "
-        f"characters, as in C:\\new, add {WITHOUT_ESCAPES}.",
-    )
-
-
-def _has(pattern: bytes, head: bytes, column: bytes) -> bool:
-    return _compile(pattern, column).search(head) is not None
-
-
-def _compile(pattern: bytes, column: bytes) -> re.Pattern[bytes]:
-    """Compile one of the patterns above, with its signs <, > and ~ spelled out for this separator."""
-    pattern = pattern.replace(b"<", rb"(?:^|(?<=~))").replace(b">", rb"(?=~|\r?$)")
-    return re.compile(pattern.replace(b"~", re.escape(column)), re.MULTILINE)
-
-
-def _are_escapes(head: bytes, column: bytes, is_quoted: bool) -> bool | None:
-    r"""Tell what the backslashes in the head are.
-
-        True    all can be escapes, and at least one is a clear sign of that, such as \N
-        False   at least one cannot be an escape
-        None    nothing decides: there are no backslashes, or only those of _LETTER, such as \t
-
-    In a file with quotes, those of _LETTER count as data, and so give False.
-    """
-    escapes = _ESCAPES_IN_QUOTES if is_quoted else _ESCAPES
-    # The head may end in the middle of an escape.
-    rest, count = _compile(escapes, column).subn(b"", head.removesuffix(b"\\"))
-    if not is_quoted:
-        rest = re.sub(_LETTER, b"", rest)  # these prove nothing, either way
-    if b"\\" in rest:
-        return False
-    return True if count else None
-
-
 class _Requoted:
-    r"""A csv file whose escapes are replaced, so that it has only doubled quotes.
+    """A csv file whose `escapes` are replaced, so that it has only doubled quotes."""
 
-    The `head` alone has decided what counts as an `escape`. Any other backslash is data, as in a C:\temp further on.
-    """
-
-    def __init__(self, file: Readable, escape: bytes) -> None:
+    def __init__(self, file: Readable, escapes: bytes) -> None:
         self._file = file
-        self._replace = re.compile(escape).sub
+        self._replace = re.compile(escapes).sub
 
     def read(self, size: int) -> bytes:
         data = self._file.read(size)
         while data.endswith((b"\\", b"\\N")) and (more := self._file.read(1)):  # do not split an escape
             data += more
         return self._replace(lambda match: _PLAIN.get(match[0], match[0][1:]), data)
-
-
-_PLAIN = {b'\\"': b'""', b"\\N": b"", b"\\0": b"\0"}  # any other escape just loses its backslash

@@ -9,37 +9,31 @@ file with the columns id and price, where `SELECT RAISE(IGNORE)` goes on to the 
 
 A key is used only if the file has all of its columns. These keys are tried in turn, and the first that finds a row
 decides. If the record has another row's value for a second key, the update violates that key, and the record is a bad
-one. docs/guides/data.md has these rules for users.
+one. So is a record with NULL in each key, which each run would add again. docs/reference/import.md has these rules.
 
 Some fields can be read in two ways, such as \x41 as a text or a blob. The reading that the import did not choose is the
 field's lookalike (see lookalikes.py). If the row's present value equals either reading, it stays. If not, the reading
 is stored that has the type of the present value.
-
-A "surprise" is a field that is stored as something else than it looks like, such as \x41 as a text. Only the trigger
-knows which fields it stores. So a step reports each surprise by writing a word into a temporary table, which is called
-a "note". The word "blob2" says that a field at position 2 looked like a blob, but was stored otherwise. The driver
-collects these words, and run.py warns of them.
 
 A "place" is always the position of a column in the file's records, counted from 0.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 from itertools import islice, pairwise
 
 from ....driver.bulk.batch import DEFAULT
-from ....driver.bulk.merge import Merge, incoming_lookalike, incoming_value, note
+from ....driver.bulk.merge import Merge, incoming_lookalike, incoming_value
 from ....errors import DataError, InterfaceError
 from ....render.literals import identifier
-from ....sqltext.chains import joined
 from ....sqltext.quoting import fold, quoted, text_literal
 from ....sqltext.schema import SchemaReader
 from ....sqltext.tokens import tokens
 from .json_records import parse
 from .keys import TableKeys, UniqueKey
-from .lookalikes import are_same, is_garbled_to, is_number_text
+from .lookalikes import are_same, is_garbled_to
 from .plan import ImportPlan
 from .records import Record, Records
 from .table import MAX_COLUMNS, TargetTable, ask, named_columns
@@ -49,11 +43,6 @@ _MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its loo
 _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out
 _NEXT_RECORD = "SELECT RAISE(IGNORE)"
 _IS_NUMBER = "IN ('integer', 'real')"
-
-# The words that the steps write as notes. _KEYLESS says that a record was inserted with NULL in each of its keys.
-_KEYLESS = "keyless"
-# These say what a surprising field looked like, and are followed by its place, as in "blob2".
-BLOB, EMPTY, NUMBER = "blob", "empty", "number"
 
 
 def _same_id(column: str, value: str, key: UniqueKey) -> str:
@@ -70,24 +59,10 @@ def _same_id(column: str, value: str, key: UniqueKey) -> str:
     return f"CASE WHEN {old} <> {value} THEN RAISE(ABORT, {reason}) ELSE ifnull({value}, {old}) END"
 
 
-def _words(conditions: dict[str, str]) -> str:
-    """The SQL for a text that lists the words whose SQL conditions hold, as in 'blob2 empty3 '.
-
-    One expression serves for all words, because a step for each would compile slowly.
-    """
-    return joined(" || ", [f"CASE WHEN {when} THEN '{word} ' ELSE '' END" for word, when in conditions.items()])
-
-
-def _lacks_each(keys: Sequence[UniqueKey], is_missing: Callable[[str], str]) -> str:
-    """The SQL condition that every key lacks a value. `is_missing` makes that condition for one term of a key."""
-    return " AND ".join(f"({' OR '.join(is_missing(term) for term, _ in key.terms)})" for key in keys)
-
-
 class Conflicts:
-    """Makes the steps for one table, and tells what they have noted. Raises InterfaceError if the table has no key.
+    """Makes the steps for one table. Raises InterfaceError if the table has no key.
 
-    A key's `terms` are the SQL of its columns or expressions, each with its collation. A row is "keyless" if every key
-    lacks a value in some term, so that no record can find the row.
+    A key's `terms` are the SQL of its columns or expressions, each with its collation.
 
     `plan.form` describes the file, and decides what a missing value looks like. If the form `marks_empty_texts`, a
     missing value arrives as NULL, and differs from an empty text. Otherwise, the file may write both alike. An object
@@ -98,10 +73,6 @@ class Conflicts:
         self._target = target
         self._plan = plan
         self._columns: Sequence[str] = ()  # those of the file
-        self._notes: set[str] = set()  # the driver adds the words that the steps have noted
-        self._number_places: Collection[int] = ()  # the columns without a type in which the table has numbers
-        self._has_keyless_rows = False  # the table had such rows before the import
-        self.key_columns: list[str] = []  # those of the file's columns by which a record finds its row
         schema = SchemaReader(partial(ask, target.session))
         table = None if target.session.is_missing() else schema.table(target.name)
         if table is None:
@@ -169,15 +140,12 @@ class Conflicts:
             advice=f"In the file, add the {', or the '.join(keys)}. {advice}".rstrip(),
         )
 
-    def merge(self, columns: Sequence[str], number_places: Collection[int]) -> Merge:
+    def merge(self, columns: Sequence[str]) -> Merge:
         """Prepare the session for records with these columns. Raises InterfaceError if they include no whole key.
 
-        `number_places` are the columns without a type in which the table has numbers. A number that is stored there as
-        a text is a surprise.
-
         `may_try_insert` lets the driver try a plain INSERT first. That is right only if the INSERT either does the same
-        as the steps, or fails without a trace. So it is ruled out for a table with triggers. It is also ruled out for
-        JSON, where only the steps replace _ABSENT, and if notes about numbers or keyless rows may be needed.
+        as the steps, or fails without a trace. So it is ruled out for a table with triggers, and for JSON, where only
+        the steps replace _ABSENT.
         """
         keys = self._covered_by(columns)
         if not keys:
@@ -188,91 +156,67 @@ class Conflicts:
                 advice="Divide the columns among several files that each have the key. JSON also needs --columns.",
             )
         self._columns = columns
-        self._number_places = number_places
-        self.key_columns = [name for name in columns if any(name in key.columns for key in keys)]
-        self._has_keyless_rows = self._finds_keyless_row(keys)
         updated = []
         if self._plan.updates:
             # A key `fixes` a column if the row that it finds has exactly the record's value there. A column that all
             # keys fix is never updated.
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
         ask(self._target.session, "PRAGMA temp_store=MEMORY")  # a temporary file would crash old servers
-        may_try_insert = not (self._has_triggers or self._plan.form.is_json or number_places or self._has_keyless_rows)
-        return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, self._notes, may_try_insert)
+        may_try_insert = not (self._has_triggers or self._plan.form.is_json)
+        needed = [] if self._is_rowid(keys[0]) else [columns.index(name) for key in keys for name in key.columns]
+        return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, may_try_insert, needed)
 
-    def _may_be_null(self, key: UniqueKey) -> bool:
-        """Whether a row can have NULL in some term of this key. An expression always counts as possibly NULL."""
-        never_null = set(self._target.required)
-        if self._table.is_keyed_by_rowid:
-            never_null.update(self._table.primary_key)
-        return not set(map(quoted, never_null)).issuperset(term for term, _ in key.terms)
+    def _is_rowid(self, key: UniqueKey) -> bool:
+        return self._table.is_keyed_by_rowid and key is self._keys.keys[0]
 
-    def _finds_keyless_row(self, keys: Sequence[UniqueKey]) -> bool:
-        """Whether the table has a row that these keys cannot find, so that its record would add it again.
-
-        If one of the keys is never NULL, it finds every row, and the answer is no. JSON is an exception: a record may
-        leave out such a key, so only the keys that may be NULL are considered.
-        """
-        if self._plan.form.is_json:
-            keys = list(filter(self._may_be_null, keys))
-        if not keys or not all(map(self._may_be_null, keys)):
-            return False
-        empty = "NULL" if self._plan.form.marks_empty_texts else "''"
-        is_keyless = _lacks_each(keys, lambda term: f"({term}) IS NULL OR ({term}) = {empty}")
-        return bool(ask(self._target.session, f"SELECT 1 FROM {self._target.sql} WHERE {is_keyless} LIMIT 1"))
-
-    def stored_instead_of(self, kind: str) -> set[str]:
-        """The columns in which a field looked like this kind (BLOB, EMPTY or NUMBER), but was stored otherwise."""
-        return {name for place, name in enumerate(self._columns) if f"{kind}{place}" in self._notes}
-
-    @property
-    def has_added_keyless_rows(self) -> bool:
-        """Whether a record with NULL in its key was inserted into a table that had such a row before."""
-        return _KEYLESS in self._notes
-
-    def _steps(self, unused: Collection[int], ambiguous: Collection[int], odd: Collection[int]) -> list[str]:
+    def _steps(self, unused: Collection[int], ambiguous: Collection[int]) -> list[str]:
         """Return the statements of the trigger. For each record, they do this:
 
             for each key in turn
                 fail if the record would overwrite a row only because both have an empty key
                 for each condition by which the key finds a row (see `_matches`)
-                    note the surprises that an update of that row would store
                     if there is such a row, update or skip it, and go on to the next record
+            fail if the record has no key
             insert the record, because no key has found a row
-            note the surprises of the new row, and whether it is keyless
 
         The driver calls this again whenever the records so far need other steps. Each argument is a set of places:
 
             unused     every record has left this column out, as objects of JSON can
             ambiguous  some field in this column has had a lookalike
-            odd        some field in this column has had a lookalike that is a blob or an empty text
         """
         columns = self._columns
         # By column, the SQL by which the trigger reads the record's value, and its lookalike (NULL if it has none).
         given = {name: incoming_value(place) for place, name in enumerate(columns) if place not in unused}
         lookalikes = {columns[place]: incoming_lookalike(place) for place in ambiguous}
         new_row = self._new_row(given)
-        surprises = self._surprises(odd)
-        # The columns in which an empty field may mean either a missing value or an empty text.
-        may_be_missing = [] if self._plan.form.marks_empty_texts else [columns[place] for place in odd]
         steps: list[str] = []
         keys = self._covered_by(list(given))
         for key in keys:
             changes = self._changes(key, given, lookalikes) if self._plan.updates else {}
             if changes and self._may_mistake_for_empty(key):
                 steps.append(self._refusal_of_empty_key(key, keys, new_row, changes))
-            for match in self._matches(key, given, lookalikes, may_be_missing):
-                steps += self._notes_of_update(match, changes, surprises)
+            for match in self._matches(key, given, lookalikes):
                 steps += self._steps_for_existing_row(match, changes)
-        notes = {word: when for word, _, when in surprises}
-        if self._has_keyless_rows and keys and all(map(self._may_be_null, keys)):
-            notes[_KEYLESS] = _lacks_each(keys, lambda term: f"{self._keys.value_of(term, new_row)} IS NULL")
+        steps += self._refusal_of_null_keys(given, new_row)
         names = ", ".join(map(quoted, columns))
         values = ", ".join(new_row[name] for name in columns)
         steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
-        if self.has_ignoring_trigger:
-            steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")  # an ignored record gets no notes
-        return [*steps, note(_words(notes))] if notes else steps
+        return steps
+
+    def _refusal_of_null_keys(self, given: dict[str, str], record: dict[str, str]) -> Iterator[str]:
+        """A step that fails if the record has NULL in each key. But an empty INTEGER PRIMARY KEY asks for a new row."""
+        conditions = []
+        columns: set[str] = set()
+        for key in self._covered_by(self._columns):
+            if not self._is_rowid(key):
+                nulls = [f"{self._keys.value_of(term, record)} IS NULL" for term, _ in key.terms]
+                conditions.append(f"({' OR '.join(nulls)})")
+                columns.update(key.columns)
+            elif key.columns[0] in given:
+                conditions.append(f"{given[key.columns[0]]} IS {_ABSENT}")
+        if columns:
+            reason = f"the record's key ({named_columns(columns)}) is NULL, so no row can be found by it"
+            yield f"SELECT RAISE(ABORT, {text_literal(reason)}) WHERE {' AND '.join(conditions)}"
 
     def _may_mistake_for_empty(self, key: UniqueKey) -> bool:
         """Whether a record that lacks this key arrives with empty texts for it, and not with NULL.
@@ -284,7 +228,7 @@ class Conflicts:
         it happen if the fields have types. In JSON, for example, an empty text is a key like any other.
         """
         form = self._plan.form
-        if not form.has_only_texts or (self._table.is_keyed_by_rowid and key is self._keys.keys[0]):
+        if not form.has_only_texts or self._is_rowid(key):
             return False
         return not form.marks_empty_texts or set(key.columns).issubset(self._target.required)
 
@@ -308,58 +252,30 @@ class Conflicts:
         )
         return f"SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql} WHERE {' AND '.join(conditions)}"
 
-    def _surprises(self, odd: Collection[int]) -> list[tuple[str, int, str]]:
-        """Return each possible surprise: the word to note, the place of its field, and the SQL condition for it.
-
-        `odd` has the places at which a lookalike has been a blob or an empty text.
-        """
-        looks = [(BLOB, place, f"typeof({incoming_lookalike(place)}) = 'blob'") for place in odd]
-        looks += [(EMPTY, place, f"{incoming_lookalike(place)} = ''") for place in odd]
-        looks += [(NUMBER, place, is_number_text(incoming_value(place))) for place in self._number_places]
-        return [(f"{kind}{place}", place, when) for kind, place, when in looks]
-
-    def _notes_of_update(
-        self, match: str, changes: dict[str, str], surprises: Sequence[tuple[str, int, str]]
-    ) -> Iterator[str]:
-        """A step that notes the surprises of an update.
-
-        A column counts only if it changes, and gets the field's own value rather than its lookalike.
-        """
-        notes = {}
-        for word, place, when in surprises:
-            name, value = self._columns[place], incoming_value(place)
-            if name in changes:
-                notes[word] = f"{when} AND NOT {are_same({name: value})} AND {changes[name]} IS {value}"
-        if notes:
-            yield note(_words(notes), f"FROM {self._target.sql} WHERE {match}")
-
-    def _matches(
-        self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str], may_be_missing: Collection[str]
-    ) -> Iterator[str]:
+    def _matches(self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> Iterator[str]:
         """Yield the SQL conditions by which a key finds a row. `given` and `lookalikes` have SQL, by column.
 
-        The first condition compares with the record's values. If a column of the key has lookalikes, a second condition
+        The first condition compares with the record's values, but with the field itself where that has become a number:
+        2.50 finds the text '2.50' before the number 2.5. If a column of the key has lookalikes, a second condition
         accepts either reading. In outline, for the key `id`:
 
             id = NEW.id
             id IN (NEW.id, ifnull(the lookalike of NEW.id, NEW.id))
 
-        In the columns `may_be_missing`, an empty field arrives as NULL with the lookalike ''. Such a record may simply
-        lack its key. So it finds the row with the key '' only if it would change nothing in that row.
+        An empty field finds no row by its lookalike '', because the record may simply lack its key.
         """
         new_row = self._new_row(given)
         is_given = ""  # an object of JSON finds no row by a key that it leaves out
         if self._plan.form.is_json:
             is_given = "".join(f" AND {given[name]} IS NOT {_ABSENT}" for name in key.columns)
-        yield self._keys.match(key, new_row) + is_given
-        # `others` has the second reading of each column of the key that has one.
-        if others := {name: f"ifnull({lookalikes[name]}, {given[name]})" for name in key.columns if name in lookalikes}:
-            match = self._keys.match(key, new_row, new_row | others) + is_given
-            # `filled` has the conditions that the fields of the key were not empty.
-            if filled := [f"{lookalikes[name]} IS NOT ''" for name in others if name in may_be_missing]:
-                values = {name: self._new_value(name, given[name], lookalikes.get(name)) for name in given}
-                match += f" AND ({' AND '.join(filled)} OR {are_same(values)})"
-            yield match
+        first, others = {}, {}  # two readings of each column of the key that has them
+        for name in lookalikes.keys() & key.columns:
+            value, other = given[name], f"ifnull(nullif({lookalikes[name]}, ''), {given[name]})"
+            was_text = f"typeof({value}) {_IS_NUMBER} AND typeof({other}) = 'text'"
+            first[name], others[name] = f"CASE WHEN {was_text} THEN {other} ELSE {value} END", other
+        yield self._keys.match(key, new_row | first) + is_given
+        if others:
+            yield self._keys.match(key, new_row, new_row | others) + is_given
 
     def _new_row(self, given: dict[str, str]) -> dict[str, str]:
         """The value of each column if the record is inserted."""

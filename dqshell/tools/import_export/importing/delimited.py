@@ -1,9 +1,12 @@
 """Read the records of csv, and of other text with a separator between its fields, for an import.
 
-Python's csv decides what quotes mean, well placed or not. But it does not tell an empty field from a quoted one, which
-an import needs in order to recognise NULL. So this module finds that out by itself:
+Python's csv decides what quotes mean. But it does not tell an empty field from a quoted one, which an import needs in
+order to recognise NULL. So this module finds that out by itself:
 
     7,"Doe, Jane",,""    has the fields    '7', 'Doe, Jane', None, ''
+
+A quote inside a field that does not begin with one is data, as in `5" nail`. A record is bad if text follows a closing
+quote, because csv would drop those quotes, and may have joined several lines.
 
 Records are read one by one, or by `take` as a Pack, which holds the fields of many rows for one INSERT. Where there are
 no quotes, `take` only splits the lines, which is faster.
@@ -55,12 +58,13 @@ CSV = Separators(",")
 ASCII = Separators("\x1f", "\x1e", quote="")
 
 
-class OpenFields(list["Field"]):
-    """The fields of a last record that ends inside quotes."""
+class Misquoted(list["Field"]):
+    """The fields of a bad record, with its `text` as it is in the file, and the `problem` with its quotes."""
 
-    def __init__(self, fields: list[Field], line: int) -> None:
+    def __init__(self, fields: list[Field], text: str, problem: str) -> None:
         super().__init__(fields)
-        self.line = line  # in which the quotes were opened
+        self.text = text
+        self.problem = problem
 
 
 class DelimitedRecords(RecordsInLines):
@@ -75,7 +79,6 @@ class DelimitedRecords(RecordsInLines):
     def __init__(self, file: Readable, separators: Separators) -> None:
         super().__init__(file, separators.row.encode())
         self.has_nulls = False  # an empty field is None, unless it is quoted
-        self.merged: dict[int, int] = {}  # the first and the last line of each record with a stray quote
         self._separators = separators
         self._column = separators.column.encode()
         self._quote = separators.quote.encode()
@@ -83,7 +86,13 @@ class DelimitedRecords(RecordsInLines):
         self._record: list[str] = []  # the lines of the current record
         self._parts = 0  # unread parts of the last line, which carriage returns have divided (see _texts)
         self._is_over = False  # csv has asked for a line after the last one
-        self._beginnings = _opening_quotes(separators)  # a pattern that tells which fields are quoted
+        column, quote = re.escape(separators.column), re.escape(separators.quote or '"')
+        blanks = " *" if separators.has_blanks else ""
+        rest = f"[^{quote}]*(?:{quote}{quote}[^{quote}]*)*{quote}"  # of a quoted field
+        field = f"{blanks}(?:{quote}{rest}|(?!{blanks}{quote})[^{column}]*)"
+        self._well_quoted = re.compile(f"{field}(?:{column}{field})*").fullmatch
+        self._blanks_behind_quotes = re.compile(rf"((?:^|{column}){blanks}{quote}{rest})(?: +(?={column}|\Z))?").sub
+        self._opening_quotes = re.compile(f"{blanks}(?:({quote}){rest})?[^{column}]*{column}").findall  # of each field
         csv.field_size_limit(records.MAX_RECORD_BYTES)
         self._fields: Iterator[list[str]]
         if self._is_ascii:
@@ -103,35 +112,31 @@ class DelimitedRecords(RecordsInLines):
                     fields = [str(field).replace(_NUL, "\0") for field in fields]
             except (csv.Error, MemoryError) as error:
                 raise InterfaceError(f"line {line}: {_reason_of(error)}") from None
-            if self._is_over:  # csv reads beyond the last line only if a quote is still open
-                return line, OpenFields(fields, line + "".join(fields[:-1]).count("\n"))  # type: ignore[arg-type]
             # A blank line has no field, or a single one of blanks.
-            if self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
+            if self._is_over or self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
                 break
-        if len(self._record) > 1:
-            self._note_stray_quote(line)
-        if self.has_nulls and "" in fields:
-            fields = self._with_nulls(fields, "".join(self._record).rstrip("\r\n"))
-        if not fields:  # an empty line that is kept has one empty field
-            fields = [None if self.has_nulls else ""]
-        return line, fields
+        text = "".join(self._record).rstrip("\r\n")
+        if self._is_over:  # csv reads beyond the last line only if a quote is still open
+            opened = line + "".join(map(str, fields[:-1])).count("\n")
+            problem = f"the file ends inside quotes that begin in line {opened}"
+            return line, Misquoted(fields, text, f"{problem}, so this record includes the rest of the file")
+        if self._quote and self._separators.quote in text and not self._well_quoted(text):
+            return line, self._with_stray_quote(line, fields, text)
+        return line, self._with_nulls(fields or [""], text)
 
-    def _note_stray_quote(self, line: int) -> None:
-        """Add the current record, which spans lines, to `merged` if text follows one of its closing quotes.
-
-        `take` never accepts such a record, so only `__next__` needs this check.
-        """
-        try:
-            next(csv.reader(self._record, strict=True, **self._separators.options))
-        except csv.Error:
-            self.merged[line] = self._lines.number - 1
+    def _with_stray_quote(self, line: int, fields: list[Field], text: str) -> list[Field]:
+        """The fields of a record in which something follows a closing quote. Blanks there are dropped."""
+        trimmed = self._blanks_behind_quotes(r"\1", text)
+        if self._well_quoted(trimmed):
+            return self._with_nulls(list(next(csv.reader([trimmed], **self._separators.options))), trimmed)
+        problem = "text follows a closing quote"
+        if more := text.count("\n"):
+            problem += f", so a stray quote seems to join the lines {line} to {line + more}"
+        return Misquoted(fields, text, f"{problem} (a quote inside of quotes must be doubled)")
 
     def fields(self, record: Record) -> list[Field]:
-        if isinstance(record[1], OpenFields):
-            raise DataError(
-                f"the file ends inside quotes that begin in line {record[1].line}, so this record includes the rest "
-                "of the file"
-            )
+        if isinstance(record[1], Misquoted):
+            raise DataError(record[1].problem)
         return record[1]
 
     def _split(self) -> Iterator[list[str]]:
@@ -158,9 +163,11 @@ class DelimitedRecords(RecordsInLines):
     def _with_nulls(self, fields: list[Field], text: str) -> list[Field]:
         """Replace empty fields by None, unless they are quoted. `text` has the fields as they are in the file."""
         quote = self._separators.quote
+        if not (self.has_nulls and "" in fields):
+            return fields
         if not quote or quote * 2 not in text:
             return [field or None for field in fields]
-        quotes = self._beginnings.findall(text + self._separators.column)
+        quotes = self._opening_quotes(text + self._separators.column)
         return [field or ("" if opening else None) for field, opening in zip(fields, quotes, strict=True)]
 
     def take(self, most: int, width: int) -> Pack | None:
@@ -219,19 +226,6 @@ class DelimitedRecords(RecordsInLines):
             return line, fields[begin : begin + width]
 
         return Pack(fields, width, record)
-
-
-def _opening_quotes(separators: Separators) -> re.Pattern[str]:
-    """Return a pattern that finds the opening quote of each field, or "" if it has none.
-
-    Python's csv does not tell whether an empty field was quoted.
-    """
-    column, quote = re.escape(separators.column), re.escape(separators.quote)
-    quoted = "()"
-    if quote:
-        quoted = f"({quote})[^{quote}]*(?:{quote}{quote}[^{quote}]*)*{quote}"
-    blanks = " *" if separators.has_blanks else ""
-    return re.compile(f"{blanks}(?:{quoted})?[^{column}]*{column}")
 
 
 def _reason_of(error: csv.Error | MemoryError) -> str:

@@ -3,8 +3,8 @@ r"""Read text with backslash escapes, one record a line, as PostgreSQL's COPY an
 `\N` is NULL; `\t \n \r \\` are escapes; a separator or line end behind a backslash belongs to the field. Up to three
 octal digits are the code of a character. But MySQL writes a zero byte as `\0`, whatever digits follow.
 
-So `\012` is a line end for PostgreSQL, but a zero byte followed by 12 for MySQL. reading.py chooses MySQL's meaning if
-the first 256 KiB of the file have an escape that only MySQL writes.
+So `\012` is a line end for PostgreSQL, but a zero byte followed by 12 for MySQL. backslashes.py chooses MySQL's meaning
+if the file has an escape that only MySQL writes.
 """
 
 from __future__ import annotations

@@ -8,12 +8,15 @@ A record is an object or an array. A file may hold its records in three ways:
 
 ObjectConverter matches the keys to the columns. A nested value is stored as JSON text, with its numbers as they are
 written. For the columns id, tags and ok, {"ID": 7, "tags": ["a", 1.10]} becomes the row 7, '["a",1.10]', NULL.
+
+Python writes NaN and Infinity, which JSON lacks. NaN is NULL, as in SQLite. A record that has a key twice is bad.
 """
 
 from __future__ import annotations
 
 import re
 from codecs import getincrementaldecoder
+from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cache, reduce
 from itertools import chain
@@ -28,8 +31,7 @@ from ....shell_command import shell_command
 from ....sqltext.quoting import fold
 from ....wire.values import Value
 from ....wording import counted
-from .records import MAX_RECORD_BYTES, Record, Records, RecordsInLines, text_of
-from .text import DecodedText
+from .records import MAX_RECORD_BYTES, Readable, Record, Records, RecordsInLines, text_of
 
 _READ_BYTES = 1 << 18
 _BLANKS = " \t\r\n"
@@ -55,10 +57,10 @@ class JsonValues(Records):
     a key of a single object, `listener` is told; `key` chooses among several such keys. Raises InterfaceError.
     """
 
-    def __init__(self, text: DecodedText, columns: set[str], listener: Listener, key: str = "") -> None:
+    def __init__(self, text: Readable, columns: set[str], listener: Listener, key: str = "") -> None:
         self._text = text
         self._decode = getincrementaldecoder("utf-8")().decode
-        self._parse = _decoder().raw_decode
+        self._parse = JSONDecoder().raw_decode  # for finding the records; it accepts repeated keys
         self._buffer = ""
         self._offset = 0  # in the buffer
         self._line = 1  # of that offset in the file
@@ -99,8 +101,10 @@ class JsonValues(Records):
 
     def _read_record(self) -> Record:
         line = self._line
-        value, text = self._read_value()
-        return line, _with_digits(value, text)
+        try:
+            return line, _with_digits(*self._read_value(_decoder().raw_decode))
+        except _RepeatedKey:  # the record stays a text, so it fails again when it is converted
+            return line, self._read_value(self._parse)[1]
 
     def _enter(self, columns: set[str], listener: Listener, wanted: str) -> Iterator[Record]:
         """Return the records of a file that begins with an object.
@@ -109,9 +113,9 @@ class JsonValues(Records):
         itself the first record.
         """
         line = self._line
-        value, text = self._read_value()
+        value, text = self._read_value(self._parse)
         if self._next_character() or not (path := _path_to_records(value, columns, listener, wanted)):
-            return chain([(line, _with_digits(value, text))], self._values())
+            return chain([(line, text)], self._values())
         # Read the object once more, so that each record gets its own line and text.
         self._buffer, self._offset, self._line = text, 0, line
         for key in path:
@@ -151,11 +155,11 @@ class JsonValues(Records):
             if self._offset == len(self._buffer) and not self._read_more():
                 return ""
 
-    def _read_value(self) -> tuple[object, str]:
+    def _read_value(self, parse: Callable[[str, int], tuple[Any, int]]) -> tuple[object, str]:
         """The next object or array, and its text."""
         while True:
             try:
-                value, end = self._parse(self._buffer, self._offset)
+                value, end = parse(self._buffer, self._offset)
             except ValueError as error:
                 error_offset = getattr(error, "pos", 0)
                 # The value may only be incomplete, because the buffer ends in the middle of it.
@@ -339,12 +343,21 @@ def _with_digits(value: Any, text: str) -> Any:
 
 @cache
 def _decoder(number: type[Digits] | None = None) -> JSONDecoder:
-    """Python's JSON decoder without NaN and Infinity, which JSON does not have. `number` makes the numbers."""
-    return JSONDecoder(parse_constant=_refuse, parse_float=number, parse_int=number)
+    """Python's JSON decoder, for which `number` makes the numbers. It raises _RepeatedKey."""
+    constants = {"NaN": None, "Infinity": Digits("9e999"), "-Infinity": Digits("-9e999")}
+    return JSONDecoder(object_pairs_hook=_object, parse_constant=constants.get, parse_float=number, parse_int=number)
 
 
-def _refuse(constant: str) -> object:
-    raise ValueError(f"{constant} is not a JSON value")
+class _RepeatedKey(DataError):
+    """An object has a key twice, so one of the values would be lost."""
+
+
+def _object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    value = dict(pairs)
+    if len(value) < len(pairs):
+        [(key, _)] = Counter(key for key, _ in pairs).most_common(1)
+        raise _RepeatedKey(f"the key {key!r} is there more than once")
+    return value
 
 
 def _reason_of(error: ValueError | RecursionError) -> str:

@@ -1,12 +1,12 @@
 """Import files as `.import` does in sqlite3, so that scripts for sqlite3 get the same rows and messages.
 
 Unlike `dqshell import` (see run.py), this detects nothing: the separators come from the output mode or an option. All
-fields are text. A record of the wrong length is padded with NULL or cut, with a warning, and a row that cannot be
-inserted is left out. A missing table is created from the first record.
+fields are text. A short record is padded with NULL, with a warning, and a row that cannot be inserted is left out. A
+missing table is created from the first record.
 
-There are two differences from sqlite3. Quotes in wrong places are read as Python's csv reads them. And the rows are
-committed in batches, unless a transaction is open, because one transaction for everything would block all other
-writers.
+There are three differences from sqlite3. A record that would lose something, because it has too many fields or a stray
+quote, is left out as well. The apostrophe that an export puts before a formula is taken off. And the rows are committed
+in batches, unless a transaction is open, because one transaction for everything would block all other writers.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from typing import Any
 
 from ....driver import Session
 from ....driver.bulk.batch import RejectedRow
-from ....driver.bulk.pack import JoinedPack, Pack
+from ....driver.bulk.pack import JoinedPack
 from ....driver.quirks.typed_values import needs_fitting
-from ....errors import Error, InterfaceError, Interrupted
+from ....errors import DataError, Error, InterfaceError, Interrupted
 from ....errors.classes import Cancelled, interrupted_behind
 from ....errors.facts import Partial
 from ....output.console import Console
@@ -28,13 +28,15 @@ from ....sqltext.quoting import quoted
 from ....system.compression import ending_of, is_compressed
 from ....wire.values import Value
 from ....wording import counted
-from .delimited import ASCII, CSV, DelimitedRecords, Field, OpenFields, Separators
+from ..formula_marks import unmarked
+from .delimited import ASCII, CSV, DelimitedRecords, Field, Separators
+from .form import FileForm
 from .loading import AnyError, FileLoader
-from .reading import JSON_RECORDS
 from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
-from .table import TargetTable, check_column_count, column_names, create_table
+from .survey import JSON_RECORDS
+from .table import Column, TargetTable, check_column_count, column_names, create_table
 
 
 def end_rows_with_newline(settings: Settings) -> None:
@@ -114,10 +116,14 @@ class DotImport:
         self._warn_of_format(source.beginning(), columns)
         if columns is None:
             _, header = next(records, (0, None))
+            if header and source.has_marks:
+                header = [unmarked(name or "") for name in header]
             columns = self._create(header)
         if columns:
             kinds = dict(self._table.ordinary_columns() or ())
-            self._load(_TextRowMaker(records, [(name, kinds.get(name, "")) for name in columns], self._warn), source)
+            # sqlite3 inserts texts into every column. So do we, unless the declared type would make servers crash.
+            as_texts = [Column(name, kinds[name] if needs_fitting(kinds.get(name, "")) else "TEXT") for name in columns]
+            self._load(_TextRowMaker(records, as_texts, source.has_marks, self._warn), source)
 
     def _warn_of_format(self, head: bytes, columns: list[str] | None) -> None:
         """Warn of a file whose records will not become rows. `columns` are those of the table, if it exists."""
@@ -246,41 +252,28 @@ class _RecordsWithOtherEnd(DelimitedRecords):
 
 
 class _TextRowMaker(RowMaker):
-    """Makes rows as sqlite3 does: records are padded or cut to the table's width, and texts end at a NUL."""
+    """Makes rows as sqlite3 does: records are padded to the table's width, and texts end at a NUL."""
 
     def __init__(
-        self, records: Records, columns: Sequence[tuple[str, str]], warn: Callable[[int, str], object]
+        self, records: Records, columns: Sequence[Column], has_marks: bool, warn: Callable[[int, str], object]
     ) -> None:
-        # sqlite3 inserts texts into every column. So do we, except where the declared type would make servers crash.
-        kinds = [(name, kind if needs_fitting(kind) else "TEXT") for name, kind in columns]
-        super().__init__(records, kinds, "csv", null=None)
+        super().__init__(records, columns, FileForm("csv"), has_marks=has_marks)
         self._warn = warn
         self._line = 0  # of the last record
 
     def _fields(self, record: Record) -> Sequence[str | None]:
-        line, fields = record
-        width = self.width
-        if line > self._line:  # a record may be converted twice, but is warned about only once
-            self._line = line
-            if isinstance(fields, OpenFields):
-                self._warn(fields.line, 'unterminated "-quoted field')
-            if last := self.records.merged.get(line):
-                self._warn(line, f"lines {line} to {last} are read as one record, probably because of a stray quote")
-            if len(fields) != width:
-                rest = "extras ignored"
-                if len(fields) < width:
-                    rest = "filling the rest with NULL"
-                self._warn(line, f"expected {width} columns but found {len(fields)} - {rest}")
-        return [*fields, *[None] * width][:width]  # padded with NULL, or cut
+        line, fields, width = record[0], self.records.fields(record), self.width
+        if len(fields) != width:
+            problem = f"expected {width} columns but found {len(fields)}"
+            if any(fields[width:]):
+                raise DataError(problem)
+            if line > self._line:  # a record may be converted twice, but is warned about only once
+                self._line = line
+                self._warn(line, f"{problem} - {'extras ignored' if fields[width:] else 'filling the rest with NULL'}")
+        return [*fields, *[None] * width][:width]
 
-    def _pack(self, taken: Pack) -> Pack:
-        """Keep the fields as they are in the file, unless a column needs a conversion, or a text has a NUL.
+    def _needs_conversion(self, joined: JoinedPack) -> bool:
+        return b"\0" in joined.data or super()._needs_conversion(joined)
 
-        A Pack holds the values of many rows. A JoinedPack holds them as the bytes of the file, in `data`.
-        """
-        if isinstance(taken, JoinedPack) and not self._converters and b"\0" not in taken.data:
-            return taken
-        return Pack(self._values(taken.values), self.width, taken.origin)  # type: ignore[arg-type]  # texts
-
-    def _values(self, fields: Sequence[str | None]) -> Sequence[Value]:
-        return self._apply_converters([field and field.partition("\0")[0] for field in fields])
+    def _values(self, fields: Sequence[Any]) -> Sequence[Value]:
+        return super()._values([field and field.partition("\0")[0] for field in fields])

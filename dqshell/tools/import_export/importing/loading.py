@@ -37,14 +37,13 @@ from ....sqltext.quoting import fold, quoted
 from ....system.decoding import WrongEncoding
 from ....wording import counted, plural
 from .application import restart_warning
-from .delimited import OpenFields
-from .index_pages import IndexPages
+from .batch_sizes import BatchSizes
+from .delimited import Misquoted
 from .json_records import UnknownKeys
 from .orphans import has_orphan
 from .records import Record
-from .rows import Chunk, RowMaker
+from .rows import Chunk, NoNumber, RowMaker
 from .source import ImportSource
-from .stray_records import StrayRecords
 from .table import MAX_COLUMNS, TargetTable
 
 AnyError = TypeVar("AnyError", bound=Error)
@@ -81,7 +80,6 @@ class FileLoader:
         self._skipped_at_first = skipped  # by --skip; any further skipped record is the header
         self.read = 0  # records so far
         self.last_line = 0  # the line of the last of them
-        self.stray_records = StrayRecords()
         self.bulk: Bulk | None = None
         # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
         self.added: Callable[[str], object] | None = None
@@ -121,16 +119,18 @@ class FileLoader:
         self.skipped += 1
 
     def run(
-        self, rows: RowMaker, source: ImportSource, console: Console, batch: int = MAX_BATCH_ROWS, **bulk_options: Any
+        self, rows: RowMaker, source: ImportSource, console: Console, batch: int | None = None, **bulk_options: Any
     ) -> None:
         """Load all records.
 
         Raises Error; `bulk` says how far the load came, and `done` where to resume.
 
-        `batch` is the number of rows in a batch. `source.total` is the size of the file in bytes, and `source.size` and
-        `chunk.size` are offsets: how far the file has been read.
+        `batch` is the user's limit for the rows of a batch. `source.total` is the size of the file in bytes, and
+        `source.size` and `chunk.size` are offsets: how far the file has been read.
         """
         table = self._table
+        sizes = BatchSizes(table, batch, self.updates)
+        batch = batch or MAX_BATCH_ROWS
         chunks = ReadAhead(rows.take, most_rows(rows.width), batch, source)
         make_bulk = partial(
             Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
@@ -151,12 +151,10 @@ class FileLoader:
 
         progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
-        load, index_pages = table.session.load, IndexPages(table, self.updates)
         try:
-            with load.running(source.total - source.size):
+            with table.session.load.running(source.total - source.size):
                 for chunk in chunks:
-                    if size := index_pages.size_for(chunk.count):
-                        load.add(size)  # counts towards the size above which a load gets a warning
+                    sizes.adjust(self.bulk, chunk.count)
                     self._add(chunk, rows, widen)
                     progress.update(chunk.size, self.read - self.skipped)
                 self._has_read_all = True
@@ -168,7 +166,6 @@ class FileLoader:
 
     def _add(self, chunk: Chunk, rows: RowMaker, widen: Widen) -> None:
         assert self.bulk is not None
-        self.stray_records.see(chunk)
         if chunk.pack is None or chunk.pack.width != rows.width:  # it was read before a column was added
             self._add_one_by_one(map(chunk.record, range(chunk.count)), rows, widen)
         else:
@@ -207,9 +204,13 @@ class FileLoader:
                 are_possible = rows.width + len(names) <= MAX_COLUMNS and "\0" not in "".join(names)
                 if self.added is None or not are_possible:
                     return error
+                widen(names)
+            except NoNumber as error:
+                if error.column.own_texts is not None:
+                    return error
+                error.column.own_texts = self._table.texts_in(error.column.name)
             except DataError as error:
                 return error
-            widen(names)
 
     def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, widen: Widen) -> None:
         """Add records of which some are bad, or need more columns.
@@ -391,10 +392,10 @@ class FileLoader:
 
 
 def _may_span_lines(record: Record) -> bool:
-    """Whether a record ends inside quotes, or has a line break in its text or in one of its fields."""
-    texts = record[1] if isinstance(record[1], list) else [record[1]]
-    has_break = any(isinstance(text, str) and ("\n" in text or "\r" in text) for text in texts)
-    return has_break or isinstance(texts, OpenFields)
+    """Whether a record has a line break in its text or in one of its fields."""
+    content = record[1].text if isinstance(record[1], Misquoted) else record[1]
+    texts = content if isinstance(content, list) else [content]
+    return any(isinstance(text, str) and ("\n" in text or "\r" in text) for text in texts)
 
 
 class ReadAhead:

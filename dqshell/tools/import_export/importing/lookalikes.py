@@ -3,20 +3,16 @@ r"""Find the second value that a field may stand for, so that `import --on-confl
 `export` writes some different values alike: the blob x'41' and the text '\x41', or in csv the number 1 and the text
 '1'. An import must choose one of the two. The other is the field's lookalike. Most fields have none.
 
-Suppose that a column without a type holds the number 1, and its table is exported and imported again. The field becomes
-the text '1', which would overwrite the number, or as a key would find no row. So the lookalike 1 is sent beside the
-value. A row that has the lookalike is found by it, and keeps it. conflicts.py builds that SQL, with the functions at
-the end of this module.
-
-`export` never writes a number as 2.50. That field still has the lookalike 2.5, so that it can replace a number. But it
-has none in a key column, so it does not find the row with the key 2.5.
+Suppose that a column without a type holds numbers and the text '1', and its table is exported and imported again. That
+field becomes the number 1, which would overwrite the text, or as a key would find no row. So the lookalike '1' is sent
+beside the value. A row that has the lookalike is found by it, and keeps it. conflicts.py builds that SQL,
+with the functions at the end of this module.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping, Sequence
-from math import isfinite
+from collections.abc import Mapping, Sequence
 
 from ....driver.bulk.pack import JoinedPack, Pack
 from ....render.values import MIN_ROUNDED_INTEGER, real_text
@@ -24,8 +20,7 @@ from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
 from ....wire.values import Value
 from ..column_kinds import converts_nothing, is_for_numbers
-from .dialect import FileForm
-from .table import is_quantity
+from .form import FileForm
 
 _HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch
@@ -41,15 +36,14 @@ def is_hex_blob(value: Value) -> bool:
 class Lookalikes:
     """Finds the lookalikes of the fields for columns of these declared types.
 
-    `null` is the text that means NULL, and `keys` has the places of the columns by which a record finds its row.
+    `null` is the text that means NULL.
 
     A "place" is the position of a column, and `kinds` has the declared types. A Pack holds the values of many rows in
     one flat list, so `[place :: width]` is one column.
     """
 
-    def __init__(self, kinds: Sequence[str], form: FileForm, null: str | None, keys: Collection[int]) -> None:
+    def __init__(self, kinds: Sequence[str], form: FileForm, null: str | None) -> None:
         self._width = len(kinds)
-        self._keys = keys
         self._form = form
         self._null = null
         self._untyped = {place for place, kind in enumerate(kinds) if converts_nothing(kind)}
@@ -84,6 +78,7 @@ class Lookalikes:
         \x41        a blob       the text
         \x41        a text       the blob
         1           a text       the number 1, in a column without a type
+        1           a number     the text, in such a column
         empty       NULL         the empty text, in a file like that of `-f list`, which writes both alike
         """
         form = self._form
@@ -101,15 +96,15 @@ class Lookalikes:
         if is_hex_blob(field):
             return bytes.fromhex(field[2:])
         if place in self._untyped and not form.is_json:
-            return self._number(field, place)
+            return self._number(field)
         return None
 
-    def _number(self, text: str, place: int) -> int | float | None:
+    def _number(self, text: str) -> int | float | None:
         """The number that a text in a column without a type may stand for; None if there is none."""
         number = _number_written_as(text)
         if not self._form.has_only_texts:  # a spreadsheet gets a text only for a number that it cannot hold
             return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
-        return _quantity(text) if number is None and place not in self._keys else number
+        return number
 
 
 def _number_written_as(text: str) -> int | float | None:
@@ -118,13 +113,6 @@ def _number_written_as(text: str) -> int | float | None:
     if _NUMBER(text) and real_text(float(text)) == text:
         return float(text)
     return None
-
-
-def _quantity(text: str) -> int | float | None:
-    """The number of a text such as 2.50 or 1e3. A code such as 007 has none, because it would lose digits."""
-    if not is_quantity(text) or not isfinite(float(text)):
-        return None
-    return float(text) if any(mark in text for mark in ".eE") else int(text)
 
 
 def _bare(column: str) -> str:
@@ -137,16 +125,6 @@ def are_same(values: Mapping[str, str]) -> str:
     columns = {quoted(name): value for name, value in values.items()}
     same = [f"{_bare(old)} IS {value} AND typeof({old}) = typeof({value})" for old, value in columns.items()]
     return f"({joined(' AND ', same)})"
-
-
-def is_number_text(value: str) -> str:
-    """The SQL for whether a value is a text that spells a number, perhaps with commas.
-
-    To compare a text with the CAST, SQLite converts it to a number only if it is one as a whole. So '12' is equal to
-    its CAST, and '12x' is not.
-    """
-    digits = f"replace({value}, ',', '')"
-    return f"(typeof({value}) = 'text' AND {digits} = CAST({digits} AS NUMERIC))"
 
 
 def is_garbled_to(old: str, value: str, form: FileForm) -> str:

@@ -9,13 +9,13 @@ import os
 import re
 from collections.abc import Sequence
 
-from ....driver.bulk.insert import MAX_BATCH_ROWS
 from ....errors import InterfaceError
-from .dialect import FileForm
-from .reading import form_of
+from .form import FileForm, form_of
 
 DETECTED = "detected"
-_TYPE = re.compile(r"(?is) *(?:(.+?) *= *)??(detected|text|numeric) *(?:,|$)")  # a name may have commas
+_TYPE = re.compile(
+    r"(?is) *(?:(.+?) *= *)??(detected|text|numeric|decimal-point|decimal-comma) *(?:,|$)"
+)  # a name may have commas
 
 
 def _read_types(options: Sequence[str]) -> dict[str, str]:
@@ -24,7 +24,7 @@ def _read_types(options: Sequence[str]) -> dict[str, str]:
     for option in options:
         if not option or _TYPE.sub("", option):
             raise InterfaceError(
-                f"--types: expected detected, text or numeric, not {option!r}",
+                f"--types: expected detected, text, numeric, decimal-point or decimal-comma, not {option!r}",
                 advice="For single columns, write `--types price=numeric,postcode=text`.",
             )
         types.update((name, kind.lower()) for name, kind in _TYPE.findall(option))
@@ -44,7 +44,7 @@ class ImportPlan:
         header: bool = False,
         skip: int = 0,
         null: str | None = None,
-        batch: int = MAX_BATCH_ROWS,
+        batch: int | None = None,
         stops: bool = True,
         reject: str = "",
         types: Sequence[str] = (),
@@ -58,10 +58,10 @@ class ImportPlan:
         self.skip = skip  # records to skip after the header
         self.null = null  # the text that means NULL
         self.form.has_nulls = null is None
-        self.batch = batch  # rows that are committed together
+        self.batch = batch  # the most rows that are committed together; by default, batch_sizes.py decides
         self.stops = stops  # a bad record ends the import
         self.reject = reject  # a file for bad records; with `skip`, they are appended to it
-        self.named_types = _read_types(types)  # for a new table, by column: text, numeric or detected
+        self.named_types = _read_types(types)  # by column (see column_types.py)
         self.types = self.named_types.pop("")  # the type of all other columns, if the file has no types
         self.on_conflict = on_conflict  # update or ignore; without it, a duplicate is a bad record
         self.updates = on_conflict == "update"

@@ -1,7 +1,7 @@
 """Read a file as records: what the readers of all formats have in common.
 
 A record is the part of an imported file that becomes one row, together with the number of its line for messages. In
-csv, the third line `7,Ada` is the record (3, ["7", "Ada"]). Each format has a subclass of Records, which reading.py
+csv, the third line `7,Ada` is the record (3, ["7", "Ada"]). Each format has a subclass of Records, which survey.py
 chooses and rows.py reads from.
 
 Text is read in large blocks. Its lines are taken one by one, or many at once as a Pack (the values for one INSERT),
@@ -11,7 +11,10 @@ which is faster.
 from __future__ import annotations
 
 from codecs import BOM_UTF8
-from collections.abc import Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import islice
 from typing import Any, Protocol
 
 from ....driver.bulk.pack import Pack
@@ -27,6 +30,7 @@ class Readable(Protocol):
 
 
 _READ_BYTES = 1 << 18
+_RECORDS_AT_ONCE = 1000
 MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
 
 
@@ -34,7 +38,6 @@ class Records:
     """Iterates over the records of a file. Skips blank lines, unless it `keeps_empty`."""
 
     keeps_empty = False
-    merged: Mapping[int, int] = {}  # the first and the last line of each record in which a stray quote joins lines
 
     def __iter__(self) -> Iterator[Record]:
         return self
@@ -79,7 +82,6 @@ class BehindMargin(Records):
     def __init__(self, records: Records, margin: int) -> None:
         self._records = records
         self._margin = margin
-        self.merged = records.merged
 
     def __next__(self) -> Record:
         return next(self._records)
@@ -97,6 +99,36 @@ class BehindMargin(Records):
         return self._records.at_hand()
 
 
+def fields_in_bulk(records: Records, width: int) -> Iterator[Sequence[Any]]:
+    """Yield the fields of many records at a time, in one flat list. Bad records are left out."""
+    while True:
+        if taken := records.take(_RECORDS_AT_ONCE, width):
+            yield taken.values
+            continue
+        batch = list(islice(records, _RECORDS_AT_ONCE))
+        if not batch:
+            return
+        flat: list[Any] = []
+        for record in batch:
+            with suppress(DataError):
+                fields = records.fields(record)
+                if len(fields) >= width and not any(fields[width:]):
+                    flat += fields[:width]
+        yield flat
+
+
+def count_misfits(records: Records) -> int:
+    """How many records are bad, or have another number of fields than most have."""
+    widths: Counter[int] = Counter()
+    misfits = 0
+    for record in records:
+        try:
+            widths[len(records.fields(record))] += 1
+        except DataError:
+            misfits += 1
+    return misfits + widths.total() - max(widths.values(), default=0)
+
+
 class LineReader:
     """Iterates over the lines of a file. Each comes without its separator, and with whether it had one.
 
@@ -105,7 +137,7 @@ class LineReader:
 
     def __init__(self, file: Readable, separator: bytes) -> None:
         self.number = 1  # of the next line
-        self._blocks = _blocks(file, separator)
+        self._blocks = blocks(file, separator)
         self._separator = separator
         self._lines: list[bytes] = []
         self._next = 0  # the index of the next line in `_lines`
@@ -155,7 +187,7 @@ class LineReader:
         return True
 
 
-def _blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
+def blocks(file: Readable, separator: bytes) -> Iterator[tuple[bytes, bool]]:
     """The file in pieces of whole lines. Each comes without its last separator, and with whether there was one."""
     parts: list[bytes] = []  # of an incomplete line
     size = 0

@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from functools import partial
 from json import dumps
 from typing import BinaryIO
 
 from ....driver.bulk.batch import RejectedRow
 from ....errors import Error, InterfaceError
 from ....errors.classes import reason_of
+from .delimited import Misquoted
 from .json_records import json_text
 
 
@@ -35,7 +37,7 @@ class RejectFile:
             return
         try:
             # Without a buffer, a failure shows at the record that it concerns.
-            self._file = open(self._path, self._mode, 0)  # type: ignore[assignment]
+            self._file = open(self._path, self._mode, 0, opener=partial(os.open, mode=0o600))  # type: ignore[assignment]
         except OSError as error:
             raise InterfaceError(f"cannot write {self._path}: {reason_of(error)}") from None
 
@@ -49,6 +51,8 @@ class RejectFile:
         if self._file is None or self.first_missing:
             return
         line, content = rejected.origin
+        if isinstance(content, Misquoted):  # its fields have lost their quotes
+            content = content.text
         text = json_text({"line": line, "reason": rejected.error.message, "record": content}, dumps).encode() + b"\n"
         size = os.fstat(self._file.fileno()).st_size
         try:

@@ -6,7 +6,7 @@
     3.0                  3
     a date               '2027-01-31', or with its time '2027-01-31 08:30:00'
     a duration           '26:03:00'
-    a formula            its stored result; without one, the file is refused
+    a formula            its stored result; if it was never calculated, the file is refused
 
 Blank columns left of the table, its margin, are left out, and so are blank rows. That is not done in a file that
 `dqshell export` has written (`is_ours`), where blank cells are NULLs.
@@ -19,7 +19,7 @@ import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime, time, timedelta
 from functools import partial
-from itertools import chain, islice
+from itertools import chain, dropwhile, islice
 from typing import IO, Any
 from zipfile import BadZipFile, ZipFile, is_zipfile
 
@@ -30,7 +30,7 @@ from ....system.atomic_file import MachineError
 from ....system.interrupts import raise_if_interrupted
 from ....wire.values import Value
 from ....wording import counted
-from .dialect import FileForm, check_header
+from .form import FileForm
 from .records import Record, Records
 from .source import ImportSource
 from .strict_sheet import is_strict, translate
@@ -43,20 +43,26 @@ _GET_IT = (
 _MAX_TEXTS_BYTES = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MAX_SHEET_BYTES = 1 << 30
 _SLOW_SHEET_BYTES = 1 << 26  # bytes that take several seconds
-_SAMPLE_ROWS = 20  # at the beginning of a sheet, in which a header or values are looked for
+_SAMPLE_ROWS = 200  # at the beginning of a sheet, in which a header or values are looked for
+_BOOK = "xl/workbook.xml"
 _PROPERTIES = "docProps/app.xml"
 _PIECE_BYTES = 1 << 20
 _MAX_FORMULA_CELL_BYTES = 1 << 14
 # A cell with a formula <f>, but without a value <v>. An empty text (t="str") is a result, too.
-_NO_RESULT = re.compile(
-    rb'<(?:\w+:)?c (?![^>]*t="str")(?:[^>]* )?r="(\w+)"[^>]*><(?:\w+:)?f(?:[^>]*/>|[^>]*>[^<]*</[^>]*>)'
-    rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v></[^>]*>)?</"
-)
+_FORMULA = rb'<(?:\w+:)?c (?![^>]*t="str")(?:[^>]* )?r="(\w+)"[^>]*><(?:\w+:)?f(?:[^>]*/>|[^>]*>[^<]*</[^>]*>)'
+_NO_RESULT = re.compile(_FORMULA + rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v></[^>]*>)?</")
+# XlsxWriter, which pandas uses, gives each formula the result 0, and asks the reader to calculate the workbook.
+_NO_RESULT_OR_ZERO = re.compile(_FORMULA + rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v>0?</[^>]*>)?</")
+_UNCALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
 _ESCAPE = re.compile("_x([0-9A-Fa-f]{4})_")  # of characters that XML cannot contain, and of texts that look like it
 
 
-def is_workbook(path: str) -> bool:
-    """Whether the file is such a spreadsheet, regardless of its name."""
+def is_sheet(source: ImportSource, form: FileForm) -> bool:
+    """Whether the file is to be read as a spreadsheet, and not as text."""
+    return form.format == "xlsx" or (form.is_guessed and _is_workbook(source.path))
+
+
+def _is_workbook(path: str) -> bool:
     try:
         with open(path, "rb") as file:
             if file.read(4) != b"PK\x03\x04":
@@ -65,7 +71,7 @@ def is_workbook(path: str) -> bool:
         return False
     try:
         with ZipFile(path) as archive:
-            return "xl/workbook.xml" in archive.namelist()
+            return _BOOK in archive.namelist()
     except (BadZipFile, OSError):
         return False
 
@@ -77,17 +83,16 @@ class SheetRecords(Records):
     is skipped, and the user is told if it lies between rows with values.
 
     `form` says which sheet to read, and how many rows to skip at its top. `width` is the number of columns that the
-    import expects, or 0 if that is unknown. With `names_columns`, the first record is a header. Raises InterfaceError.
+    import expects, or 0 if that is unknown. `first` has the first records. Raises InterfaceError.
     """
 
-    def __init__(
-        self, source: ImportSource, form: FileForm, width: int, names_columns: bool, listener: Listener
-    ) -> None:
+    def __init__(self, source: ImportSource, form: FileForm, width: int, listener: Listener) -> None:
         records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, listener), source.name)
-        first = list(islice(records, _SAMPLE_ROWS))
-        if names_columns:
-            check_header(first, form, listener)
-        self._records = chain(first, records)
+        self.first = list(islice(records, _SAMPLE_ROWS))
+        self._records: Iterator[Record] = chain(self.first, records)
+
+    def drop_above(self, row: int) -> None:
+        self._records = dropwhile(lambda record: record[0] < row, self._records)
 
     def __next__(self) -> Record:
         return next(self._records)
@@ -135,7 +140,7 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
     # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
     warnings.filterwarnings("ignore", module="openpyxl")
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
-    size, is_ours = _inspect_archive(source.path)
+    size, is_ours, is_calculated = _inspect_archive(source.path)
     if size > _SLOW_SHEET_BYTES:
         listener.notice(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
     book = _open_workbook(source)
@@ -145,7 +150,7 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
         raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     sheet = _chosen_sheet(book.worksheets, name, listener)
     with sheet._get_source() as part:
-        _check_formulas(part)
+        _check_formulas(part, _NO_RESULT if is_calculated else _NO_RESULT_OR_ZERO)
     sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
     read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
     margin = 0 if is_ours else _margin(read_rows(), width)  # our exports have none, but may begin with NULLs
@@ -257,8 +262,8 @@ def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, listen
         listener.caveat(f"the import has skipped {counted(skipped, 'blank row')} of the sheet")
 
 
-def _inspect_archive(path: str) -> tuple[int, bool]:
-    """Return the size of the largest part when unpacked, and whether we wrote the file.
+def _inspect_archive(path: str) -> tuple[int, bool, bool]:
+    """Return the size of the largest part when unpacked, whether we wrote the file, and whether it was calculated.
 
     Raises InterfaceError if a part is too large.
     """
@@ -275,16 +280,17 @@ def _inspect_archive(path: str) -> tuple[int, bool]:
                 )
             largest = max(largest, part.file_size)
         is_ours = _PROPERTIES in archive.namelist() and OUR_SHEET.encode() in archive.read(_PROPERTIES)
-    return largest, is_ours
+        is_calculated = _BOOK not in archive.namelist() or not _UNCALCULATED.search(archive.read(_BOOK))
+    return largest, is_ours, is_calculated
 
 
-def _check_formulas(part: IO[bytes]) -> None:
+def _check_formulas(part: IO[bytes], no_result: re.Pattern[bytes]) -> None:
     """Raises InterfaceError if a formula has no result, since the program that wrote it does not calculate."""
     text = b""
     while piece := part.read(_PIECE_BYTES):
         raise_if_interrupted()
         text = text[-_MAX_FORMULA_CELL_BYTES:] + piece  # overlap, because a cell may span two pieces
-        if match := _NO_RESULT.search(text):
+        if match := no_result.search(text):
             raise InterfaceError(
                 f"the formula in cell {match[1].decode()} has no result",
                 advice="Open the file in a spreadsheet program, so that the formula is calculated. Then save the "

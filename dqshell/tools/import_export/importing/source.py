@@ -1,14 +1,15 @@
 """Open the source of an import: a file, standard input, or a command.
 
 This is the first stage of every import. It yields raw bytes, which text.py unpacks and decodes, and counts them for the
-progress line. Only a regular file has a `path`, by which it can be read a second time, as spreadsheets, zip archives
-and the detection of column types need. A source that ends too early is an error: a file that became shorter, or a
-command that failed.
+progress line. Only a regular file has a `path`, by which it can be read a second time, as spreadsheets and zip archives
+need. A source that ends too early is an error: a file that became shorter, or a command that failed.
 """
 
 from __future__ import annotations
 
 import os
+import select
+from contextlib import suppress
 from io import BufferedReader, FileIO
 from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
@@ -16,12 +17,15 @@ from typing import BinaryIO
 
 from ....errors import Error, InterfaceError
 from ....errors.classes import reason_of
-from ....output.progress import size_of
+from ....output.console import Console
+from ....output.progress import ProgressLine, size_of
 from ....system.atomic_file import close, scratch_directory, scratch_space
 from ....system.environment import InputFile
 from ....system.interrupts import raise_if_interrupted, wait_for_end
 
 _BEGINNING_BYTES = 1000
+_PIECE_BYTES = 1 << 18
+_PAUSE_SECONDS = 0.2
 
 
 class ImportSource:
@@ -36,6 +40,7 @@ class ImportSource:
         self.size = 0  # bytes that were read so far
         self.is_ahead = False  # True while the caller reads ahead; `read` then leaves interrupts to the caller
         self.total = size_of(file)  # the bytes of the whole file; 0 if unknown
+        self.has_marks = self.total > 0  # an export marks formulas only in a regular file (see formula_marks.py)
         self._start = file.tell() if self.total else 0  # not 0 if another program has read a part of stdin
         self._file = file
         self._again: BinaryIO | None = None  # the file that `again` or `replacement` has opened
@@ -72,6 +77,32 @@ class ImportSource:
                 f"the command whose output was imported ended with exit code {self._process.returncode}, so the "
                 "imported data may be incomplete. Check the table"
             )
+
+    def keep(self, console: Console) -> None:
+        """Copy a pipe into a temporary file, from which it is read instead. Raises InterfaceError and MachineError."""
+        progress = ProgressLine(console, self.name.rpartition("/")[2], "bytes")
+        with scratch_space():
+            copy = TemporaryFile(dir=scratch_directory())  # noqa: SIM115, because `__exit__` closes it
+            try:
+                while piece := self.read(_PIECE_BYTES):
+                    copy.write(piece)
+                    progress.update(self.size, self.size)
+                copy.seek(0)
+            except BaseException:
+                close(copy)
+                raise
+            finally:
+                progress.finish()
+        self._file.close()
+        self._file, self.total, self.size = copy, self.size, 0
+        if self._process is not None and wait_for_end(self._process):
+            raise Error(f"the command has ended with exit code {self._process.returncode}, so nothing was imported")
+
+    def pauses(self) -> bool:
+        """Whether a pipe has nothing more to read for a moment."""
+        with suppress(OSError, ValueError):  # it has no descriptor
+            return not select.select([self._file], [], [], _PAUSE_SECONDS)[0]
+        return False
 
     def beginning(self) -> bytes:
         """The first bytes of a file, which tell its kind; none of a pipe. `read` still returns them."""

@@ -1,51 +1,49 @@
-"""Describe the table that an import writes to, and design a new one for a file if there is none.
-
-TargetTable reads what an import must know from the schema. For a new table, `column_names` makes names from the header,
-and `column_types` chooses the types. A column gets a numeric type only if each value would read back exactly as the
-file has it:
-
-    7, -12          INTEGER
-    1.5, 2.0        REAL
-    1, 1.5          NUMERIC
-    12.50, 3.25     TEXT, because 12.50 would become 12.5. It is a quantity: only its notation would change
-    01234, 10115    TEXT, because 01234 would become 1234. It is a code: it would lose digits
-
-A value that makes a column of numbers TEXT is an obstacle. columns.py names it to the user, and suggests a numeric type
-if it is a quantity.
-"""
+"""Describe the table that an import writes to, and name the columns of a new one."""
 
 from __future__ import annotations
 
-import re
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
 from functools import cached_property, partial
-from itertools import islice
-from math import isfinite
-from typing import NamedTuple
 
 from ....driver import Session
 from ....driver.bulk.self_references import SelfReference
 from ....driver.node.crashes import with_one_more_leader
 from ....driver.sessions.schema_changes import change_schema
-from ....errors import DataError, InterfaceError, ProgrammingError
+from ....errors import InterfaceError, ProgrammingError
 from ....render.literals import identifier
-from ....render.values import real_text
 from ....sqltext.chains import joined
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
-from ....system.interrupts import raise_if_interrupted
 from ....wire.values import Value
 from ....wording import listed, plural
-from ..column_kinds import STRICT_ANY, converts_nothing
-from .records import Records
+from ..column_kinds import STRICT_ANY, converts_nothing, names_a_number
+from .numbers import PLAIN, Style
 
 MAX_COLUMNS = 2000  # of a table in SQLite
 _MAX_LEADING_ZEROS = 10  # in the number that is appended to a repeated name of a column
 _COLUMNS_PER_LINE = 4  # columns of a CREATE TABLE
-_RECORDS_AT_ONCE = 1000
 _MAX_NAMED_COLUMNS = 5
 _SAMPLE_VALUES = 100_000  # of a table, among which numbers are looked for
+
+
+@dataclass
+class Column:
+    """The column that a field goes into."""
+
+    name: str
+    kind: str  # the declared type, in capitals
+    is_required: bool = False  # NOT NULL
+    holds_numbers: bool = False  # its type converts nothing, but the table has numbers in it
+    style: Style = PLAIN  # how the file writes its numbers
+    takes_texts: bool = False  # a text that is no number is stored, even if its type names a number
+    is_as_written: bool = False  # the user has said that its fields are texts
+    own_texts: Collection[str] | None = None  # see TargetTable.texts_in; None until a field needs them
+
+    @property
+    def reads_numbers(self) -> bool:
+        return self.holds_numbers or names_a_number(self.kind)
 
 
 def check_column_count(columns: int) -> None:
@@ -124,7 +122,24 @@ class TargetTable:
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
-    def untyped_with_numbers(self, columns: Sequence[tuple[str, str]]) -> list[int]:
+    def described(self) -> list[Column] | None:
+        """The columns that are not generated; None if the table or its database does not exist."""
+        columns = None if self.session.is_missing() else self.ordinary_columns()
+        if columns is None:
+            return None
+        numbers = self._untyped_with_numbers(columns)
+        return [
+            Column(name, kind, name in self.required, place in numbers) for place, (name, kind) in enumerate(columns)
+        ]
+
+    def texts_in(self, column: str) -> set[str]:
+        """The texts and blobs that a column for numbers has, as an export writes them. These may go back in."""
+        value = quoted(column)
+        text = rf"CASE typeof({value}) WHEN 'blob' THEN '\x' || lower(hex({value})) ELSE {value} END"
+        sql = f"SELECT DISTINCT {text} FROM {self.sql} WHERE typeof({value}) IN ('text', 'blob') LIMIT {_SAMPLE_VALUES}"
+        return {str(found) for (found,) in ask(self.session, sql)}
+
+    def _untyped_with_numbers(self, columns: Sequence[tuple[str, str]]) -> list[int]:
         """The positions of the `columns` that store a text as it is, but have a number in one of the first rows.
 
         The query returns one text with a digit for each such column, as in "010", where 1 means that it has a number.
@@ -188,157 +203,3 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
     lines = [", ".join(columns[begin : begin + _COLUMNS_PER_LINE]) for begin in begins]
     body = ",\n ".join(lines)
     return f"CREATE TABLE {table}(\n{body})"
-
-
-# A notation is a way to write a value, and is named by an example. _NONE is for a value that only TEXT would keep.
-_INTEGER, _WHOLE, _FRACTION, _EMPTY, _NONE = "1", "1.0", "1.5", "", "none"
-# For each set of notations, the type that keeps them all unchanged. Any other set needs TEXT.
-_TYPES = {
-    frozenset((_INTEGER,)): "INTEGER",
-    frozenset((_WHOLE,)): "REAL",
-    frozenset((_FRACTION,)): "REAL",
-    frozenset((_WHOLE, _FRACTION)): "REAL",
-    frozenset((_INTEGER, _FRACTION)): "NUMERIC",
-}
-_NUMBER = re.compile(r" *[-+]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)? *")
-_WITH_COMMA = re.compile(r" *[-+]?[0-9]+(?:(?:[.\s'][0-9]{3})*,[0-9]+|(?:,[0-9]{3})+(?:\.[0-9]+)?) *")
-# Digits that a number would lose: a leading zero (01234), a plus sign (+4930123), or too many before or after a point.
-_CODE = re.compile(r" *(?:-?0[0-9]|\+[0-9]+ *$|[-+]?[0-9]{19}|[-+]?(?=[0-9]*\.)[0-9.]{18,}[1-9])")
-
-
-def is_number(text: str) -> bool:
-    """Whether a numeric column would store this text as a number."""
-    return _NUMBER.fullmatch(text) is not None
-
-
-def is_number_with_comma(text: str) -> bool:
-    """Whether this is a number such as 1,5 or 1.234,50 or 1,234.50, which SQLite cannot read."""
-    return _WITH_COMMA.fullmatch(text) is not None
-
-
-def is_quantity(text: str) -> bool:
-    """Whether a numeric column would only change the notation of this text, as from 12.50 to 12.5."""
-    return is_number(text) and not _is_code(text)
-
-
-def _is_code(text: str) -> bool:
-    return _CODE.match(text) is not None and _notation(text) == _NONE
-
-
-class ColumnTypes(NamedTuple):
-    """The types for the columns of a new table."""
-
-    types: list[str]
-    obstacles: dict[int, str]  # by the place of each column that mostly has numbers, a value that makes it TEXT
-
-
-def column_types(
-    records: Records, width: int, null: str | None, seen: Callable[[int], object], has_gaps: bool = False
-) -> ColumnTypes:
-    """Choose the types for the columns of a new table, so that every value reads back as it is in the file.
-
-    A column gets INTEGER, REAL or NUMERIC if all its values are numbers as SQLite writes them, and otherwise TEXT.
-    NULLs and records of another width do not count. `null` is the text that means NULL. `seen` is called with the
-    number of records so far.
-
-    With `has_gaps`, an empty text among numbers is a missing number, unless the file has another way to write NULL.
-
-    An obstacle arises in two ways. Either one value fits no numeric type (_NONE), like "n/a" in 1, 2, n/a. Or no type
-    fits all notations together, as in 1, 2.0, or in numbers with an empty text. The second kind is known only at the
-    end of the file.
-
-    Reading stops early once all columns are TEXT. But it goes on while an obstacle is a quantity, because a later code
-    in that column would replace that obstacle (see `_note_codes`).
-    """
-    count = 0
-    columns: list[dict[str, str]] = [{} for _ in range(width)]  # the notations in each, with an example
-    obstacles: dict[int, str] = {}
-    for fields in _fields(records, width):
-        raise_if_interrupted()
-        has_gaps = has_gaps and None not in fields  # a NULL shows that the file has another way to write it
-        for place, notations in enumerate(columns):
-            if _NONE not in notations:
-                texts = [field for field in fields[place::width] if field is not None and field != null]
-                had_numbers = bool(notations.keys() - {_EMPTY})
-                notations |= _notations(texts)
-                if _NONE in notations and (had_numbers or _are_mostly_numbers(texts)):
-                    obstacles[place] = notations[_NONE]
-        _note_codes(obstacles, fields, width, null)
-        if all(_NONE in notations for notations in columns) and not any(map(is_quantity, obstacles.values())):
-            break
-        count += len(fields) // width
-        seen(count)
-    types = []
-    for place, notations in enumerate(columns):
-        if has_gaps:
-            notations.pop(_EMPTY, None)
-        types.append(_TYPES.get(frozenset(notations), "TEXT"))
-        if types[-1] == "TEXT" and len(notations) > 1 and _NONE not in notations:
-            obstacles[place] = "" if _EMPTY in notations else notations[_WHOLE]  # no type keeps both 1 and 1.0
-    return ColumnTypes(types, obstacles)
-
-
-def _note_codes(obstacles: dict[int, str], fields: Sequence[str | None], width: int, null: str | None) -> None:
-    """Replace an obstacle that is a quantity by a code in its column, so that no numeric type is suggested."""
-    for place, value in obstacles.items():
-        if is_quantity(value):
-            codes = (field for field in fields[place::width] if field and field != null and _is_code(field))
-            obstacles[place] = next(codes, value)
-
-
-def _are_mostly_numbers(texts: Sequence[str]) -> bool:
-    numbers = sum(is_number(text) or is_number_with_comma(text) for text in texts)
-    return 2 * numbers > len(texts) - texts.count("")
-
-
-def _fields(records: Records, width: int) -> Iterator[Sequence[str | None]]:
-    """Yield the fields of many records at a time, in one flat list. Bad records are left out."""
-    while True:
-        if taken := records.take(_RECORDS_AT_ONCE, width):
-            yield taken.values  # type: ignore[misc]  # texts
-            continue
-        batch = list(islice(records, _RECORDS_AT_ONCE))
-        if not batch:
-            return
-        flat: list[str | None] = []
-        for record in batch:
-            try:
-                fields = records.fields(record)
-            except DataError:
-                continue
-            if len(fields) >= width and not any(fields[width:]):
-                flat += fields[:width]
-        yield flat
-
-
-def _notations(texts: Sequence[str]) -> dict[str, str]:
-    """Return the notations of these texts, each with an example. After one that is no number, no others matter."""
-    try:
-        # The usual case, without a loop in Python. Up to 18 digits always fit into 64 bits.
-        if list(map(str, map(int, texts))) == texts and max(map(len, texts), default=0) < 19:
-            return {_INTEGER: texts[0]} if texts else {}
-    except ValueError:
-        pass
-    notations = {}
-    for text in texts:
-        notations[_notation(text)] = text
-        if _NONE in notations:
-            break
-    return notations
-
-
-def _notation(text: str) -> str:
-    """Return the notation of a number, or _NONE if SQLite would not write the same text back."""
-    if not text:
-        return _EMPTY
-    if text.removeprefix("-").isdecimal():
-        is_stored = str(int(text[:20])) == text and -(1 << 63) <= int(text) < 1 << 63
-        return _INTEGER if is_stored else _NONE
-    try:
-        number = float(text)
-    except ValueError:
-        return _NONE
-    as_sqlite_writes_it = real_text(number) if "e" in text else repr(number)
-    if text != as_sqlite_writes_it or not isfinite(number) or text == "-0.0":
-        return _NONE
-    return _WHOLE if number.is_integer() else _FRACTION

@@ -1,17 +1,19 @@
 """Read any imported file as text in UTF-8: unpack and convert it, or say what it is instead.
 
 The first bytes of a file, its `head`, decide. A file packed with gzip, bzip2, xz or zip is unpacked. A known other
-kind, such as a PDF or an SQLite database, is refused with advice. reading.py splits the resulting text into records.
+kind, such as a PDF or an SQLite database, is refused with advice.
 
 The text is decoded strictly (see system/decoding.py). A wrong encoding is a fault of the whole file and not of a
-record, so `check_text` finds it before the import changes anything. Only a pipe cannot be checked in advance.
+record, so it is found before the import changes anything. Only a pipe cannot be checked in advance.
 """
 
 from __future__ import annotations
 
 from codecs import BOM_UTF8, lookup
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
+from io import BytesIO
 
 from ....errors import InterfaceError
 from ....output.console import Console
@@ -45,13 +47,14 @@ _READ_BYTES = 1 << 18
 
 
 class PeekedFile:
-    """A file that consists of these pieces. Its first bytes, `head`, are read in advance."""
+    """A file that consists of these pieces. Its first bytes, `head`, are read in advance, until they are `enough`."""
 
-    def __init__(self, pieces: Iterator[bytes], least: int = 16) -> None:
+    def __init__(self, pieces: Iterator[bytes], enough: Callable[[bytes], bool] = lambda head: len(head) >= 16) -> None:
         self._pieces = pieces
         self.head = b""
-        while len(self.head) < least and (more := next(pieces, b"")):
+        while not enough(self.head) and (more := next(pieces, b"")):
             self.head += more
+        self.is_all = not enough(self.head)  # the file ends with its head
         self._rest = self.head  # what was taken from the pieces, but `read` has not returned yet
 
     def read(self, size: int) -> bytes:
@@ -107,36 +110,59 @@ def check_kind(name: str, head: bytes) -> None:
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
 
 
-def check_text(source: ImportSource, encoding: str, console: Console) -> int:
-    """Read a regular file to its end, so that any fault in its text shows now, and rewind it.
+class Text:
+    """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are.
 
-    Returns the size of the text in bytes. Raises InterfaceError and Cancelled.
+    `head` has its first lines. A regular file can be read several times. Raises InterfaceError and Cancelled.
     """
-    progress = ProgressLine(console, f"{source.name.rpartition('/')[2]} (encoding)", "bytes", source.total)
-    size = 0
-    try:
-        for piece in utf8_pieces(source, encoding):
-            size += len(piece)
-            progress.update(source.size, size)
-    finally:
-        progress.finish()
-    source.rewind()
-    return size
 
+    def __init__(self, source: ImportSource, encoding: str, console: Console) -> None:
+        self._source = source
+        self._encoding = encoding
+        self._console = console
+        self._has_only_returns = False  # then a return alone ends each line
+        self._first = PeekedFile(utf8_pieces(source, encoding), self._is_enough)
+        head = self._first.head.removeprefix(BOM_UTF8)
+        if b"\r" in head and b"\n" not in head:
+            self._has_only_returns = True
+            head = head.replace(b"\r", b"\n")
+        self.head = head if self._first.is_all else head[: head.rfind(b"\n") + 1] or head
 
-class DecodedText(PeekedFile):
-    """A file that reads as UTF-8 with newlines, whatever its compression, its encoding and its line ends are."""
+    def _is_enough(self, head: bytes) -> bool:
+        """The records of a slow pipe are imported as they come, so its head ends when it pauses."""
+        return len(head) >= _READ_BYTES or (b"\n" in head and self._source.pauses())
 
-    def __init__(self, source: ImportSource, encoding: str) -> None:
-        super().__init__(utf8_pieces(source, encoding), least=1)
-        self.head = self._rest = self.head.removeprefix(BOM_UTF8)
-        self._has_only_returns = b"\r" in self.head and b"\n" not in self.head  # then a return alone ends each line
-        if self._has_only_returns:
-            self.head = self.head.replace(b"\r", b"\n")
+    def whole(self, progress: ProgressLine | None = None) -> Readable:
+        """The text from its beginning."""
+        pieces = _pieces_of(self._first)
+        if self._source.total:
+            self._source.rewind()
+            pieces = utf8_pieces(self._source, self._encoding)
+        return PeekedFile(self._with_newlines(pieces, progress), lambda _: True)
 
-    def read(self, size: int) -> bytes:
-        data = super().read(size)
-        return data.replace(b"\r", b"\n") if self._has_only_returns else data
+    def _with_newlines(self, pieces: Iterator[bytes], progress: ProgressLine | None) -> Iterator[bytes]:
+        for piece in pieces:
+            if progress:
+                progress.update(self._source.size, self._source.size)
+            yield piece.replace(b"\r", b"\n") if self._has_only_returns else piece
+
+    @contextmanager
+    def surveyed(self, purpose: str) -> Iterator[Readable]:
+        """As much of the text as can be read in advance. `purpose` is a word for the progress line."""
+        source = self._source
+        if self._first.is_all or not source.total:
+            yield BytesIO(self.head)
+            return
+        progress = ProgressLine(self._console, f"{source.name.rpartition('/')[2]} ({purpose})", "bytes", source.total)
+        try:
+            yield self.whole(progress)
+        finally:
+            progress.finish()
+
+    def check(self) -> int:
+        """Read it in advance, so that any fault in its encoding shows now. Returns its size in bytes."""
+        with self.surveyed("encoding") as file:
+            return sum(map(len, _pieces_of(file)))
 
 
 def _codec_name(encoding: str) -> str:

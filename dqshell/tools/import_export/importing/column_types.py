@@ -1,0 +1,164 @@
+"""Choose the types of a new table's columns, and for any column the style of its numbers (see numbers.py).
+
+--types decides for a column, or for all of them:
+
+    text            a new column is TEXT. An existing one gets the fields as they are, even if they are no numbers
+    numeric         a new column is NUMERIC
+    decimal-point   the same, and 1,234.5 is a number
+    decimal-comma   the same, and 1.234,5 is a number
+"""
+
+from __future__ import annotations
+
+import reprlib
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from itertools import islice
+
+from ....errors import InterfaceError
+from ....output.console import Console
+from ....shell_command import shell_command
+from ....sqltext.quoting import fold
+from ....system.interrupts import raise_if_interrupted
+from ....wording import listed
+from .numbers import COMMA, PLAIN, POINT, ColumnNumbers
+from .plan import DETECTED, ImportPlan
+from .records import Records, fields_in_bulk
+from .table import Column
+
+Surveyed = Callable[[], AbstractContextManager[Records]]  # opens the records, as far as they can be read in advance
+
+_STYLES = {"decimal-point": POINT, "decimal-comma": COMMA}
+_MAX_NAMED_COLUMNS = 5
+
+
+def choose_types(
+    columns: Sequence[Column], plan: ImportPlan, is_new: bool, surveyed: Surveyed | None, console: Console
+) -> None:
+    """Complete the columns. Without `surveyed`, no value is looked at. Raises InterfaceError.
+
+    The columns of a new table for JSON or a spreadsheet get no type, so that each value keeps its own.
+    """
+    wanted = _wanted_types(columns, plan)
+    undecided = {}
+    for place, (column, kind) in enumerate(zip(columns, wanted, strict=True)):
+        column.style = _STYLES.get(kind, PLAIN)
+        column.is_as_written = kind == "text"
+        column.takes_texts = column.is_as_written or plan.form.is_export
+        if is_new and kind != DETECTED:
+            column.kind = "TEXT" if kind == "text" else "NUMERIC"
+        if kind in (DETECTED, "numeric") and (is_new or column.reads_numbers):
+            undecided[place] = ColumnNumbers()
+    if surveyed is None or not undecided:
+        return
+    detected = [place for place in undecided if is_new and wanted[place] == DETECTED]
+    with surveyed() as records:
+        has_nulls = _look_at_values(records, plan, len(columns), undecided, detected)
+    # An empty text is a missing number, unless the file has another way to write that.
+    has_gaps = plan.form.has_gaps and plan.null is None and not (has_nulls or plan.form.is_export)
+    beside_commas = any(
+        numbers.has_decimal_commas and not (place in detected and numbers.is_text)
+        for place, numbers in undecided.items()
+    )
+    choice = _Choice(plan, beside_commas, has_gaps)
+    for place, numbers in undecided.items():
+        choose = choice.new_column if place in detected else choice.numeric_column
+        choose(columns[place], numbers)
+    choice.conclude(console)
+
+
+def _wanted_types(columns: Sequence[Column], plan: ImportPlan) -> list[str]:
+    names = [column.name for column in columns]
+    named = {fold(name): kind for name, kind in plan.named_types.items()}
+    for name in plan.named_types:
+        if names and fold(name) not in map(fold, names):
+            advice = f"Its columns are: {', '.join(names)}."
+            raise InterfaceError(f"--types: the file has no column {name!r}", advice=advice)
+    usual = plan.types if plan.form.has_only_texts else DETECTED
+    return [named.get(fold(name), usual) for name in names]
+
+
+def _look_at_values(
+    records: Records, plan: ImportPlan, width: int, columns: dict[int, ColumnNumbers], detected: Sequence[int]
+) -> bool:
+    """Show the values to these `columns`. Returns whether a NULL was seen. A column is left once it must be TEXT."""
+    if detected:  # a resumed import must look at all records, to choose the same styles again
+        for _ in islice(records, plan.skip):
+            pass
+    left = dict(columns)
+    has_nulls = False
+    for fields in fields_in_bulk(records, width):
+        raise_if_interrupted()
+        has_nulls = has_nulls or None in fields
+        for place, numbers in list(left.items()):
+            numbers.see([field for field in fields[place::width] if field is not None and field != plan.null])
+            if numbers.is_text and place in detected:
+                del left[place]
+        if not left:
+            break
+    return has_nulls
+
+
+class _Choice:
+    """Decides one column after another, and collects what is to be said, so that one message covers all of them."""
+
+    def __init__(self, plan: ImportPlan, beside_decimal_commas: bool, has_gaps: bool) -> None:
+        self._plan = plan
+        self._beside_decimal_commas = beside_decimal_commas
+        self._has_gaps = has_gaps
+        self._obstacles: list[str] = []  # why columns with numbers are TEXT
+        self._doubts: list[str] = []
+        self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
+
+    def new_column(self, column: Column, numbers: ColumnNumbers) -> None:
+        styles = numbers.styles(self._beside_decimal_commas)
+        reading = numbers.reading(styles[0] if styles else POINT)
+        column.kind = "TEXT"
+        if not numbers.has_numbers:
+            return
+        if reading.obstacle or (numbers.has_empty_text and not self._has_gaps):
+            self._obstacles.append(f"{column.name!r} has {reprlib.repr(reading.obstacle)}")
+        elif len(styles) > 1:
+            self._doubt_style(column, numbers)
+        elif reading.trailing_zero and len(reading.lengths) > 1:
+            doubt = f"{reading.trailing_zero} in {column.name!r} is a number, or a text such as a version"
+            self._doubt(column, doubt, "numeric", "text")
+        else:
+            column.style = styles[0]
+            column.kind = "REAL" if reading.has_fractions else "INTEGER"
+            if reading.has_fractions and reading.has_integers:
+                column.kind = "NUMERIC"
+
+    def numeric_column(self, column: Column, numbers: ColumnNumbers) -> None:
+        """Choose only the style. A column without a type may mix styles, because it also takes texts."""
+        styles = numbers.styles(self._beside_decimal_commas)
+        if len(styles) == 1:
+            column.style = styles[0]
+        elif styles or not column.holds_numbers:
+            self._doubt_style(column, numbers)
+
+    def _doubt_style(self, column: Column, numbers: ColumnNumbers) -> None:
+        doubt = f"{numbers.with_comma or numbers.with_point} in {column.name!r} has a decimal point or a decimal comma"
+        self._doubt(column, doubt, *_STYLES)
+
+    def _doubt(self, column: Column, doubt: str, *kinds: str) -> None:
+        self._doubts.append(doubt)
+        for way, kind in zip(self._ways, kinds, strict=True):
+            way[column.name] = kind
+
+    def conclude(self, console: Console) -> None:
+        """Raise InterfaceError if a column is in doubt. Otherwise, say why columns with numbers are TEXT."""
+        if self._doubts:
+            ways = [",".join(map("=".join, (self._plan.named_types | way).items())) for way in self._ways]
+            options = "".join(f"\n  {shell_command('--types', way)}" for way in ways)
+            others = ", or a mixture of them. The other columns in it are in doubt, too" if self._doubts[1:] else ""
+            raise InterfaceError(
+                f"dqshell cannot tell whether {self._doubts[0]}, so nothing was imported",
+                advice=f"Give `import` one of these options{others}:{options}",
+            )
+        if self._obstacles:
+            console.notice(
+                "a column is TEXT unless all its values are numbers, and "
+                f"{listed(self._obstacles, _MAX_NAMED_COLUMNS)}. If such a value stands for NULL, drop the table, and "
+                "give that value to --null"
+            )

@@ -1,0 +1,164 @@
+"""Read the numbers of csv and tsv, and decide from a whole column how they are written, and which type they need.
+
+A column has one `Style`. It gets a numeric type if no value would lose more than its notation:
+
+    7, -12            INTEGER
+    9.99, 120.50      REAL, because all fractions have equally many digits
+    1, 1.5            NUMERIC
+    1,50 and 1.234,5  REAL, with a decimal comma
+    01234, 10115      TEXT, because 01234 is a code, which would lose a digit
+    1.9, 1.10         ambiguous: 1.10 may be a version, which is not 1.1
+    1,234             ambiguous: the comma may separate the fraction or the thousands
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from decimal import Decimal
+from math import isfinite
+
+_EXACT_DIGITS = 15  # a float keeps any number of so many digits
+_EXPONENT = r"(?:[eE][-+]?[0-9]+)?"
+# A leading zero (01234), a plus sign (+4930123), blanks, a point at the end, or letters among digits (12E3).
+_CODE = re.compile(r"-?0[0-9]|\+[0-9]+$|\s|.*[\s.]$|[0-9]+[eE][0-9]").match
+_TO_SHAPE = str.maketrans("023456789Z", "1111111110")
+
+
+class Style:
+    """A way to write numbers, with a `mark` before the fraction, and any of the `groups` between the thousands."""
+
+    def __init__(self, mark: str, groups: str) -> None:
+        whole = rf"(?:[0-9]+|[1-9][0-9]{{0,2}}(?:[{groups}][0-9]{{3}})+)"
+        fraction = r"\.[0-9]*" if mark == "." else ",[0-9]+"
+        number = rf"\s*[-+]?(?:{whole}(?:{fraction})?|\.[0-9]+)" if mark == "." else rf"\s*[-+]?{whole}(?:{fraction})?"
+        self._fits = re.compile(rf"{number}{_EXPONENT}\s*", re.ASCII).fullmatch
+        self._translation = str.maketrans({**dict.fromkeys(groups), mark: "."})
+
+    def plain(self, text: str) -> str | None:
+        """The number as SQLite reads it; None if the text is no number in this style."""
+        return text.translate(self._translation) if self._fits(text) else None
+
+    def quantity(self, text: str) -> str | None:
+        """As `plain`, but also None for a code, or a number that has too many digits to be stored."""
+        plain = self.plain(text)
+        return None if plain is None or _CODE(text) or not _is_storable(plain) else plain
+
+
+PLAIN = Style(".", "'")
+POINT = Style(".", ",'")
+COMMA = Style(",", ".' \xa0\u202f")
+
+
+def is_integer(plain: str) -> bool:
+    return not ("." in plain or "e" in plain or "E" in plain)
+
+
+def fits_64_bits(integer: str) -> bool:
+    # Forty characters are enough to see that it is too large, and Python refuses very long integers.
+    return -(1 << 63) <= int(integer.strip()[:40]) < 1 << 63
+
+
+def _is_storable(plain: str) -> bool:
+    """Whether SQLite keeps all digits of this number."""
+    if is_integer(plain):
+        return fits_64_bits(plain)
+    number = float(plain)
+    if len(plain) <= _EXACT_DIGITS and number:
+        return isfinite(number)
+    return repr(number) == plain or (isfinite(number) and Decimal(repr(number)) == Decimal(plain))
+
+
+class _Reading:
+    """What the numbers of a column are if they have this `style`. Its texts are examples, or "" if there is none.
+
+    misfit         a number that only the other style can read
+    obstacle       a value that is no quantity in this style, and so makes a new column TEXT
+    trailing_zero  a fraction whose last zero would be lost, as in 1.10
+    """
+
+    def __init__(self, style: Style) -> None:
+        self.style = style
+        self.misfit = self.obstacle = self.trailing_zero = ""
+        self.has_integers = self.has_fractions = False
+        self.lengths: set[int] = set()  # of the fractions
+
+    def see(self, text: str) -> None:
+        plain = self.style.quantity(text)
+        if plain is None:
+            self.obstacle = self.obstacle or text
+            if self.style.plain(text) is None and _is_number(text):
+                self.misfit = self.misfit or text
+        elif is_integer(plain):
+            self.has_integers = True
+        else:
+            self.has_fractions = True
+            if (fraction := plain.partition(".")[2]).isdecimal():  # it has no exponent
+                self.lengths.add(len(fraction))
+                if len(fraction) > 1 and fraction.endswith("0"):
+                    self.trailing_zero = text
+
+
+def _is_number(text: str) -> bool:
+    return POINT.plain(text) is not None or COMMA.plain(text) is not None
+
+
+class ColumnNumbers:
+    """Collects how the numbers of one column are written. Its texts are examples, or "" if there is none."""
+
+    def __init__(self) -> None:
+        self.readings = {style: _Reading(style) for style in (POINT, COMMA)}
+        self.with_comma = self.with_point = ""
+        self.has_numbers = self.has_empty_text = False
+
+    def see(self, texts: Sequence[str]) -> None:
+        """Take in more values. Only one of each shape is examined: 12.5 stands for 47.1, but not for 07.1 or 47.0."""
+        lines = "\n".join(["", *texts, ""])
+        ends_marked = lines.replace("Z", "z").replace("\n0", "\nZ").replace("\n-0", "\n-Z").replace("0\n", "Z\n")
+        shapes = ends_marked.translate(_TO_SHAPE).split("\n")[1:-1]
+        examples = texts if len(shapes) != len(texts) else list(dict(zip(shapes, texts, strict=True)).values())
+        if max(map(len, examples), default=0) > _EXACT_DIGITS and all(map(_is_number, filter(None, examples))):
+            # Whether such a number can be stored depends on its very digits.
+            examples = [*examples, *(text for text in texts if len(text) > _EXACT_DIGITS and _may_be_rounded(text))]
+        for text in examples:
+            self._examine(text)
+
+    def _examine(self, text: str) -> None:
+        if not text:
+            self.has_empty_text = True
+            return
+        if _is_number(text):
+            self.has_numbers = True
+            self.with_comma = self.with_comma or (text if "," in text else "")
+            self.with_point = self.with_point or (text if "." in text else "")
+        for reading in self.readings.values():
+            reading.see(text)
+
+    @property
+    def is_text(self) -> bool:
+        """Whether a new column must be TEXT, whatever follows."""
+        return all(reading.obstacle for reading in self.readings.values())
+
+    @property
+    def has_decimal_commas(self) -> bool:
+        return bool(self.with_comma and self.readings[POINT].misfit and not self.readings[COMMA].misfit)
+
+    def styles(self, beside_decimal_commas: bool) -> list[Style]:
+        """The styles in which all its numbers can be read. Two are ambiguous, and none means that it mixes them.
+
+        Without any comma, a point begins a fraction, unless another column of the file has decimal commas.
+        """
+        if not (self.with_comma or (beside_decimal_commas and self.with_point)):
+            return [PLAIN]
+        return [style for style, reading in self.readings.items() if not reading.misfit]
+
+    def reading(self, style: Style) -> _Reading:
+        return self.readings[COMMA if style is COMMA else POINT]
+
+
+def _may_be_rounded(text: str) -> bool:
+    """A quick test that rules out most long numbers, because programs write the digits that a float needs."""
+    try:
+        return repr(float(text)) != text if "." in text else not fits_64_bits(text)
+    except ValueError:
+        return True
