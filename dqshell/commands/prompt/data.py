@@ -88,8 +88,8 @@ def _import_detected(
     shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
 ) -> None:
     """Import as `dqshell import` does, which detects the format."""
+    from ...tools.import_export.importing.form import form_of
     from ...tools.import_export.importing.plan import ImportPlan
-    from ...tools.import_export.importing.reading import form_of
     from ...tools.import_export.importing.run import Import
     from ...tools.import_export.importing.source import ImportSource
     from ...tools.import_export.importing.table import TargetTable
@@ -104,11 +104,8 @@ def _import_detected(
     delimiter = None if separator in "|,;\t" else separator  # the usual ones are detected
     form = form_of(name, format, delimiter=delimiter, skip_lines=skipped_lines)
     plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=skipped_records)
-    said = {"--format": format, "--columns": ",".join(columns), "--delimiter": delimiter, "--skip-lines": skipped_lines}
-    same = [f"{option}={value}" for option, value in said.items() if value] + (["-H"] if header else [])
-    arguments = "--table", table, *same, "--", shell.session.database, file
     with ImportSource.open(file) as source:
-        Import(shell.session, shell.console, plan, import_arguments=arguments).run(source)
+        Import(shell.session, shell.console, plan).run(source)
 
 
 @_data(
@@ -128,7 +125,7 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     The SQL shows the data as it was at one point in time. To dump only some tables, give their names, or patterns as
     for SQL's LIKE.
 
-    If a full-text index refers to the rowids of a table, the dump preserves those rowids, unless you give --data-only.
+    If a full-text index refers to the rowids of a table, the dump preserves those rowids.
 
     The form `.dump ADDRESS [DATABASE]` writes no SQL. As in go-dqlite's shell, it copies the database's files from the
     node at ADDRESS into the current directory.
@@ -304,7 +301,8 @@ def _excel(shell: Shell, path: str = "") -> None:
         os.close(descriptor)
         shell.console.notice(f"the next result goes to {path}")
     settings = Settings("csv")
-    settings.headers = settings.formulas_as_text = settings.big_integers_as_text = settings.lossless = True
+    settings.headers = settings.big_integers_as_text = settings.lossless = True
+    settings.mark_formulas()
     if path.lower().endswith(".xlsx"):
         settings.mode = "xlsx"
     send_results(shell, path, _ITEMS_FOR_ONE_RESULT, settings=settings)

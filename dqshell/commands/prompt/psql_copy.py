@@ -19,7 +19,7 @@ from ...driver.bulk.insert import MAX_BATCH_BYTES
 from ...errors import Error, InterfaceError, Interrupted, Refused
 from ...errors.classes import Cancelled, interrupted_behind
 from ...output.console import Console
-from ...output.output_file import OutputFile
+from ...output.output_file import OutputFile, is_regular_file
 from ...render.literals import identifier
 from ...render.settings import Settings
 from ...shell_command import shell_command
@@ -27,11 +27,14 @@ from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
 from ...system.decoding import WrongEncoding
 from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
+from ...tools.import_export.importing.form import FileForm
 from ...tools.import_export.importing.loading import FileLoader
 from ...tools.import_export.importing.rows import RowMaker
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable
-from ...tools.import_export.importing.text import PeekedFile, check_text, utf8_pieces
+from ...tools.import_export.importing.text import Text, encoding_advice
+from ...tools.import_export.marks import EXACT, has_mark, set_mark
+from ...tools.import_export.nul_texts import check_query
 from ...wording import counted
 from ..framework.dot_command import Shell, no_standard_input
 from .psql_words import path_of, plain, schema_and_name
@@ -124,11 +127,15 @@ def _copy_to(shell: Shell, source: str, file: str) -> None:
     else:
         schema, name = schema_and_name(source)
         sql = f"SELECT * FROM {TargetTable(shell.session, unquoted(name), schema).sql}"
-    if file.lower() in _RESULTS:
+    check_query(shell.session, sql)
+    console = shell.console
+    path = "" if file.lower() in _STREAMS else _path(file)
+    with nullcontext() if file.lower() in _RESULTS else console.diverted(OutputFile(path) if path else None):
+        if is_regular_file(console.output_file or console.environment.stdout):
+            console.settings.mark_formulas()
         shell.execute(sql)
-        return
-    with shell.console.diverted(None if file.lower() in _STREAMS else OutputFile(_path(file))):
-        shell.execute(sql)
+    if path:
+        set_mark(path, EXACT)
 
 
 def _copy_from(shell: Shell, target: str, path: str) -> None:
@@ -143,8 +150,6 @@ def _copy_from(shell: Shell, target: str, path: str) -> None:
     is_new = session.is_missing() or table.columns() is None
     # A header is one record to skip, unless it names the columns of a new table.
     loading = FileLoader(table, skipped=int(console.settings.headers and not is_new), reject=None)
-    options = "--table", name, "--format", "csv", "--delimiter", console.settings.separator
-    loading.import_arguments = (*options, "--", session.database, path)
     is_small_file = os.path.isfile(path) and _checked_size(path, loading, console) <= MAX_BATCH_BYTES
     if is_new:
         console.warning(
@@ -176,7 +181,7 @@ def _checked_size(path: str, loading: FileLoader, console: Console) -> int:
     """The size of the text in a regular file. Raises InterfaceError unless all of it can be decoded."""
     try:
         with ImportSource.open(path) as source:
-            return check_text(source, "", console)
+            return Text(source, "", console).check()
     except WrongEncoding as error:
         raise _failure(error, loading, path, is_atomic=True) from None
 
@@ -187,19 +192,21 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     Unlike `dqshell import`, this does not detect the format. Unlike `.import` in a script, it reads an empty field as
     NULL, and stops at a bad record.
     """
-    columns = table.ordinary_columns() or []
-    records = DelimitedRecords(PeekedFile(utf8_pieces(source), least=0), Separators(console.settings.separator))
+    columns = table.described() or []
+    records = DelimitedRecords(Text(source, "", console).whole(), Separators(console.settings.separator))
     records.has_nulls = True
-    rows = RowMaker(records, columns, "csv", null=None, required=table.required)
+    for column in columns:
+        column.takes_texts = has_mark(source.path, EXACT)
+    rows = RowMaker(records, columns, FileForm("csv"), has_marks=source.has_marks)
     rows.skip(loading.skipped)
-    loading.run(rows, source, console, columns=[quoted(name) for name, _ in columns], is_view=table.is_view)
+    loading.run(rows, source, console, columns=list(map(quoted, rows.names)), is_view=table.is_view)
 
 
 def _failure(cause: Error | Cancelled, loading: FileLoader, path: str, is_atomic: bool) -> Error:
     """The error of a failed load, with the line of the record at which it stopped, and with what was copied."""
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
-    if isinstance(error, WrongEncoding):
-        error = error.amended(advice=loading.how_to_name_encoding(error, loading.skipped))
+    if isinstance(error, WrongEncoding) and is_atomic:
+        error = error.amended(advice=encoding_advice(error))
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
         error = error.amended(context=f"\\copy has stopped at line {loading.bulk.stopped_at.line} of {path}")
     return error.amended(detail="no row was copied") if is_atomic else loading.with_progress(error)

@@ -22,23 +22,20 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from functools import partial
-from itertools import islice, pairwise
+from itertools import pairwise
 
 from ....driver.bulk.batch import DEFAULT
 from ....driver.bulk.merge import Merge, incoming_lookalike, incoming_value
-from ....errors import DataError, InterfaceError
+from ....errors import InterfaceError
 from ....render.literals import identifier
 from ....sqltext.quoting import fold, quoted, text_literal
 from ....sqltext.schema import SchemaReader
 from ....sqltext.tokens import tokens
-from .json_records import parse
 from .keys import TableKeys, UniqueKey
 from .lookalikes import are_same, is_garbled_to
 from .plan import ImportPlan
-from .records import Record, Records
 from .table import MAX_COLUMNS, TargetTable, ask, named_columns
 
-_SAMPLE_OBJECTS = 1000  # of JSON, among which one must have a key
 _MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its lookalikes
 _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out
 _NEXT_RECORD = "SELECT RAISE(IGNORE)"
@@ -103,29 +100,13 @@ class Conflicts:
         )
         self._or_abort = " OR ABORT" if is_lenient else ""
 
-    def check_objects(self, already_read: list[Record], records: Records) -> list[Record]:
-        """Read JSON up to the first record with a key, and return all that were read. Raises InterfaceError."""
-        sample = list(already_read)
-        if any(map(self._has_key, sample)):
-            return sample
-        for record in islice(records, _SAMPLE_OBJECTS):
-            sample.append(record)
-            if self._has_key(record):
-                return sample
-        if sample:
+    def check_keys(self, keys: Sequence[str]) -> None:
+        """Raise InterfaceError unless these keys of the first JSON objects include a key of the table."""
+        if not self._covered_by(keys):
             raise self._no_key(
                 "the first records of the file lack",
                 "If later records have the key, you can instead list all columns with `--columns NAME,...`.",
             )
-        return sample
-
-    def _has_key(self, record: Record) -> bool:
-        """Whether a JSON object has all columns of some key. An array or a malformed record passes, too."""
-        try:
-            value = parse(record[1]) if isinstance(record[1], str) else record[1]
-        except DataError:  # the import says what is wrong with it
-            return True
-        return not isinstance(value, dict) or bool(self._covered_by(list(value)))
 
     def _covered_by(self, columns: Sequence[str]) -> list[UniqueKey]:
         """Return the keys that need no other columns than these."""

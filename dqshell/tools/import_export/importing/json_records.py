@@ -17,10 +17,11 @@ from __future__ import annotations
 import re
 from codecs import getincrementaldecoder
 from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import cache, reduce
 from itertools import chain
-from json import JSONDecoder, JSONEncoder
+from json import JSONDecoder, JSONEncoder, loads
 from operator import getitem
 from typing import Any
 
@@ -36,6 +37,7 @@ from .records import MAX_RECORD_BYTES, Readable, Record, Records, RecordsInLines
 _READ_BYTES = 1 << 18
 _BLANKS = " \t\r\n"
 _NEAR_END_CHARACTERS = 12  # characters before the end at which an incomplete value may look invalid
+_PLAIN_TYPES = {str, int, float, type(None)}
 _INEXACT = re.compile(r"[0-9][.eE]|-0")  # in numbers that Python may write in another way
 
 
@@ -137,10 +139,6 @@ class JsonValues(Records):
             self._line += self._buffer.count("\n", self._offset, end)
             self._offset = end
             self._next_character()
-
-    def at_hand(self) -> int:
-        """1 if the next value seems to be in memory, and otherwise 0. Other readers return a number of lines."""
-        return self._buffer.find("}", self._offset) >= 0
 
     def _next_character(self) -> str:
         """The next character that is not blank; "" at the end."""
@@ -252,12 +250,21 @@ def _arrays(value: dict[str, object], path: tuple[str, ...]) -> Iterator[tuple[s
             yield (*path, key)
 
 
-class UnknownKeys(DataError):
-    """An object has keys for which there are no columns."""
-
-    def __init__(self, keys: list[str]) -> None:
-        super().__init__(f"there is no column {keys[0]!r} to import into")
-        self.keys = keys
+def keys_in(records: Iterable[Record]) -> list[str] | None:
+    """The keys of these records, in the order in which they first occur; None if there are no records."""
+    keys: dict[str, object] | None = None
+    for _, content in records:
+        keys = keys or {}
+        with suppress(ValueError, RecursionError):  # the record is reported when it is loaded
+            value = loads(content) if isinstance(content, str) else content
+            if isinstance(value, dict):
+                keys.update(value)
+    if keys is None:
+        return None
+    names: dict[str, str] = {}
+    for key in keys:
+        names.setdefault(fold(key), key)  # keys that differ only in case share a column
+    return [name for name in names.values() if "\0" not in name]
 
 
 class ObjectConverter:
@@ -270,28 +277,23 @@ class ObjectConverter:
         self._defaults = defaults
         self._places = {fold(column): place for place, column in enumerate(columns)}
         self._width = len(columns)
-        self._in_arrays = len(columns)  # the values that an array must have, however many columns are added
         self._keys: list[str] = []  # of the previous object, because the next one usually has the same
         self._order: list[int] = []  # their positions
 
-    def add_column(self, name: str) -> None:
-        """Add a column at the end. Arrays have no value for it."""
-        self._places[fold(name)] = self._width
-        self._width += 1
-
     def row(self, content: str | dict[str, object] | list[object]) -> list[Value]:
         """Convert an object by its keys, or an array by position, from text or after parsing. Raises DataError."""
-        value = parse(content) if isinstance(content, str) else content
+        value: Any = parse(content) if isinstance(content, str) else content
         if isinstance(value, list):
-            if len(value) != self._in_arrays:
-                raise DataError(f"expected {counted(self._in_arrays, 'value')} but found {len(value)}")
-            return [_as_value(item) for item in value] + [None] * (self._width - len(value))
+            if len(value) != self._width:
+                raise DataError(f"expected {counted(self._width, 'value')} but found {len(value)}")
+            return [_as_value(item) for item in value]
         keys = list(value)
         if keys != self._keys:
             places = {key: self._place(key) for key in keys}
             order = [place for place in places.values() if place is not None]
             if len(order) < len(keys):
-                raise UnknownKeys([key for key, place in places.items() if place is None])
+                unknown = next(key for key, place in places.items() if place is None)
+                raise DataError(f"there is no column {unknown!r} to import into")
             if len(set(order)) < len(order):
                 raise DataError("a column is named more than once")
             self._order, self._keys = order, keys
@@ -299,7 +301,7 @@ class ObjectConverter:
         for place in self._defaults:
             row[place] = DEFAULT
         for place, item in zip(self._order, value.values(), strict=True):
-            row[place] = _as_value(item)
+            row[place] = item if type(item) in _PLAIN_TYPES else _as_value(item)
         return row
 
     def _place(self, key: str) -> int | None:

@@ -4,9 +4,10 @@ Unlike `dqshell import` (see run.py), this detects nothing: the separators come 
 fields are text. A short record is padded with NULL, with a warning, and a row that cannot be inserted is left out. A
 missing table is created from the first record.
 
-There are three differences from sqlite3. A record that would lose something, because it has too many fields or a stray
-quote, is left out as well. The apostrophe that an export puts before a formula is taken off. And the rows are committed
-in batches, unless a transaction is open, because one transaction for everything would block all other writers.
+There are four differences from sqlite3. A file in another format is refused. A record that would lose something,
+because it has too many fields or a stray quote, is left out as well. The apostrophe that an export puts before a
+formula is taken off. And the rows are committed in batches, unless a transaction is open, because one transaction for
+everything would block all other writers.
 """
 
 from __future__ import annotations
@@ -20,7 +21,6 @@ from ....driver.bulk.pack import JoinedPack
 from ....driver.quirks.typed_values import needs_fitting
 from ....errors import DataError, Error, InterfaceError, Interrupted
 from ....errors.classes import Cancelled, interrupted_behind
-from ....errors.facts import Partial
 from ....output.console import Console
 from ....render.delimited import c_literal
 from ....render.settings import Settings
@@ -95,7 +95,7 @@ class DotImport:
         except Interrupted as error:
             raise self.interrupted(error) from None
         except Error as error:
-            raise self._with_progress(error) from None
+            raise self._with_progress(error, self._loader.is_complete) from None
 
     def _run(self, source: ImportSource) -> None:
         self._file = source.name
@@ -113,7 +113,7 @@ class DotImport:
         columns = None
         if not self._session.is_missing():  # the database exists
             columns = self._table.columns()
-        self._warn_of_format(source.beginning(), columns)
+        self._check_format(source.beginning(), columns)
         if columns is None:
             _, header = next(records, (0, None))
             if header and source.has_marks:
@@ -125,26 +125,22 @@ class DotImport:
             as_texts = [Column(name, kinds[name] if needs_fitting(kinds.get(name, "")) else "TEXT") for name in columns]
             self._load(_TextRowMaker(records, as_texts, source.has_marks, self._warn), source)
 
-    def _warn_of_format(self, head: bytes, columns: list[str] | None) -> None:
-        """Warn of a file whose records will not become rows. `columns` are those of the table, if it exists."""
+    def _check_format(self, head: bytes, columns: list[str] | None) -> None:
+        """Refuse a file whose records would not become rows. `columns` are those of the table, if it exists."""
         separator = self._separators.column
         first_line = head.partition(b"\n")[0].decode(errors="replace")
         is_unsplit = separator not in first_line and any(other in first_line for other in ",;\t")
         # Scripts load whole lines into one column on purpose, to take them apart with SQL.
         wants_lines = columns is not None and len(columns) == 1
         if is_compressed(head):
-            problem = "is compressed or a spreadsheet, but is read as plain text"
+            problem = "is compressed or a spreadsheet, and would be read as plain text"
         elif JSON_RECORDS.match(head) and (head.startswith(b"[") or not wants_lines):
-            problem = "is JSON, but its lines are stored as plain text"
+            problem = "is JSON, and would be read as plain text"
         elif columns is None and is_unsplit and ending_of(self._path) in ("csv", "tsv"):
-            problem = f"is imported into a single column, because the separator is {c_literal(separator.encode())}"
+            problem = f"would become a single column, because the separator is {c_literal(separator.encode())}"
         else:
             return
-        self._tell(f"{self._file} {problem}, as in sqlite3")
-        undo = "drop the new table" if columns is None else "delete the imported rows"
-        self._console.tell(
-            "hint", f"First {undo}. Then import again with `.import -H`, which detects the format.", shown=True
-        )
+        raise InterfaceError(f"{self._file} {problem}", advice="Use `.import -H`, which detects the format.")
 
     def _create(self, fields: list[Field] | None) -> list[str]:
         """Create the table with the columns that the first record names, and return their names."""
@@ -168,7 +164,7 @@ class DotImport:
         loader = self._loader
         loader.run(rows, source, self._console, width=rows.width)
         loader.settle()
-        inserted, failed = self._inserted, self._failed
+        inserted, failed = loader.read - loader.skipped - self._failed, self._failed
         if self._verbose:
             self._console.line(f"Added {inserted} rows with {failed} errors using {loader.last_line} lines of input")
         if failed:
@@ -177,34 +173,16 @@ class DotImport:
                 f"import inserted {counted(inserted, 'row')}"
             )
 
-    @property
-    def _inserted(self) -> int:
-        """The number of inserted rows, once the loading is complete."""
-        return self._loader.read - self._loader.skipped - self._failed
-
     def interrupted(self, error: Interrupted | None = None) -> Interrupted:
         """The error for an interrupt, also for one outside of a statement, or after the end.
 
         `interrupted_behind` makes the error for an interrupt that came after the work was done.
         """
-        if self._is_in_transaction or not self._loader.is_complete:
-            return self._with_progress(error or Interrupted("interrupted"))
-        too_late = interrupted_behind(".import")
-        if not self._failed:
-            return too_late
-        # Rows were left out, so it is not a success, however late the interrupt came.
-        partial = Partial(
-            done=f"{counted(self._inserted, 'row')} inserted",
-            left=f"{counted(self._failed, 'rejected row')} of {self._file}",
-        )
-        return too_late.amended(
-            reason="interrupted",
-            partial=partial,
-            advice="The import had already read the whole file, so do not repeat it. The warnings above name the "
-            "rejected lines.",
-        )
+        if self._loader.is_complete and not (self._is_in_transaction or self._failed):
+            return interrupted_behind(".import")
+        return self._with_progress(error or Interrupted("interrupted"), is_over=False)
 
-    def _with_progress(self, error: AnyError) -> AnyError:
+    def _with_progress(self, error: AnyError, is_over: bool) -> AnyError:
         """The error, with how far the import came if it has committed a part by itself.
 
         `loader.bulk` inserts the rows, and is None until the loading begins. Creating the table is progress, too. It
@@ -212,7 +190,7 @@ class DotImport:
         """
         loader = self._loader
         has_begun = loader.bulk is not None or loader.skipped != self._skip
-        if self._is_in_transaction or not has_begun or loader.is_complete:
+        if self._is_in_transaction or not has_begun or is_over:
             return error
         return loader.with_progress(error)
 

@@ -25,7 +25,6 @@ from ....driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ....driver.bulk.pack import Pack
 from ....driver.bulk.self_references import SelfReference
 from ....driver.sessions.large_loads import LoadStopped
-from ....driver.sessions.schema_changes import change_schema
 from ....errors import DataError, Error, IntegrityError, Outcome
 from ....errors.classes import LocalProtocolError
 from ....errors.facts import ExitCode, Partial
@@ -33,26 +32,23 @@ from ....manual import man_command
 from ....output.console import Console
 from ....output.progress import ProgressLine
 from ....shell_command import shell_command
-from ....sqltext.quoting import fold, quoted
 from ....system.decoding import WrongEncoding
 from ....wording import counted, plural
 from .application import restart_warning
 from .batch_sizes import BatchSizes
 from .delimited import Misquoted
-from .json_records import UnknownKeys
 from .orphans import has_orphan
 from .records import Record
 from .rows import Chunk, NoNumber, RowMaker
 from .source import ImportSource
-from .table import MAX_COLUMNS, TargetTable
+from .table import TargetTable
+from .text import encoding_advice
 
 AnyError = TypeVar("AnyError", bound=Error)
 
 # Returns the next records as a chunk, given their number and whether it may wait for the file. It returns None if there
 # are no more, or if it would have to wait and may not.
 Take = Callable[[int, bool], Chunk | None]
-
-Widen = Callable[[Sequence[str]], None]  # adds columns with these names
 
 ORDER_ADVICE = (
     f"If the order of the rows is the cause, put the parent rows first, or see `{man_command('dqshell-data')}`."
@@ -77,16 +73,11 @@ class FileLoader:
     def __init__(self, table: TargetTable, skipped: int, reject: Callable[[RejectedRow], object] | None) -> None:
         self._table = table
         self.skipped = skipped  # records before the first row: left out, or used as names of columns
-        self._skipped_at_first = skipped  # by --skip; any further skipped record is the header
         self.read = 0  # records so far
         self.last_line = 0  # the line of the last of them
         self.bulk: Bulk | None = None
-        # Is called for each column that is added for a new key of JSON. Without it, such a key makes a bad record.
-        self.added: Callable[[str], object] | None = None
         self.resuming: Callable[[int], str] | None = None  # writes the whole command for a value of --skip
         self.missing_options: Sequence[str] = ()  # what a resumed import needs in addition, apart from --skip
-        # For a dot-command, which has no --encoding: the arguments of a `dqshell import` that does the same.
-        self.import_arguments: Sequence[str] = ()
         self.updates = False  # whether a record that is not new changes its row
         self._reject = reject
         self._bad: list[int] = []  # the numbers of the records that could not be converted to rows, counted from 1
@@ -132,30 +123,25 @@ class FileLoader:
         sizes = BatchSizes(table, batch, self.updates)
         batch = batch or MAX_BATCH_ROWS
         chunks = ReadAhead(rows.take, most_rows(rows.width), batch, source)
-        make_bulk = partial(
-            Bulk, table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options
-        )
         self._references = table.self_references(rows.names)
-        bulk = make_bulk(references=self._references, has_orphan=partial(has_orphan, table, rows.names))
+        bulk_options |= {"references": self._references, "has_orphan": partial(has_orphan, table, rows.names)}
+        bulk = Bulk(table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options)
         bulk.check()
         warning = restart_warning(table)
         self.bulk = bulk
-        columns = list(bulk_options.get("columns", ()))
-
-        def widen(names: Sequence[str]) -> None:
-            """Only a table that this import has created gets more columns, so the new Bulk needs no `references`."""
-            self._add_columns(names, rows)
-            columns.extend(map(quoted, names))
-            chunks.limit(most_rows(rows.width))
-            self._go_on_with(make_bulk(columns=columns))
-
         progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
         try:
             with table.session.load.running(source.total - source.size):
                 for chunk in chunks:
                     sizes.adjust(self.bulk, chunk.count)
-                    self._add(chunk, rows, widen)
+                    if chunk.pack is None:
+                        self._add_one_by_one(map(chunk.record, range(chunk.count)), rows, bulk)
+                    else:
+                        self.read += chunk.count
+                        bulk.extend(chunk.pack)
+                    self.last_line = chunk.record(chunk.count - 1)[0]
+                    self.settle()
                     progress.update(chunk.size, self.read - self.skipped)
                 self._has_read_all = True
                 self.bulk.flush()
@@ -164,66 +150,27 @@ class FileLoader:
             if warning and (self.imported or self.bulk.doubtful):
                 console.warning(warning)
 
-    def _add(self, chunk: Chunk, rows: RowMaker, widen: Widen) -> None:
-        assert self.bulk is not None
-        if chunk.pack is None or chunk.pack.width != rows.width:  # it was read before a column was added
-            self._add_one_by_one(map(chunk.record, range(chunk.count)), rows, widen)
-        else:
-            self.read += chunk.count
-            self.last_line = chunk.record(chunk.count - 1)[0]
-            self.bulk.extend(chunk.pack)
-        self.settle()
-
-    def _add_columns(self, names: Sequence[str], rows: RowMaker) -> None:
-        assert self.bulk is not None
-        assert self.added is not None
-        self.bulk.flush()
-        for name in names:
-            change_schema(self._table.session, f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(name)}")
-            rows.add_column(name)
-            self.added(name)
-
-    def _go_on_with(self, bulk: Bulk) -> None:
-        """Replace the Bulk by one for more columns, and keep its counters."""
-        assert self.bulk is not None
-        bulk.applied, bulk.settled = self.bulk.applied, self.bulk.settled
-        self.bulk = bulk
-
-    def _row(self, record: Record, rows: RowMaker, widen: Widen) -> Pack | DataError:
-        """Return a Pack with the one row for a record, or the error that makes the record bad.
-
-        If the record has keys for which there is no column yet, `widen` adds the columns, if that is allowed. Raises
-        Error if it fails.
-        """
-        while True:
-            try:
-                return rows.pack_records([record])
-            except UnknownKeys as error:
-                # Keys that differ only in case share a column, and an empty one is named "?".
-                names = list({fold(key): key or "?" for key in error.keys}.values())
-                are_possible = rows.width + len(names) <= MAX_COLUMNS and "\0" not in "".join(names)
-                if self.added is None or not are_possible:
-                    return error
-                widen(names)
-            except NoNumber as error:
-                if error.column.own_texts is not None:
-                    return error
-                error.column.own_texts = self._table.texts_in(error.column.name)
-            except DataError as error:
+    def _row(self, record: Record, rows: RowMaker) -> Pack | DataError:
+        """Return a Pack with the one row for a record, or the error that makes the record bad."""
+        try:
+            return rows.pack_records([record])
+        except NoNumber as error:
+            if error.column.own_texts is not None:
                 return error
+            error.column.own_texts = self._table.texts_in(error.column.name)
+            return self._row(record, rows)
+        except DataError as error:
+            return error
 
-    def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, widen: Widen) -> None:
-        """Add records of which some are bad, or need more columns.
+    def _add_one_by_one(self, records: Iterable[Record], rows: RowMaker, bulk: Bulk) -> None:
+        """Add records of which some are bad.
 
         A lookalike is a second value that a field may stand for, such as the number 1 for the text '1' (see
         lookalikes.py). `bulk.add` takes only plain values, so a row with lookalikes is passed on as its Pack.
         """
         for record in records:
-            row = self._row(record, rows, widen)
-            bulk = self.bulk  # adding a column has replaced it
-            assert bulk is not None
+            row = self._row(record, rows)
             self.read += 1
-            self.last_line = record[0]
             if isinstance(row, DataError):
                 if self._reject is None:
                     self._stop_at(RejectedRow(record, (), row), bulk)
@@ -294,21 +241,15 @@ class FileLoader:
             position = bad
         return position + settled
 
-    def with_progress(self, error: AnyError, adding: str = "") -> AnyError:
-        """A copy of the error that says how far the loading came, and how to resume it.
-
-        `adding` is the SQL that adds the columns which the bad record needs, if it needs any.
-        """
+    def with_progress(self, error: AnyError) -> AnyError:
+        """A copy of the error that says how far the loading came, and how to resume it."""
         applied = settled = doubtful = 0
         if self.bulk is not None:
             applied, settled, doubtful = self.imported, self.bulk.settled, self.bulk.doubtful
-        if isinstance(error, WrongEncoding):
-            advice = self.how_to_name_encoding(error, self.done(settled))
-            if applied and error.encoding != "utf-8":
-                advice = f"Check the imported rows, because they were read as {error.encoding}. {advice}"
-            error = error.amended(exit_code=ExitCode.FAILED)  # it is too late to call this bad usage
-        else:
-            advice = self._how_to_resume(error, settled, doubtful, adding)
+        advice = self._how_to_resume(error, settled, doubtful)
+        if isinstance(error, WrongEncoding):  # in a pipe. It is too late to call this bad usage
+            error = error.amended(exit_code=ExitCode.FAILED)
+            advice = f"{encoding_advice(error)} {advice}".rstrip()
         imported = f"{counted(applied, 'row')} {plural(applied, 'was', 'were')} imported into {self._table.shown}"
         # Records that were skipped count as progress, too: the first one may have created the table.
         if self.done(settled) + doubtful == 0:
@@ -318,7 +259,7 @@ class FileLoader:
             unknown = f"the next {counted(doubtful, 'row')}"
         return error.amended(partial=Partial(imported, unknown), advice=advice)
 
-    def _how_to_resume(self, error: Error, settled: int, doubtful: int, adding: str) -> str:
+    def _how_to_resume(self, error: Error, settled: int, doubtful: int) -> str:
         """The advice for resuming. If a bad record has stopped the load, it begins with what to do about that record.
 
         LoadStopped means that dqshell itself has stopped a large load (see driver/sessions/large_loads.py).
@@ -340,7 +281,7 @@ class FileLoader:
             advice += f" To resume, run the import with {self._skipping(done)}."
         elif done or self.missing_options:
             when = " when the cluster has a leader again" if error.exit_code is ExitCode.NO_LEADER else ""
-            advice = f"To resume{when}, run the import with {self._skipping(done)}{self._besides_rows(done)}."
+            advice = f"To resume{when}, run the import with {self._skipping(done)}."
         if self.bulk is not None and self.bulk.stopped_at is not None:
             line = self.bulk.stopped_at.line
             first_step = f"Correct line {line} of the file{'' if advice else ', and run the import again'}. "
@@ -349,9 +290,6 @@ class FileLoader:
                     f"A foreign key in line {line} refers to a parent row that is missing, or that comes in a later "
                     f"batch. {ORDER_ADVICE} "
                 )
-            elif adding:
-                first_step = f"Correct line {line} of the file, or add what the table lacks:\n  {adding}\n"
-                advice = advice or "Then run the import again."
             advice = f"{first_step}{advice}".rstrip()
             if not (self.bulk.fell_short or _may_span_lines(self.bulk.stopped_at.origin)):
                 unit = "" if done + 1 == line else " (--skip counts records, not lines)"
@@ -359,32 +297,6 @@ class FileLoader:
             elif done and self.bulk.fell_short:
                 advice = f"Some good rows before line {line} are not imported yet, but resuming adds them. {advice}"
         return advice.lstrip()
-
-    def how_to_name_encoding(self, error: WrongEncoding, done: int) -> str:
-        """The advice for a file in another encoding, of which `done` records must not be imported again."""
-        options = ["--skip", str(done)] if done else []
-        if done > self._skipped_at_first:  # the table exists now
-            options += self.missing_options
-        if error.is_mixed:
-            then = f" Then run the import with `{shell_command(*options)}`." if options else ""
-            return f"Correct that line. Other lines are in UTF-8, so --encoding cp1252 would garble them.{then}"
-        # Windows-1252 is the likely one only if neither the user nor a byte order mark has chosen another encoding.
-        likely = "cp1252" if error.encoding == "utf-8" else "NAME"
-        options = ["--encoding", likely, *options]
-        condition = "If the whole file is in another encoding"
-        if self.import_arguments:
-            command = shell_command("dqshell", "import", *options, *self.import_arguments)
-            return f"{condition}, name that encoding to the import subcommand, for example:\n  {command}"
-        return f"{condition}, name that encoding. For example, run the import with `{shell_command(*options)}`."
-
-    def _besides_rows(self, done: int) -> str:
-        """Say why the number for --skip is higher than that of the imported rows; "" if it is not."""
-        others = []
-        if self.skipped:
-            others.append("the records that were skipped this time" if self._skipped_at_first else "the header")
-        if self.bulk is not None and done > self.skipped + self.imported:
-            others.append("the records that were rejected or left out")
-        return f" (this number includes {' and '.join(others)})" if others else ""
 
     def _skipping(self, records: int) -> str:
         """The options with which an import into the existing table goes on after so many records."""
@@ -433,11 +345,6 @@ class ReadAhead:
                 return
             self._taken = chunk.size
             yield chunk
-
-    def limit(self, chunk_size: int) -> None:
-        """Take at most so many records in each further chunk."""
-        self._usual_count = min(self._usual_count, chunk_size)
-        self._next_count = min(self._next_count, chunk_size)
 
     def read_on(self) -> bool:
         """Read one more chunk, unless the batch is complete. Returns whether there may be more.

@@ -28,7 +28,7 @@ _NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
 _LINE_LIKE_A_NUMBER = re.compile(r"\n[-+ ]*[0-9.]+(?:\n|[eE ][-+]?[0-9]* *\n)").search
 
 
-def is_hex_blob(value: Value) -> bool:
+def _is_hex_blob(value: Value) -> bool:
     """Whether this is a text in the form in which `export` writes a blob."""
     return isinstance(value, str) and len(value) % 2 == 0 and _HEX_DIGITS(value) is not None
 
@@ -93,7 +93,7 @@ class Lookalikes:
         if not isinstance(value, str):  # the import has converted the field, so the lookalike is its text
             # A numeric column cannot have the text of a number.
             return None if place in self._numeric and _NUMBER(field) else field
-        if is_hex_blob(field):
+        if _is_hex_blob(field):
             return bytes.fromhex(field[2:])
         if place in self._untyped and not form.is_json:
             return self._number(field)

@@ -51,7 +51,7 @@ class Records:
 
     def at_hand(self) -> int:
         """The number of lines that are in memory already. Taking fewer than that never waits for the file."""
-        raise NotImplementedError
+        return 0
 
     def take(self, most: int, width: int) -> Pack | None:
         """Take up to `most` records together, as one Pack. Their values are not converted to the types of the columns.
@@ -88,15 +88,9 @@ class BehindMargin(Records):
 
     def fields(self, record: Record) -> Sequence[Any]:
         fields = self._records.fields(record)
-        if any(fields[: self._margin]):
-            place = next(place for place, field in enumerate(fields, 1) if field)
-            raise DataError(
-                f"field {place} has a value, but no name in the header (add a name to the header, or remove the value)"
-            )
+        if any(field not in (None, "") for field in fields[: self._margin]):
+            raise DataError("the record has a value to the left of the table, where the first records have none")
         return fields[self._margin :]
-
-    def at_hand(self) -> int:
-        return self._records.at_hand()
 
 
 def fields_in_bulk(records: Records, width: int) -> Iterator[Sequence[Any]]:

@@ -17,7 +17,7 @@ A pack's `origin` is the function that returns the record for one of its rows.
 from __future__ import annotations
 
 import reprlib
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -33,7 +33,7 @@ from ..column_kinds import is_for_floats, is_for_numbers, names_a_number, takes_
 from ..formula_marks import unmarked
 from .form import FileForm
 from .json_records import ObjectConverter
-from .lookalikes import Lookalikes, is_hex_blob
+from .lookalikes import Lookalikes
 from .numbers import COMMA, fits_64_bits, is_integer
 from .records import Record, Records
 from .table import Column
@@ -66,12 +66,10 @@ class RowMaker:
     """Makes rows from the records of a file.
 
     null       the text that means NULL
-    again      records of JSON that were already read, and come first
     defaults   the positions of the columns that get DEFAULT if a JSON object has no key for them
     has_marks  take off the apostrophe that an export puts before a text which looks like a formula
 
-    For --on-conflict, the caller sets `lookalikes`. `hex_texts` gets the columns in which a field stayed a text,
-    although it is written like a blob.
+    For --on-conflict, the caller sets `lookalikes`.
 
     Records that are split at once keep their bytes if they need no change. So a new rule of conversion belongs in
     `_values`, and `_needs_conversion` or `_reals_in` must send the fields that it changes there.
@@ -84,16 +82,13 @@ class RowMaker:
         form: FileForm,
         null: str | None = None,
         *,
-        again: Sequence[Record] = (),
         defaults: Collection[int] = (),
         has_marks: bool = False,
     ) -> None:
-        self.hex_texts: set[str] = set()
         self.lookalikes: Lookalikes | None = None
         self.names = [column.name for column in columns]
         self.records = records
         self.width = len(columns)
-        self._remaining: Iterator[Record] = chain(again, records)
         self._null = null
         self._is_typed = not form.has_only_texts
         self._has_marks = has_marks and not self._is_typed
@@ -112,17 +107,9 @@ class RowMaker:
             if column.is_required and form.format == "csv" and null is None and not needs_fitting(column.kind):
                 self._required.append(place)
 
-    def add_column(self, name: str) -> None:
-        """Add a column without a type, for a key of JSON objects."""
-        assert self._objects is not None
-        self._objects.add_column(name)
-        self._converters[self.width] = _blob_or_text
-        self.names.append(name)
-        self.width += 1
-
     def skip(self, number: int) -> int:
         """Skip records, and return how many there were."""
-        return sum(1 for _ in islice(self._remaining, number))
+        return sum(1 for _ in islice(self.records, number))
 
     def take(self, number: int, may_wait: bool) -> Chunk | None:
         """Take up to `number` records as a chunk.
@@ -134,7 +121,7 @@ class RowMaker:
             return None
         if taken := self.records.take(number, self.width):
             return self._chunk(taken.count, taken.origin, partial(self._pack, taken))
-        records = list(islice(self._remaining, number)) if may_wait else []
+        records = list(islice(self.records, number)) if may_wait else []
         return self._chunk(len(records), records.__getitem__, partial(self.pack_records, records)) if records else None
 
     def _chunk(self, count: int, record: Callable[[int], Any], convert: Callable[[], Pack]) -> Chunk:
@@ -174,7 +161,7 @@ class RowMaker:
         if self._null is not None or self._converters or (joined.has_nulls and self._required):
             return True
         may_have_marks = self._has_marks and (joined.data.startswith(b"'") or joined.separator + b"'" in joined.data)
-        return may_have_marks or b"\\x" in joined.data  # that may be a blob
+        return may_have_marks or (self.lookalikes is not None and b"\\x" in joined.data)  # that may be a blob
 
     def _reals_in(self, texts: Sequence[str]) -> dict[int, Sequence[float]] | None:
         """The floats of each numeric column that holds reals, by position. Columns of integers need no entry.
@@ -223,14 +210,7 @@ class RowMaker:
                 values[place :: self.width] = [_number(text, column) for text in texts]
         for place, convert in self._converters.items():
             values[place :: self.width] = map(convert, values[place :: self.width])
-        if self._is_typed or "\\x" in "".join(filter(None, fields)):  # type: ignore[arg-type]  # texts
-            self._note_hex_texts(values)
         return values
-
-    def _note_hex_texts(self, values: list[Value]) -> None:
-        for index, value in enumerate(values):
-            if isinstance(value, str) and "\\" in value and is_hex_blob(value):
-                self.hex_texts.add(self.names[index % self.width])
 
 
 def _converter(column: Column, form: FileForm) -> Convert | None:

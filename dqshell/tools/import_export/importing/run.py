@@ -27,7 +27,6 @@ from ....sqltext.quoting import quoted
 from ....system.decoding import WrongEncoding
 from ....wording import counted, plural
 from .conflicts import Conflicts
-from .json_records import UnknownKeys
 from .loading import ORDER_ADVICE, FileLoader, without_rollback
 from .lookalikes import Lookalikes
 from .numbers import COMMA, PLAIN, POINT
@@ -36,7 +35,8 @@ from .rejects import RejectFile
 from .rows import NoNumber, RowMaker
 from .source import ImportSource
 from .survey import Layout, Survey
-from .table import TargetTable, create_table, drop_if_empty, named_columns
+from .table import TargetTable, create_table, drop_if_empty
+from .text import encoding_advice
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _MAX_LISTED_COLUMNS = 12
@@ -48,7 +48,7 @@ class Import:
     """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume.
 
     `resuming` writes the command that goes on with a given --skip. `missing_options` are those that the user must add
-    to the command line to resume, apart from --skip. A dot-command gives `import_arguments` (see FileLoader).
+    to the command line to resume, apart from --skip.
     """
 
     def __init__(
@@ -58,7 +58,6 @@ class Import:
         plan: ImportPlan,
         resuming: Callable[[int], str] | None = None,
         missing_options: Sequence[str] = (),
-        import_arguments: Sequence[str] = (),
     ) -> None:
         self._session = session
         self._console = console
@@ -68,10 +67,8 @@ class Import:
         self._loader = FileLoader(self._table, plan.skip, reject)
         self._loader.resuming = resuming
         self._loader.missing_options = missing_options
-        self._loader.import_arguments = import_arguments
         self._has_created_table = False
         self._conflicts: Conflicts | None = None
-        self._rows: RowMaker | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
         self._rejected = 0  # the number of bad records that were skipped
         self._may_be_out_of_order = False  # whether a rejected row may refer to one that came later
@@ -95,7 +92,6 @@ class Import:
                 # After the last commit, an interrupt is no failure: whoever ran it again would have all rows twice.
                 is_too_late = self._loader.is_complete and isinstance(error, (Cancelled, Interrupted))
                 if not is_too_late:
-                    self._report_hex_texts()
                     raise self._with_progress(error) from None
                 self._conclude(self._console.clock() - begun)
             finally:
@@ -115,8 +111,6 @@ class Import:
             listed = ", ".join(f"{identifier(name)} {kind}".rstrip() for name, kind in zip(names, kinds, strict=True))
             columns = f"the {plural(len(names), 'column')} {listed}"
         self._console.notice(f"the table {table} was created, with {columns}")
-        if self._plan.form.is_json and not self._plan.columns:
-            self._loader.added = lambda name: self._console.notice(f"the column {name} was added to {table}")
 
     def _load(self, source: ImportSource, layout: Layout) -> None:
         """Set up how records become rows, and load them.
@@ -124,14 +118,14 @@ class Import:
         `optional` has the positions at which a missing JSON key does not become NULL. The column gets its default
         instead, or keeps its value in an update.
         """
-        plan, records, columns, again = self._plan, layout.records, layout.columns, layout.already_read
+        plan, records, columns = self._plan, layout.records, layout.columns
         names = [column.name for column in columns]
         if layout.is_new:
             self._create_table(layout)
         merge = None  # how --on-conflict treats a row that exists
         if self._conflicts:
-            if plan.form.is_json and not plan.columns:
-                again = self._conflicts.check_objects(again, records)
+            if layout.keys and not plan.columns:
+                self._conflicts.check_keys(layout.keys)
             merge = self._conflicts.merge(names)
             self._loader.updates = bool(merge.updated)
         defaults: dict[int, str] = {}
@@ -139,9 +133,7 @@ class Import:
             declared = self._table.defaults
             defaults = {place: declared[name] for place, name in enumerate(names) if name in declared}
         optional = range(len(columns)) if merge and plan.form.is_json else defaults
-        rows = self._rows = RowMaker(
-            records, columns, plan.form, plan.null, again=again, defaults=optional, has_marks=source.has_marks
-        )
+        rows = RowMaker(records, columns, plan.form, plan.null, defaults=optional, has_marks=source.has_marks)
         if self._conflicts:
             rows.lookalikes = Lookalikes([column.kind for column in columns], plan.form, plan.null)
         # Without -H, the header of an existing table is one of the records to skip. The file may have fewer records.
@@ -169,7 +161,6 @@ class Import:
             self._console.notice(f"{self._plan.file} has no records: nothing was imported")
             return
         self._loader.settle()
-        self._report_hex_texts()
         speed = f"in {seconds:.1f} s"
         if seconds >= 1:
             speed += f" ({(bulk.applied + bulk.not_new) / seconds:,.0f} a second)"
@@ -190,20 +181,6 @@ class Import:
             cause = "A rejected row has a foreign key whose parent row is missing, or comes in a later batch."
             self._console.tell("hint", f"{cause} {ORDER_ADVICE}", shown=True)
 
-    def _report_hex_texts(self) -> None:
-        """Warn of fields that look like blobs, and were stored as texts in new rows."""
-        rows, bulk = self._rows, self._loader.bulk
-        if rows is None or bulk is None or not (bulk.applied and rows.hex_texts):
-            return
-        were = "may have been" if self._rejected or bulk.not_new else "were"
-        warning = (
-            rf"fields that look like blobs (\x and hex digits) {were} stored as texts in the "
-            f"{named_columns(rows.hex_texts)}. If all of these texts should be blobs, convert them with this SQL, "
-            "which needs SQLite 3.41 on the server:"
-        )
-        repairs = [_turning_into_blobs(self._table.shown, identifier(name)) for name in sorted(rows.hex_texts)]
-        self._console.warning("\n  ".join([warning, *repairs]))
-
     # An import that ends early.
 
     def _with_progress(self, cause: Error | Cancelled) -> Error:
@@ -217,7 +194,8 @@ class Import:
             with suppress(Error):  # a failure to report rejected records must not hide the first error
                 self._loader.settle()
             error = _error_about_file(error, bulk)
-        error = self._with_encoding_advice(error)
+        if isinstance(error, WrongEncoding) and (bulk is None or self._is_in_transaction):
+            error = error.amended(detail="" if bulk else "nothing was imported", advice=encoding_advice(error))
         if self._is_in_transaction:
             if self._loader.may_be_out_of_order(error):
                 error = error.amended(advice=ORDER_ADVICE)
@@ -229,15 +207,10 @@ class Import:
         is_empty = (bulk is None or not bulk.applied) and error.outcome is not Outcome.UNKNOWN
         if self._has_created_table and is_empty:
             return self._without_table(error)
-        adding = ""
-        if isinstance(error, UnknownKeys) and not (self._plan.columns or self._table.is_view):
-            # Only a table that this import has created gets new columns by itself.
-            adding = "; ".join(f"ALTER TABLE {self._table.sql} ADD COLUMN {quoted(key)}" for key in error.keys)
         if bulk is not None:
-            error = self._loader.with_progress(error, adding)
+            error = self._loader.with_progress(error)
         if advice := self._option_for(cause):
             error = error.amended(advice=f"{error.advice} {advice}".lstrip())
-        error = _with_missing_table(error, self._table.name)
         if line := self._rejects.first_missing:
             advice = "Take the unsaved records from the original file, and give --reject a file that can be written."
             error = error.amended(
@@ -255,17 +228,6 @@ class Import:
         if is_duplicate and not (self._conflicts or self._table.is_view):
             return f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
         return ""
-
-    def _with_encoding_advice(self, error: Error) -> Error:
-        """For a wrong encoding, advise to begin again. If committed rows stay, `with_progress` replaces that advice."""
-        if not isinstance(error, WrongEncoding):
-            return error
-        advice = self._loader.how_to_name_encoding(error, self._plan.skip)
-        if self._loader.bulk is None and not self._has_created_table:
-            return error.amended(detail="nothing was imported", advice=advice)
-        if self._is_in_transaction:
-            advice = f"Do not commit this part of the import. {advice}"
-        return error.amended(advice=advice)
 
     def _without_table(self, error: Error) -> Error:
         """Drop a table that was created in vain, and return the error to report. The next run creates it again."""
@@ -289,23 +251,6 @@ def _way_for(error: NoNumber, how: str) -> str:
         kind, purpose = "decimal-comma" if COMMA.plain(error.text) else "decimal-point", "To read it as a number"
     way = f"{purpose}, {how} `{shell_command('--types', f'{error.column.name}={kind}')}`."
     return f"{way} If the text stands for NULL, give it to --null." if kind == "text" else way
-
-
-def _with_missing_table(error: Error, target: str) -> Error:
-    """Add advice if the error is about a missing table other than the `target` of the import."""
-    missing = error.reason.removeprefix("no such table: main.")
-    if missing in (error.reason, target):  # if it equals the reason, the error is not about a missing table
-        return error
-    advice = (
-        "The import has stopped, probably because a trigger or a foreign key refers to the missing table "
-        f"{missing!r}. Create that table, or correct the reference."
-    )
-    return error.amended(advice=f"{advice} {error.advice}".rstrip())
-
-
-def _turning_into_blobs(table: str, column: str) -> str:
-    blob = f"unhex(substr({column}, 3))"
-    return rf"UPDATE {table} SET {column} = {blob} WHERE substr({column}, 1, 2) = '\x' AND {blob} NOT NULL;"
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:

@@ -8,17 +8,16 @@
     a duration           '26:03:00'
     a formula            its stored result; if it was never calculated, the file is refused
 
-Blank columns left of the table, its margin, are left out, and so are blank rows. That is not done in a file that
-`dqshell export` has written (`is_ours`), where blank cells are NULLs.
+Blank rows are left out, except in a file that `dqshell export` has written (`is_ours`), where blank cells are NULLs.
 """
 
 from __future__ import annotations
 
 import re
 import warnings
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from datetime import datetime, time, timedelta
-from functools import partial
+from importlib.util import find_spec
 from itertools import chain, dropwhile, islice
 from typing import IO, Any
 from zipfile import BadZipFile, ZipFile, is_zipfile
@@ -29,7 +28,6 @@ from ....output.output_file import OUR_SHEET
 from ....system.atomic_file import MachineError
 from ....system.interrupts import raise_if_interrupted
 from ....wire.values import Value
-from ....wording import counted
 from .form import FileForm
 from .records import Record, Records
 from .source import ImportSource
@@ -42,7 +40,6 @@ _GET_IT = (
 )
 _MAX_TEXTS_BYTES = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MAX_SHEET_BYTES = 1 << 30
-_SLOW_SHEET_BYTES = 1 << 26  # bytes that take several seconds
 _SAMPLE_ROWS = 200  # at the beginning of a sheet, in which a header or values are looked for
 _BOOK = "xl/workbook.xml"
 _PROPERTIES = "docProps/app.xml"
@@ -77,19 +74,33 @@ def _is_workbook(path: str) -> bool:
 
 
 class SheetRecords(Records):
-    """Iterates over the rows of a sheet. Each record is the number of a row, and its values without the margin.
+    """Iterates over the rows of a sheet. Each record is the number of a row, and its values.
 
-    In a file that `dqshell export` has written, a row without values is a row of NULLs. In any other file, such a row
-    is skipped, and the user is told if it lies between rows with values.
-
-    `form` says which sheet to read, and how many rows to skip at its top. `width` is the number of columns that the
-    import expects, or 0 if that is unknown. `first` has the first records. Raises InterfaceError.
+    `form` says which sheet to read, and how many rows to skip at its top. `first` has the first records. Raises
+    InterfaceError.
     """
 
-    def __init__(self, source: ImportSource, form: FileForm, width: int, listener: Listener) -> None:
-        records = _reporting_damage(_read(source, form.sheet, form.skip_lines, width, listener), source.name)
+    def __init__(self, source: ImportSource, form: FileForm, listener: Listener) -> None:
+        self.is_ours = False
+        records = _reporting_damage(self._read(source, form, listener), source.name)
         self.first = list(islice(records, _SAMPLE_ROWS))
         self._records: Iterator[Record] = chain(self.first, records)
+
+    def _read(self, source: ImportSource, form: FileForm, listener: Listener) -> Iterator[Record]:
+        """Open the workbook, check it, and yield the rows of the chosen sheet without their empty cells at the end."""
+        _check_readable(source)
+        self.is_ours, is_calculated = _inspect_archive(source.path)
+        sheet = _chosen_sheet(_open_workbook(source).worksheets, form.sheet, listener)
+        with sheet._get_source() as part:
+            _check_formulas(part, _NO_RESULT if is_calculated else _NO_RESULT_OR_ZERO)
+        sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
+        first = form.skip_lines + 1
+        for number, row in enumerate(sheet.iter_rows(min_row=first, values_only=True), first):
+            values = list(map(_as_value, row))
+            while values and values[-1] is None:
+                values.pop()
+            if values or (self.is_ours and row):  # our export writes a cell for each NULL
+                yield number, values
 
     def drop_above(self, row: int) -> None:
         self._records = dropwhile(lambda record: record[0] < row, self._records)
@@ -99,9 +110,6 @@ class SheetRecords(Records):
 
     def fields(self, record: Record) -> Sequence[Value]:
         return record[1]  # type: ignore[no-any-return]
-
-    def at_hand(self) -> int:
-        return 1 << 20  # any large number: unlike a pipe, a sheet never makes the caller wait for records
 
 
 def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
@@ -121,8 +129,7 @@ def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
         ) from None
 
 
-def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener: Listener) -> Iterator[Record]:
-    """Open the workbook, check it, and yield the records of the chosen sheet."""
+def _check_readable(source: ImportSource) -> None:
     if not source.path:
         raise InterfaceError("a spreadsheet must be a file, not a stream")
     head = source.beginning()
@@ -132,34 +139,8 @@ def _read(source: ImportSource, name: str, skip_lines: int, width: int, listener
             f"{source.name} cannot be read as a spreadsheet: it is not in the format xlsx",
             advice="If it is text, name its format, as with `-f csv`.",
         )
-    try:
-        from openpyxl import __version__
-        from openpyxl.utils import get_column_letter
-    except ImportError:
-        raise InterfaceError("reading spreadsheets needs openpyxl, which is not installed", advice=_GET_IT) from None
-    # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
-    warnings.filterwarnings("ignore", module="openpyxl")
-    warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
-    size, is_ours, is_calculated = _inspect_archive(source.path)
-    if size > _SLOW_SHEET_BYTES:
-        listener.notice(f"{source.name} has {size >> 20} MiB when unpacked, which takes a while to read")
-    book = _open_workbook(source)
-    is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
-    # An old openpyxl is good enough if the workbook has no format for durations.
-    if is_old and getattr(book, "_timedelta_formats", True):
-        raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
-    sheet = _chosen_sheet(book.worksheets, name, listener)
-    with sheet._get_source() as part:
-        _check_formulas(part, _NO_RESULT if is_calculated else _NO_RESULT_OR_ZERO)
-    sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
-    read_rows = partial(sheet.iter_rows, min_row=skip_lines + 1, values_only=True)
-    margin = 0 if is_ours else _margin(read_rows(), width)  # our exports have none, but may begin with NULLs
-    if margin:
-        listener.notice(
-            f"the data in the sheet begin in column {get_column_letter(margin + 1)}, so the empty columns before it "
-            "are ignored"
-        )
-    yield from _records(enumerate((row[margin:] for row in read_rows()), skip_lines + 1), is_ours, listener)
+    if find_spec("openpyxl") is None:
+        raise InterfaceError("reading spreadsheets needs openpyxl, which is not installed", advice=_GET_IT)
 
 
 def _in_usual_format(source: ImportSource) -> IO[bytes]:
@@ -177,6 +158,7 @@ def _open_workbook(source: ImportSource) -> Any:
 
     load_workbook deletes each "x005F_" from them, which garbles escapes.
     """
+    from openpyxl import __version__
     from openpyxl.cell.text import Text
     from openpyxl.reader.excel import ExcelReader
     from openpyxl.xml.constants import SHARED_STRINGS, SHEET_MAIN_NS
@@ -193,8 +175,15 @@ def _open_workbook(source: ImportSource) -> Any:
                         self.shared_strings.append(Text.from_tree(node).content)  # type: ignore[union-attr]
                         node.clear()
 
+    # openpyxl warns about parts that it ignores, and about a number that it replaces with the text #VALUE!.
+    warnings.filterwarnings("ignore", module="openpyxl")
+    warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
     reader = Reader(_in_usual_format(source), read_only=True, data_only=True)
     reader.read()
+    is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
+    # An old openpyxl is good enough if the workbook has no format for durations.
+    if is_old and getattr(reader.wb, "_timedelta_formats", True):
+        raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     return reader.wb
 
 
@@ -218,56 +207,14 @@ def _chosen_sheet(sheets: Sequence[Any], name: str, listener: Listener) -> Any:
     return chosen
 
 
-def _margin(rows: Iterable[Sequence[object]], width: int) -> int:
-    """How many blank columns there are left of the table.
-
-    Blank columns belong to the table as far as it needs them to have `width` columns. So with values in C and D, the
-    margin is 2 for a width of 2, but 1 for a width of 3.
-    """
-    first: int | None = None  # the leftmost column with a value
-    end = 0  # behind the rightmost one
-    for row in rows:
-        raise_if_interrupted()
-        filled = [place for place, value in enumerate(row) if value is not None]
-        if not filled:
-            continue
-        if first is None or filled[0] < first:
-            first = filled[0]
-        end = max(end, filled[-1] + 1)
-        if first == 0:  # no other row can change that
-            break
-    return max(min(first or 0, end - width), 0)
-
-
 def _has_values(sheet: Any) -> bool:
     """Whether the first rows of a sheet have any value. Many programs leave the empty sheet of a new workbook there."""
     sheet.reset_dimensions()
     return any(value is not None for row in islice(sheet.iter_rows(values_only=True), _SAMPLE_ROWS) for value in row)
 
 
-def _records(rows: Iterable[tuple[int, Sequence[object]]], is_ours: bool, listener: Listener) -> Iterator[Record]:
-    """Yield the rows without their empty cells at the end. Blank rows are skipped, unless we wrote the file."""
-    last = 0  # the number of the last row that was yielded
-    skipped = 0
-    for number, row in rows:
-        values = list(map(_as_value, row))
-        while values and values[-1] is None:
-            values.pop()
-        if values or (is_ours and row):  # our export writes a cell for each NULL, so a row without cells is no record
-            if last:  # blank rows above the table are not worth a notice
-                skipped += number - last - 1
-            last = number
-            yield number, values
-    if skipped:
-        listener.caveat(f"the import has skipped {counted(skipped, 'blank row')} of the sheet")
-
-
-def _inspect_archive(path: str) -> tuple[int, bool, bool]:
-    """Return the size of the largest part when unpacked, whether we wrote the file, and whether it was calculated.
-
-    Raises InterfaceError if a part is too large.
-    """
-    largest = 0
+def _inspect_archive(path: str) -> tuple[bool, bool]:
+    """Return whether we wrote the file, and whether it was calculated. Raises InterfaceError if it is too large."""
     with ZipFile(path) as archive:
         for part in archive.infolist():
             content, limit = "data", _MAX_SHEET_BYTES
@@ -278,10 +225,9 @@ def _inspect_archive(path: str) -> tuple[int, bool, bool]:
                     f"the spreadsheet has {part.file_size >> 20} MiB of {content}, which is too much to import",
                     advice="Save it as csv.",
                 )
-            largest = max(largest, part.file_size)
         is_ours = _PROPERTIES in archive.namelist() and OUR_SHEET.encode() in archive.read(_PROPERTIES)
         is_calculated = _BOOK not in archive.namelist() or not _UNCALCULATED.search(archive.read(_BOOK))
-    return largest, is_ours, is_calculated
+    return is_ours, is_calculated
 
 
 def _check_formulas(part: IO[bytes], no_result: re.Pattern[bytes]) -> None:

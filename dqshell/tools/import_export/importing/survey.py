@@ -11,7 +11,7 @@ does not fit is a bad record.
     is missing  --columns          as the option names them
     is missing  -H, or neither     as the first record names them
 
-JSON has no header. The keys of each object name its columns, and a new table gets the keys of the first objects.
+JSON has no header. The keys of each object name its columns, and a new table gets the keys of all objects.
 """
 
 from __future__ import annotations
@@ -19,11 +19,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from io import BytesIO
 from itertools import islice
 
-from ....errors import DataError, InterfaceError
+from ....driver import Listener
+from ....errors import DataError, Error, InterfaceError
 from ....output.console import Console
 from ....sqltext.quoting import fold
 from ....wording import counted
@@ -33,9 +34,9 @@ from . import header
 from .backslashes import Reader, Signs, choose_reader
 from .column_types import choose_types
 from .header import Sampled
-from .json_records import JsonRecords, JsonValues, parse
+from .json_records import JsonRecords, JsonValues, keys_in
 from .plan import ImportPlan
-from .records import BehindMargin, Readable, Record, Records
+from .records import BehindMargin, Readable, Records
 from .separators import find_separators
 from .sheet import SheetRecords, is_sheet
 from .source import ImportSource
@@ -50,17 +51,18 @@ _SAMPLE_RECORDS = 1000
 class Layout:
     """The result of a survey.
 
-    records       those that are to be imported. They follow those that were `already_read`
+    records       those that are to be imported
     columns       one for each field; none if the file has no records
     is_new        the table must be created with these columns
     found_header  the first record names the columns, although the user has not said so
+    keys          those of the first JSON objects
     """
 
     records: Records
     columns: list[Column]
     is_new: bool
-    already_read: list[Record] = field(default_factory=list)
     found_header: bool = False
+    keys: Sequence[str] = ()
 
 
 class Survey:
@@ -89,7 +91,7 @@ class Survey:
         if is_sheet(source, form):
             form.format = "xlsx"
             return self._of_sheet()
-        if self._known is None and not (source.total or form.is_json):
+        if self._known is None and not source.total:
             source.keep(self._console)
         text = Text(source, form.encoding, self._console)
         self._detect_json(text.head)
@@ -98,14 +100,16 @@ class Survey:
     # Each kind of file.
 
     def _of_sheet(self) -> Layout:
-        records = SheetRecords(self._source, self._form, self._width, self._console)
+        records = SheetRecords(self._source, self._form, self._console)
         sample = self._without_title([Sampled.of(*record) for record in records.first if record[1]])
-        names, has_header = self._names_in(sample)
+        margin = 0 if records.is_ours else self._margin(sample)
+        names, has_header = self._names_in([Sampled(line, fields[margin:]) for line, fields in sample])
         if sample:
             records.drop_above(sample[0].line + has_header)
         columns = self._columns(names) if sample or not self._needs_header else []
         choose_types(columns, self._plan, self._known is None, None, self._console)
-        return Layout(records, columns, self._known is None, found_header=has_header and not self._plan.header)
+        found_header = has_header and not self._plan.header
+        return Layout(BehindMargin(records, margin) if margin else records, columns, self._known is None, found_header)
 
     def _of_text(self, text: Text) -> Layout:
         form, plan = self._form, self._plan
@@ -141,19 +145,29 @@ class Survey:
         return Layout(open_records(text.whole()), columns, self._known is None, found_header=found_header)
 
     def _of_json(self, text: Text) -> Layout:
-        text.check()
-        records: Records
-        if self._form.format == "json":
-            records = JsonValues(text.whole(), set(map(fold, self._names)), self._console, self._form.sheet)
+        def open_records(file: Readable, listener: Listener) -> Records:
+            if self._form.format == "jsonl":
+                return JsonRecords(file)
+            return JsonValues(file, set(map(fold, self._names)), listener, self._form.sheet)
+
+        keys: list[str] | None = []
+        if self._known is None and not self._plan.columns:
+            with text.surveyed("keys") as file:
+                keys = keys_in(open_records(file, Listener()))
+            if keys == []:
+                raise InterfaceError(
+                    f"there is no table {self._table.shown}, and the file's records have no keys to name its columns",
+                    advice="Create the table first, or name its columns with `--columns NAME,...`.",
+                )
         else:
-            records = JsonRecords(text.whole())
-        sample, names = list(islice(records, 1)), self._plan.columns
-        if sample and self._known is None and not names:
-            sample += islice(records if self._source.total else _at_hand(records), _SAMPLE_RECORDS)
-            names = self._keys_in(sample)
-        columns = self._columns(names) if sample or not self._needs_header else []
+            text.check()
+        if self._plan.on_conflict:
+            with text.surveyed("keys") as file, suppress(Error):  # the head of a pipe may end inside a record
+                keys = keys_in(islice(open_records(file, Listener()), _SAMPLE_RECORDS))
+        names = keys if self._known is None and not self._plan.columns else self._plan.columns
+        columns = [] if names is None else self._columns(names)
         choose_types(columns, self._plan, self._known is None, None, self._console)
-        return Layout(records, columns, self._known is None, sample)
+        return Layout(open_records(text.whole(), self._console), columns, self._known is None, keys=keys or ())
 
     def _detect_json(self, head: bytes) -> None:
         """Correct the format if the file is JSON, or another kind of JSON than its name or the user has said."""
@@ -190,10 +204,14 @@ class Survey:
         return sample[count:]
 
     def _margin(self, sample: Sequence[Sampled]) -> int:
-        """The number of blank columns left of a table with a header, which spreadsheets save as empty fields."""
-        if len(sample) < 2 or not self._needs_header:
+        """The number of blank columns left of the table, apart from those that a file without a header needs.
+
+        So with values in the third and fourth column, the margin is 2 for a table of 2 columns, but 1 for one of 3.
+        """
+        if not sample or (len(sample) == 1 and self._form.has_only_texts):
             return 0
-        margin = min(next(place for place, field in enumerate(fields) if field) for _, fields in sample)
+        margin = min(next((place for place, field in enumerate(fields) if field), 0) for _, fields in sample)
+        margin = max(min(margin, max(len(record.names) for record in sample) - self._width), 0)
         if margin:
             self._console.notice(f"the data begin in column {margin + 1}, so the empty columns before it are ignored")
         return margin
@@ -219,23 +237,6 @@ class Survey:
         )
         return names, True
 
-    def _keys_in(self, sample: Sequence[Record]) -> list[str]:
-        """The keys of these JSON objects. Keys that come later add more columns (see loading.py)."""
-        names: dict[str, str] = {}
-        for _, content in sample:
-            with suppress(DataError):  # reported when the record is reached
-                value = parse(content) if isinstance(content, str) else content
-                if isinstance(value, dict):
-                    names.update((fold(name), name) for name in value if fold(name) not in names)
-                elif not names:
-                    break
-        if not names:
-            raise InterfaceError(
-                f"there is no table {self._table.shown}, and the file's first record has no keys to name its columns",
-                advice="Create the table first, or name its columns with `--columns NAME,...`.",
-            )
-        return list(names.values())
-
     def _columns(self, names: Sequence[str]) -> list[Column]:
         """The columns with these names, or all columns if there are no names. Those of a new table get no type yet."""
         if self._known is None:
@@ -259,9 +260,3 @@ def _quotes_needlessly(head: bytes, column: str) -> bool:
     """Whether a plain word or number is in quotes. Programs that quote everything write a missing value as "", too."""
     separator = re.escape(column.encode())
     return re.search(rb'(?m)(?:^|%b)"[A-Za-z0-9]+"(?:%b|\r?$)' % (separator, separator), head) is not None
-
-
-def _at_hand(records: Records) -> Iterator[Record]:
-    """The records that are in memory, so that nothing waits for a pipe."""
-    while records.at_hand() > 0:
-        yield from islice(records, 1)

@@ -20,7 +20,7 @@ from ....output.console import Console
 from ....output.progress import ProgressLine
 from ....shell_command import shell_command
 from ....system import compression
-from ....system.decoding import encoding_of, recoded
+from ....system.decoding import WrongEncoding, encoding_of, recoded
 from .records import Readable
 from .source import ImportSource
 
@@ -163,6 +163,14 @@ class Text:
         """Read it in advance, so that any fault in its encoding shows now. Returns its size in bytes."""
         with self.surveyed("encoding") as file:
             return sum(map(len, _pieces_of(file)))
+
+
+def encoding_advice(error: WrongEncoding) -> str:
+    if error.is_mixed:
+        return "Correct that line. Other lines are in UTF-8, so --encoding cp1252 would garble them."
+    # Windows-1252 is the likely one only if neither the user nor a byte order mark has chosen another encoding.
+    likely = "cp1252" if error.encoding == "utf-8" else "NAME"
+    return f"If the whole file is in another encoding, name it to `dqshell import`, as in `--encoding {likely}`."
 
 
 def _codec_name(encoding: str) -> str:
