@@ -15,6 +15,7 @@ NOISE = 1.2  # ratios differ this much from run to run
 
 _INSERTS = ("autocommit", "transaction", "session")
 _KINE_TABLES = ("backlog", "objects")
+_LOADS = ("restore", "import")
 _RESTORES = ("wide", "narrow", "many", "index")
 
 # For each benchmark: what a line of its output begins with, the text before the figure, and the least or the most.
@@ -108,6 +109,9 @@ GOALS = {
         # Keeping the old tables until the end may add half.
         *[(f"{shape}, beside the release", "ratio", "<=", 1.5) for shape in _RESTORES],
     ],
+    # The database. From dqlite 1.18.2 on, an import of a million rows misses this goal, to keep its commits safe.
+    "random_keys": [(f"{way} of {rows} rows", "ratio", "<=", 4) for rows in ("100,000", "1,000,000") for way in _LOADS]
+    * 4,
     # One transaction. This is a ceiling for what batches and the swap cost the node.
     "many_tables": [(f"{count} tables", "ratio", "<=", 3) for count in (300, 3000)],
     "guards": [

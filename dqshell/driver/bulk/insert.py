@@ -15,7 +15,8 @@ transaction that is not careful, a bad row raises BadRow. So does a row that end
 Unless the caller has a transaction, each of these methods calls the next:
 
     method    catches                   and then
-    flush     BadRow                    calls `_commit` again, carefully, for a few packs at a time
+    flush     nothing
+    _settle   BadRow                    halves a very large batch, or calls `_commit` carefully for a few packs each
     _commit   BadRow, only if careful   calls itself for each half of the rows, through `_commit_halves`
     _apply    TransactionLost           sends the same batch again
     _attempt  the COMMIT's violation    raises BadRow; for a table that refers to itself, it first tries once more
@@ -33,6 +34,7 @@ from itertools import chain
 from ...errors import Error, IntegrityError, OutcomeUnknown, ProgrammingError, TransactionLost
 from ...errors.classes import ReadCutOff
 from ...errors.facts import Effect
+from ...system import clock
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
@@ -44,7 +46,7 @@ from .self_references import ParentsFirstBatch, SelfReference
 _log = logging.getLogger(__name__)
 
 
-# Limits of a batch, far below the size at which old servers lose the leadership.
+# The usual limits of a batch, far below the size at which old servers lose the leadership.
 MAX_BATCH_ROWS, MAX_BATCH_BYTES = 10_000, 1 << 20
 
 _SQLITE_ROW = 100
@@ -58,10 +60,12 @@ class Bulk:
     position, the SQL that replaces the value DEFAULT in a row. If the table may already have some of the rows, give a
     `merge` (see merge.py) in place of all these arguments.
 
-    `rows` and `size` (in bytes) limit a batch. A batch with bad rows is applied in several transactions. `reject` is
-    called for each row that cannot be inserted, after its transaction is applied. Without `reject`, the first such row
-    raises an error: the rows before it are applied, the rows after it are not. A COMMIT without an answer is an error,
-    unless the session can find out its outcome (exactly_once).
+    `rows` and `size` (in bytes) limit a batch. The caller may change them later, as `most_rows` and `most_bytes`.
+
+    A batch with bad rows is applied in several transactions. `reject` is called for each row that cannot be inserted,
+    after its transaction is applied. Without `reject`, the first such row raises an error: the rows before it are
+    applied, the rows after it are not. A COMMIT without an answer is an error, unless the session can find out its
+    outcome (exactly_once).
 
     `references` are the foreign keys of the table to itself. With them, the rows of a batch may come in any order (see
     self_references.py). That has two consequences:
@@ -77,6 +81,7 @@ class Bulk:
         settled     the sum of `applied`, `not_new`, and the rows that were given to `reject`
         pending     rows that wait to be sent
         doubtful    rows of the transaction whose COMMIT had no answer. They follow those that `settled` counts
+        seconds     the time that the committed batches have taken to insert, during which other writers had to wait
         stopped_at  the bad row that raised the error
         fell_short  whether some good rows before that one were not applied either
 
@@ -108,6 +113,7 @@ class Bulk:
         meanwhile: Callable[[], bool] | None = None,
     ) -> None:
         self.applied = self.not_new = self.settled = self.pending = self.doubtful = 0
+        self.seconds = 0.0
         self.stopped_at: RejectedRow | None = None
         self.fell_short = False
         self._references = references
@@ -123,8 +129,8 @@ class Bulk:
         else:
             self._insert = MergeStatement(merge, meanwhile)
         self._meanwhile = meanwhile
-        self._most_rows = max(rows, 1)
-        self._most_bytes = size
+        self.most_rows = max(rows, 1)
+        self.most_bytes = size
         self._reject = reject
         self._packs: list[Pack] = []
         self._rows: list[Row] = []  # the pending rows that are not in a pack yet
@@ -165,7 +171,7 @@ class Bulk:
 
     def extend(self, pack: Pack) -> None:
         """Add a pack of rows, at most as many as fit into one statement. Raises as `add` does."""
-        if self.pending + pack.count > self._most_rows:
+        if self.pending + pack.count > self.most_rows:
             self.flush()
         self._pack()
         self._packs.append(pack)
@@ -180,7 +186,7 @@ class Bulk:
             self._rows, self._origins = [], []
 
     def _flush_if_full(self) -> None:
-        if self.pending >= self._most_rows or self._size >= self._most_bytes:
+        if self.pending >= self.most_rows or self._size >= self.most_bytes:
             self.flush()
 
     def flush(self) -> None:
@@ -200,11 +206,20 @@ class Bulk:
                     raise bad.error.amended(Effect.TRANSACTION_ROLLED_BACK) from None
                 raise bad.error.amended() from None  # a copy, or it would form a reference cycle with its context
             self._account_for(batch)
-            return
+        else:
+            self._settle(packs)
+
+    def _settle(self, packs: Sequence[Pack]) -> None:
+        """Commit these packs: in one transaction, or in several if some rows are bad. Raises Error."""
         try:
             self._commit(packs)
         except BadRow:
             _log.info("a batch has a bad row, and was rolled back; looking for that row")
+            # Small transactions are costly with random keys, so spare most rows of a large batch from them.
+            if sum(pack.count for pack in packs) > MAX_BATCH_ROWS and not self._references:
+                self._settle(packs[: len(packs) // 2])
+                self._settle(packs[len(packs) // 2 :])
+                return
             # Finding the bad rows takes long, so do it in small transactions that let other writers in.
             few = max(MAX_CAREFUL_BATCH_ROWS // self._insert.most, 1)  # packs for each transaction, of `most` rows each
             for begin in range(0, len(packs), few):
@@ -301,7 +316,9 @@ class Bulk:
         """
         try:
             with self._session.atomic(write=True, meanwhile=self._meanwhile) as block:
+                begun = clock.monotonic()
                 batch.insert(careful)
+                self.seconds += clock.monotonic() - begun
                 if not batch.sent:  # no row was good, so there is nothing to commit
                     block.discard()
         except IntegrityError as error:  # of the COMMIT

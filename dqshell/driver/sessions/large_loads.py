@@ -5,8 +5,8 @@ reads overlap without a gap. No client sees those readers. They follow the leade
 after the crash would bring down one voter after another.
 
 So a load of more than 16 MiB gets a warning. If its leader then fails, the load waits until the cluster can tolerate
-another failure, and stops with LoadStopped if that takes too long. The size of a load is what we send, plus an import's
-estimate for indexes. It does not include what triggers write, or the rows and values that the server computes.
+another failure, and stops with LoadStopped if that takes too long. The size of a load is what we send, plus the pages
+of indexes that an import may change. It does not include what triggers write, or what the server computes.
 
 A load is work that goes on with the next leader by itself: an import, a restore, a script, `executemany`, and
 `run_transaction`. Only a load that has got the warning is held back, and never a single statement.
@@ -38,6 +38,14 @@ LARGE_LOAD_BYTES = 16 << 20
 
 CHANGED_PAGE_BYTES = 2048
 """The bytes that one changed page adds to the size of a load."""
+
+PAGE_BYTES = 4096
+
+SAFE_COMMIT_PAGES = 6000
+"""The pages that a load may plan to change in one commit. At 8,200, even a short reader can crash the leader."""
+
+# The same for releases without that flaw. The leader stalls for about a second, and an election takes at least three.
+_MAX_COMMIT_PAGES = 16_000
 
 # Bytes a second that do not count; a pipe that is open for days must not become a large load.
 _TRICKLE_BYTES_PER_SECOND = 50_000
@@ -86,6 +94,11 @@ class Load:
     @property
     def _size(self) -> float:
         return max(self._expected, self._written)
+
+    @property
+    def most_commit_pages(self) -> int:
+        """The pages that one commit may change on this server, if smaller commits would write much more in all."""
+        return SAFE_COMMIT_PAGES if self._link.kind.may(DIES_OF_READERS) else _MAX_COMMIT_PAGES
 
     def take_warning(self, size: float) -> str:
         """The warning for a load of so many bytes; "" if it needs none, or the session has had it."""

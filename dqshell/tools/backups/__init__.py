@@ -19,6 +19,7 @@ dqlite has no request that loads a file, so a restore creates the tables and ins
     trial                whether the server can create the file's tables
     loading, filling     create the objects, and insert the rows, through restoring_session
     batches, staging     load a large file beside the old tables; unfinished recognises what that leaves behind
+    row_order            the order of a large table's rows, and which indexes are created before them
 
     Restoring the database of an application, such as LXD
     members              keeps the present members able to start; start here

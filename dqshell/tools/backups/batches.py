@@ -28,12 +28,12 @@ from ...errors.facts import ExitCode
 from ...sqltext.quoting import fold
 from .filling import SharedBatch
 from .loading import BackupLoader
+from .row_order import early_indexes, row_order
 from .staging import Staging
 from .unfinished import UNFINISHED, how_to_clean_up, restore_command
 
 _log = logging.getLogger(__name__)
 
-_MAX_LATE_INDEX_ROWS = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
 _INTERRUPT_CLEANUP_SECONDS = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
 
 
@@ -56,11 +56,7 @@ class BatchedRestore:
         self._force = force
         self._empties = empties
         self._saved = saved
-        # Most indexes are created late, after the rows: filling an indexed table is slow, and makes many large commits.
-        # But for a very large table, that one statement would take too long, so its indexes are created early.
-        indexes = self._source.indexes
-        self._early = [index for index in indexes if self._source.count(index.table) > _MAX_LATE_INDEX_ROWS]
-        self._late = [index for index in indexes if index not in self._early]
+        self._early = early_indexes(self._source)  # the others are created after the rows
 
     def run(self, old_size: int, made_tokens: bool) -> None:
         """Load the staged tables, and swap them. Raises Error, whose outcome is that of the swap.
@@ -92,7 +88,8 @@ class BatchedRestore:
         if self._empties:
             self._empty_the_database()
         self._staging.mark(self._source.origin, 0 if self._empties else old_size, made_tokens)
-        for item in [table.definition for table in self._source.stored_tables] + self._early:
+        indexes = [index for index in self._source.indexes if index.name in self._early]
+        for item in [table.definition for table in self._source.stored_tables] + indexes:
             self._loading.make(item.sql, self._staging.definition(item))
 
     def _empty_the_database(self) -> None:
@@ -112,10 +109,12 @@ class BatchedRestore:
         shared = SharedBatch(self._session)
         sizes = {}
         for table in self._source.stored_tables:
-            sizes[fold(table.name)] = self._loading.filling.stage(table, self._staging.prefix, shared)
-        for index in self._late:
-            create = partial(self._loading.make, index.sql, self._staging.definition(index))
-            shared.add(create, sizes[fold(index.table)])
+            order = row_order(self._source, table, self._early, self._session.load.most_commit_pages)
+            sizes[fold(table.name)] = self._loading.filling.stage(table, self._staging.prefix, shared, order)
+        for index in self._source.indexes:
+            if index.name not in self._early:
+                create = partial(self._loading.make, index.sql, self._staging.definition(index))
+                shared.add(create, sizes[fold(index.table)])
         shared.flush()
 
     def _swap(self) -> None:

@@ -25,7 +25,7 @@ from ...sqltext.quoting import quoted, text_literal, unquoted
 from ...sqltext.schema import Column
 from ...system.progress import ReportProgress
 from ...wire.values import Value
-from .sqlite_file import FileTable, SqliteFile
+from .sqlite_file import FileTable, RowOrder, SqliteFile
 
 UTF8 = "UTF-8"
 
@@ -129,13 +129,15 @@ class FileValues:
             values[place] = _UNPACKED.format(values[place])
         return f"{into} SELECT {', '.join(values)} FROM (VALUES", ")"
 
-    def rows(self, table: str, columns: Sequence[str], encoding: str) -> Iterator[Sequence[Sequence[Value]]]:
+    def rows(
+        self, table: str, columns: Sequence[str], encoding: str, order: RowOrder | None = None
+    ) -> Iterator[Sequence[Sequence[Value]]]:
         """Yield the parameters of `insert` for all rows of a table, in groups that fit into one statement."""
         packed = self._packed(table, columns, encoding)
         selected = [self._meanings.get((table, column), column) for column in columns]
         for place in packed:
             selected[place] = _TEXT_AS_HEX.format(selected[place])
-        for rows in self._source.rows(table, selected, most_rows(len(columns))):
+        for rows in self._source.rows(table, selected, most_rows(len(columns)), order):
             try:
                 yield [self._pack(row, packed, encoding) for row in rows] if packed else rows
             except UnicodeError:

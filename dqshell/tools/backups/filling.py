@@ -17,14 +17,15 @@ from itertools import chain, islice
 from ...driver.bulk.batch import MAX_PARAMS, Row
 from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ...driver.bulk.pack import size_of
+from ...driver.sessions.large_loads import PAGE_BYTES
 from ...sqltext.statement import Statement
 from ...system.progress import Throttle
 from .contents import FileValues
 from .restoring_session import RestoringSession
-from .sqlite_file import FileTable
+from .row_order import MAX_SORTED_BATCH_BYTES
+from .sqlite_file import FileTable, RowOrder
 
 _WIDE_ROWS_PER_BATCH = 50  # rows in one batch, if each row has more than MAX_PARAMS values
-_PAGE_BYTES = 4096  # bytes that even the smallest table or index adds to a commit
 
 
 class SharedBatch:
@@ -74,16 +75,16 @@ class TableFiller:
         """Add the rows of a table. Raises Error."""
         self._insert(table, columns, "", self._rows(table, columns))
 
-    def stage(self, table: FileTable, prefix: str, shared: SharedBatch) -> int:
+    def stage(self, table: FileTable, prefix: str, shared: SharedBatch, order: RowOrder | None) -> int:
         """Copy the rows of a table into the table whose name has `prefix` before it. Raises Error.
 
         Rows are collected in `first` until they fill a batch. If they do, the whole table is inserted now, in batches
         of its own. If not, its insertion is added to the `shared` batch. Returns the estimated bytes of the table, but
         at most MAX_BATCH_BYTES.
         """
-        insert = partial(self._insert, table.name, table.columns, prefix)
-        rows = self._rows(table.name, table.columns)
-        first, size = [], _PAGE_BYTES
+        insert = partial(self._insert, table.name, table.columns, prefix, order=order)
+        rows = self._rows(table.name, table.columns, order)
+        first, size = [], PAGE_BYTES  # even the smallest table or index adds a page to a commit
         for row in rows:
             first.append(row)
             size += max(size_of(row), MAX_BATCH_BYTES // MAX_BATCH_ROWS)  # the minimum limits the number of rows
@@ -94,7 +95,9 @@ class TableFiller:
             shared.add(partial(insert, first), size)
         return size
 
-    def _insert(self, table: str, columns: Sequence[str], prefix: str, rows: Iterable[Row]) -> None:
+    def _insert(
+        self, table: str, columns: Sequence[str], prefix: str, rows: Iterable[Row], order: RowOrder | None = None
+    ) -> None:
         """Insert rows into the table whose name is `prefix` and `table`.
 
         `around` is the SQL before and after the rows. Bulk sends many rows in one INSERT. With `careless`, it sets no
@@ -105,6 +108,8 @@ class TableFiller:
             self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), iter(rows))
             return
         bulk = Bulk(self._session, columns=columns, around=around, careless=True)  # type: ignore[arg-type]
+        if order:
+            bulk.most_rows, bulk.most_bytes = order.batch, MAX_SORTED_BATCH_BYTES
         for row in rows:
             bulk.add(row)
         bulk.flush()
@@ -135,8 +140,8 @@ class TableFiller:
             else:
                 self._session.commit(partial(send, batch), again=True)
 
-    def _rows(self, table: str, columns: Sequence[str]) -> Iterator[Row]:
-        for rows in self._contents.rows(table, columns, self._encoding):
+    def _rows(self, table: str, columns: Sequence[str], order: RowOrder | None = None) -> Iterator[Row]:
+        for rows in self._contents.rows(table, columns, self._encoding, order):
             yield from rows
             self.read += len(rows)
             if not table.startswith("sqlite_") and self._throttle.is_due():

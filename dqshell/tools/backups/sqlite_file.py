@@ -14,7 +14,8 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
+from functools import partial
+from typing import NamedTuple, TypeVar
 
 from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
 from ...driver.sessions.exactly_once.token import TABLE
@@ -51,6 +52,17 @@ class FileTable:
         self.is_virtual = definition.is_virtual  # it has no data of its own
         self.columns = list(columns)  # quoted for SQL; see `_restored_columns`
         self.count = count  # of its rows
+
+
+class RowOrder(NamedTuple):
+    """Each `strip` of so many rows is sorted by `key`, and committed in batches of `batch` rows (see row_order.py).
+
+    `key` is the SQL after ORDER BY. It names the table's restored columns by their numbers.
+    """
+
+    key: str
+    strip: int
+    batch: int
 
 
 class SqliteFile:
@@ -120,11 +132,19 @@ class SqliteFile:
         """The rows of a table that are restored."""
         return self._counts.get(fold(table), 0)
 
-    def rows(self, table: str, columns: Sequence[str], most: int) -> Iterator[list[tuple[Value, ...]]]:
-        """Yield all rows of a table `most` at a time. The `columns` are SQL."""
-        cursor = self._read(f"SELECT {', '.join(columns)} FROM {quoted(table)}")
-        while rows := _ask_sqlite(lambda: cursor.fetchmany(most), self.name):
-            yield rows
+    def rows(
+        self, table: str, columns: Sequence[str], most: int, order: RowOrder | None = None
+    ) -> Iterator[list[tuple[Value, ...]]]:
+        """Yield all rows of a table, up to `most` at a time. The `columns` are SQL."""
+        queries = [f"SELECT {', '.join(columns)} FROM {quoted(table)}"]
+        if order:
+            queries = [
+                f"SELECT * FROM ({queries[0]} NOT INDEXED LIMIT {order.strip} OFFSET {first}) ORDER BY {order.key}"
+                for first in range(0, self.count(table), order.strip)
+            ]
+        for cursor in map(self._read, queries):
+            while rows := _ask_sqlite(partial(cursor.fetchmany, most), self.name):
+                yield rows
 
     def query(self, sql: str, params: Sequence[str] = ()) -> list[tuple[Value, ...]]:
         return _ask_sqlite(self._read(sql, params).fetchall, self.name)

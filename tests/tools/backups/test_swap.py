@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.errors import Error
 from dqshell.errors.classes import Cancelled
-from dqshell.tools.backups import batches, loading, restore, staging
+from dqshell.tools.backups import batches, loading, restore, row_order, staging
 from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.aftermath.client import Client
 from tests.cli.program import within
@@ -66,7 +66,7 @@ def stop(node, *, cleans_up: bool):
 
 @pytest.mark.parametrize("quick_to_index", [100, 0], ids=["indexes last", "indexes first"])
 def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, monkeypatch, quick_to_index):
-    monkeypatch.setattr(batches, "_MAX_LATE_INDEX_ROWS", quick_to_index)
+    monkeypatch.setattr(row_order, "_MAX_LATE_INDEX_ROWS", quick_to_index)
     ages = "SELECT age FROM words('old OR new') UNION SELECT main FROM children"
     seen = []
     with Client(node, node.addresses[0], "library") as program:

@@ -28,7 +28,8 @@ from .table import TargetTable, ask
 
 _MIN_ROWS = 1000  # fewer rows are not worth the queries about the table
 _MAX_GROWN_ROWS, _MAX_GROWN_BYTES = 250_000, 12 << 20  # a batch stays in our memory until it is committed
-_MAX_GROWN_SECONDS = 4.0  # to read, send and commit a batch; LXD's writes begin to fail after 5 s
+_MAX_INSERTING_SECONDS = 4.0  # for the rows of a batch; the writes of LXD begin to fail after 5 to 15 s
+_MAX_BATCH_SECONDS = 30.0  # from one commit to the next, so that the rows of a slow pipe do not wait for long
 
 
 class BatchSizes:
@@ -43,7 +44,7 @@ class BatchSizes:
         self._updates = updates
         self._trees: Trees | None = None
         self._settled = self._applied = 0  # the counters of Bulk when the limits were last set
-        self._since = clock.monotonic()
+        self._seconds, self._since = 0.0, clock.monotonic()  # its seconds then, and the time
         self._unchanged = 0  # the pages of the trees that the present batch has not been charged for
 
     def adjust(self, bulk: Bulk, added: int) -> None:
@@ -56,7 +57,8 @@ class BatchSizes:
                 self._trees = self._trees or Trees(self._table, self._updates)
                 self._trees.measure(bulk.applied - self._applied)
             self._set_limits(bulk, self._trees)
-            self._settled, self._applied, self._since = bulk.settled, bulk.applied, clock.monotonic()
+            self._settled, self._applied = bulk.settled, bulk.applied
+            self._seconds, self._since = bulk.seconds, clock.monotonic()
             self._unchanged = self._trees.pages
         if changed := min(added * len(self._trees.names), self._unchanged):
             self._unchanged -= changed
@@ -71,10 +73,15 @@ class BatchSizes:
         elif trees.pages and not trees.has_triggers:  # nobody knows how much a trigger writes
             # The commit has the present pages of the trees, as many new ones as `room`, and as many for the rows.
             room = min(trees.pages, (trees.most_pages - trees.pages) // 2)
-            speed = (bulk.settled - self._settled) / max(clock.monotonic() - self._since, 0.001)
-            rows = min(trees.rows * room // trees.pages, int(speed * _MAX_GROWN_SECONDS), _MAX_GROWN_ROWS)
+            rows = min(trees.rows * room // trees.pages, self._rows_in_time(bulk), _MAX_GROWN_ROWS)
             bulk.most_rows = self._most or max(rows, MAX_BATCH_ROWS)
             bulk.most_bytes = max(min(room * PAGE_BYTES, _MAX_GROWN_BYTES), MAX_BATCH_BYTES)
+
+    def _rows_in_time(self, bulk: Bulk) -> int:
+        """How many rows a batch may have, at the speed of the last one."""
+        inserting = (bulk.seconds - self._seconds) / _MAX_INSERTING_SECONDS
+        waiting = (clock.monotonic() - self._since) / _MAX_BATCH_SECONDS
+        return int((bulk.settled - self._settled) / max(inserting, waiting, 0.001))
 
 
 class Trees:
