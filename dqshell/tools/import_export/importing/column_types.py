@@ -117,7 +117,8 @@ class _Choice:
         if not numbers.has_numbers:
             return
         if reading.obstacle or (numbers.has_empty_text and not self._has_gaps):
-            self._obstacles.append(f"{column.name!r} has {reprlib.repr(reading.obstacle)}")
+            if not any(map(str.isdigit, reading.obstacle)) and numbers.begins_with_number:  # as with NA or n/a
+                self._obstacles.append(f"{column.name!r} has {reprlib.repr(reading.obstacle)}")
         elif len(styles) > 1:
             self._doubt_style(column, numbers)
         elif reading.trailing_zero and len(reading.lengths) > 1:

@@ -109,7 +109,7 @@ class ColumnNumbers:
     def __init__(self) -> None:
         self.readings = {style: _Reading(style) for style in (POINT, COMMA)}
         self.with_comma = self.with_point = ""
-        self.has_numbers = self.has_empty_text = False
+        self.has_numbers = self.has_empty_text = self.begins_with_number = False
 
     def see(self, texts: Sequence[str]) -> None:
         """Take in more values. Only one of each shape is examined: 12.5 stands for 47.1, but not for 07.1 or 47.0."""
@@ -128,6 +128,7 @@ class ColumnNumbers:
             self.has_empty_text = True
             return
         if _is_number(text):
+            self.begins_with_number |= not self.is_text
             self.has_numbers = True
             self.with_comma = self.with_comma or (text if "," in text else "")
             self.with_point = self.with_point or (text if "." in text else "")
