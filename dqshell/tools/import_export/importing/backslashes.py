@@ -41,7 +41,7 @@ _PATH = rb'<"?[A-Za-z]:\\[^\\]'
 _OF_MYSQL = rb"(?<!\\)(?:\\\\)*\\(?:~|\r?$|0[0-7]?[^0-7])"
 # The escapes that programs write, outside and inside quotes.
 _ESCAPES = rb'\\(?:[\\0\r\n,;|~bfnrtv]|\Z)|<\\(?:"|\xef\xbb\xbf|[N.]>)'
-_ESCAPES_IN_QUOTES = rb'\\(?:[\\0\r\n,;|~"]|\Z)|<\\N>'
+_ESCAPES_IN_QUOTES = rb'\\(?:[\\0\r\n,;|~"\x27]|\Z)|<\\N>'
 # What is replaced in a file with escaped quotes. It is read in pieces, which may begin or end in the middle of a line.
 _REPLACED = rb"""\\[\\0\r\n,;|~"']"""
 _REPLACED_NULL = rb"(?<![^\r\n~])\\N(?![^\r\n~])"

@@ -182,6 +182,8 @@ class Conflicts:
         names = ", ".join(map(quoted, columns))
         values = ", ".join(new_row[name] for name in columns)
         steps.append(f"INSERT{self._or_abort} INTO {self._target.sql} ({names}) VALUES ({values})")
+        if self.has_ignoring_trigger:  # an ignored record must not count as new
+            steps.append(f"{_NEXT_RECORD} WHERE NOT changes()")
         return steps
 
     def _refusal_of_null_keys(self, given: dict[str, str], record: dict[str, str]) -> Iterator[str]:
