@@ -134,3 +134,56 @@ def test_long_and_wide_tables_are_compared_to_their_end(live):
     assert done.stderr == Facts(
         "cascaded to the tables 'devices' and 'wide'", "1,200 rows of 'devices'", "1 row of 'wide'"
     )
+
+
+USERS = """
+    CREATE TABLE users (id {key}, name {unique}, role);
+    CREATE TABLE cards (id INTEGER PRIMARY KEY, user REFERENCES users {action}, holder);
+    INSERT INTO users VALUES (1, 'Bob', 'user'), (2, 'Cy', 'user'), (3, 'Ann', 'user');
+    INSERT INTO cards (user, holder) SELECT id, name FROM users WHERE name IN ({holders});"""
+EVE = """DELETE FROM cards WHERE user = {0}; DELETE FROM users WHERE id = {0};
+    INSERT INTO users VALUES ({0}, 'Eve', 'user'); INSERT INTO cards (user, holder) VALUES ({0}, 'Eve');"""
+NEW_CARDS = "INSERT INTO cards (user, holder) SELECT id, 'new' FROM users;"
+
+
+def users(key="INTEGER PRIMARY KEY", unique="UNIQUE", action="ON DELETE CASCADE", holders="'Cy', 'Ann'"):
+    return USERS.format(key=key, unique=unique, action=action, holders=holders)
+
+
+@pytest.mark.parametrize(
+    ("schema", "change", "table"),
+    [
+        (users(), EVE.format(3), "users"),
+        (users(), EVE.format(3), "cards"),
+        (users(), EVE.format(2), "users"),
+        (users(holders="'Bob'"), EVE.format(3), "users"),
+        (users(key="INT PRIMARY KEY", unique="", action=""), EVE.format(3), "users"),
+        (users(unique=""), f"DELETE FROM users; {EVE.format(1)}", "users"),
+        (users(), f"{EVE.format(3)} DROP TABLE cards", "cards"),
+    ],
+)
+def test_no_row_gets_the_rows_of_another_that_has_had_its_id(live, schema, change, table):
+    live.begin(schema)
+    live.change(change)
+    before = live.everything()
+    done = live.restore(table)
+    assert (done.code, done.stderr, live.everything()) == (7, Facts("'users'", "'cards'"), before)
+    follow(live, done)
+
+
+@pytest.mark.parametrize(
+    ("schema", "change", "table"),
+    [
+        (users(), f"UPDATE users SET name = upper(name); {NEW_CARDS}", "users"),
+        (users(), f"UPDATE users SET role = 'admin'; DELETE FROM cards; {NEW_CARDS}", "users"),
+        (users(), "UPDATE users SET role = 'admin'; DELETE FROM cards", "cards"),
+        (users(unique=""), f"UPDATE users SET name = 'x' WHERE id < 3; DELETE FROM cards; {NEW_CARDS}", "users"),
+        (users("INTEGER PRIMARY KEY AUTOINCREMENT", holders=""), f"UPDATE users SET name = id; {NEW_CARDS}", "users"),
+        (users(), f"{EVE.format(3)} DELETE FROM cards WHERE holder = 'Eve'", "users"),
+    ],
+)
+def test_a_row_that_was_only_changed_keeps_its_rows(live, schema, change, table):
+    live.begin(schema)
+    live.change(change)
+    assert live.restore(table).code == 0
+    assert live.everything()[f"rows of {table}"] == in_file("saved.db")[f"rows of {table}"]

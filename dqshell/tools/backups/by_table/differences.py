@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import count
+from typing import Any, NamedTuple
 
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import Query, SchemaReader
@@ -25,6 +26,12 @@ from .references import VALUES_PER_QUERY, Values, literal
 
 _MIN_ROWS_PER_QUERY = 1000
 _MAX_QUERIES_PER_TABLE = 50  # with OFFSET, each query steps over the rows of all earlier queries
+
+
+class ComparedIds(NamedTuple):
+    saved: set[int]  # the ids in the file
+    live: set[int]  # those in the database
+    kept: set[int]  # those of the rows that are the same in both
 
 
 class Differences:
@@ -91,29 +98,51 @@ class Differences:
         return sum(surplus for surplus in rows.values() if surplus > 0)
 
     def _all_hashes(self, query: Query, table: str) -> Iterator[int]:
-        """Yield a hash of each row.
+        return map(_hash, _all_rows(query, table, self._select_all(table)))
 
-        A large table is read in parts, which keeps each read of the server short, and our memory small.
+    def compare_by_id(self, table: str, id: str, columns: Sequence[str] = ()) -> ComparedIds:
+        """Find the numbers in the column `id` of the file's rows, of the database's, and of rows that both have.
+
+        With `columns`, only these are compared, and a row that has NULL in one of them is ignored.
         """
-        select = self._select_all(table)
-        limit = max(_MIN_ROWS_PER_QUERY, count_rows(query, table) // _MAX_QUERIES_PER_TABLE + 1)
-        for offset in count(0, limit):
-            hashes = _hashes(query, f"{select} LIMIT {limit} OFFSET {offset}")
-            yield from hashes
-            if len(hashes) < limit:
-                return
+        sides = [query for query in (self._saved, self._live) if fold(id) in _columns(query, table)]
+        shared = set.intersection(*(_columns(query, table) for query in sides))
+        condition = " AND ".join(f"{quoted(name)} IS NOT NULL" for name in [id, *columns])
+        values = self._values(columns or sorted(shared))
+        select = f"SELECT CAST({quoted(id)} AS INTEGER), {values} FROM {quoted(table)} WHERE {condition}"
+        ids, saved_rows = ComparedIds(set(), set(), set()), set()
+        for row in _all_rows(self._saved, table, select) if self._saved in sides else ():
+            ids.saved.add(row[0])
+            saved_rows.add(_hash(row))
+        for row in _all_rows(self._live, table, select) if self._live in sides else ():
+            ids.live.add(row[0])
+            if _hash(row) in saved_rows:
+                ids.kept.add(row[0])
+        return ids
 
     def _select_all(self, table: str) -> str:
         """A query for the columns that the table has on both sides."""
         return self._select(table, sorted(_columns(self._saved, table) & _columns(self._live, table)))
 
     def _select(self, table: str, columns: Sequence[str]) -> str:
+        return f"SELECT {self._values(columns)} FROM {quoted(table)}"
+
+    def _values(self, columns: Sequence[str]) -> str:
         # Values are compared as literals, except REALs, for which each release of SQLite writes other digits.
-        values = [
+        return ", ".join(
             f"CASE typeof({name}) WHEN 'real' THEN {name} ELSE {literal(name, self._is_all_utf8)} END AS _"
             for name in map(quoted, columns)
-        ]
-        return f"SELECT {', '.join(values)} FROM {quoted(table)}"
+        )
+
+
+def _all_rows(query: Query, table: str, select: str) -> Iterator[Sequence[Any]]:
+    """Read a large table in parts, which keeps each read of the server short, and our memory small."""
+    limit = max(_MIN_ROWS_PER_QUERY, count_rows(query, table) // _MAX_QUERIES_PER_TABLE + 1)
+    for offset in count(0, limit):
+        rows = query(f"{select} LIMIT {limit} OFFSET {offset}", [])
+        yield from rows
+        if len(rows) < limit:
+            return
 
 
 def _columns(query: Query, table: str) -> set[str]:
@@ -121,4 +150,8 @@ def _columns(query: Query, table: str) -> set[str]:
 
 
 def _hashes(query: Query, sql: str) -> list[int]:
-    return [hash(repr(tuple(row))) for row in query(sql, [])]
+    return list(map(_hash, query(sql, [])))
+
+
+def _hash(row: Sequence[Any]) -> int:
+    return hash(repr(tuple(row)))

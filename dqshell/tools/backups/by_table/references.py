@@ -53,13 +53,15 @@ class ReferenceCheck:
         self._chosen = set(map(fold, chosen))
         self._missing = self._chosen - {fold(table.name) for table in SchemaReader(live).objects("table")}
         self._is_all_utf8 = is_all_utf8
+        self.keys: list[FoldedReference] = []  # all that the restore concerns; `would_dangle` finds them
         self._tolerated: dict[FoldedReference, Values] = {}  # the values that dangle even without the restore
 
     def would_dangle(self) -> list[FoldedReference]:
         """The keys that the restore would break. Call this first: it also notes the values that are tolerated."""
         in_file, in_database = self._keys(self._saved), self._keys(self._live)
+        self.keys = in_database + [key for key in in_file if key.child in self._missing]
         broken = []
-        for key in in_database + [key for key in in_file if key.child in self._missing]:
+        for key in self.keys:
             tolerated = self._tolerated[key] = set()
             if key in in_database:
                 tolerated |= self._dangling(self._live, key)

@@ -6,7 +6,7 @@ constructor makes the checks, and changes nothing in the database:
 
     1. Can each table get the file's rows (application.py, choice.py), and do they fit its constraints (rehearsal.py)?
     2. Can the old rows stay until the new ones are complete? Unlike a whole restore, this one never drops them first.
-    3. Would a foreign key refer to a missing row (references.py)?
+    3. Would a foreign key refer to a missing row (references.py), or to the wrong one (reused_ids.py)?
 
 If the last check fails, the advice has the command that restores the related tables too, and says how many newer rows
 that would cost.
@@ -14,7 +14,8 @@ that would cost.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 
 from ....driver import Session
 from ....errors import Error, Refused
@@ -36,6 +37,7 @@ from .differences import Differences
 from .loading import TableLoader
 from .references import FoldedReference, ReferenceCheck
 from .rehearsal import has_new_constraints, rehearse
+from .reused_ids import reused_ids
 
 
 class TableRestore(restore.Restore):
@@ -95,6 +97,8 @@ class TableRestore(restore.Restore):
         self._references = ReferenceCheck(source.query, self._live, self._names, self._is_all_utf8)
         if dangling := self._references.would_dangle():
             raise refusal(self._describe(dangling), self._how_to_mend(dangling))
+        if reused := reused_ids(source.query, self._live, self._references.keys, self._names, self._is_all_utf8):
+            raise self._refusal_of(reused)
         self.loading = TableLoader(self.loading, self.chosen, self._check_references)
 
     def _choose(self, name: str) -> ChosenTable:
@@ -144,6 +148,20 @@ class TableRestore(restore.Restore):
             for child, parent in pairs
         )
 
+    def _refusal_of(self, reused: Mapping[FoldedReference, int]) -> Refused:
+        problem = "; ".join(
+            f"the id {id} of {the_table(self._spelled(key.parent))} may have gone to another row since the backup, so "
+            f"rows of {the_table(self._spelled(key.child))} would belong to the wrong one"
+            for key, id in reused.items()
+        )
+        advice = (
+            "If it is another row, give it a new id. If it is the same row, give it its old values. Then run the "
+            "restore again."
+        )
+        with suppress(Refused):
+            advice += f"\n{self._how_to_add(self._with_needed([], list(reused)))}"
+        return refusal(problem, advice)
+
     def _how_to_mend(self, dangling: Sequence[FoldedReference]) -> str:
         """The advice for these broken keys: restore the related tables too if possible, or else change the rows."""
         try:
@@ -176,8 +194,10 @@ class TableRestore(restore.Restore):
             for name in further:
                 if obstacle := self._obstacle_to(name):
                     raise Refused(f"You cannot restore {the_table(name)} as well, because {obstacle}")
-            references = ReferenceCheck(self.source.query, self._live, self._names + others, self._is_all_utf8)
+            saved, names = self.source.query, self._names + others
+            references = ReferenceCheck(saved, self._live, names, self._is_all_utf8)
             dangling = references.would_dangle()
+            dangling += reused_ids(saved, self._live, references.keys, names, self._is_all_utf8)
             wanted = []
         return others
 
