@@ -42,7 +42,7 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.console.Console.stuck", "--statement-timeout"),  # likewise
     ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
     ("commands.sql.offline.open_offline", "--at"),  # only if it was given
-    ("tools.history.selection.warning_if_later", "--at"),  # likewise
+    ("tools.history.selection.uncertain_time", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given
     ("monitoring.examination._NOT_PROVEN", "--prove"),  # only `report` shows these, too, and names `health`

@@ -1,4 +1,4 @@
-"""Nothing is written where it is a matter of luck which cluster gets it."""
+"""Nothing is read or written where it is a matter of luck which cluster gets it."""
 
 from __future__ import annotations
 
@@ -13,41 +13,56 @@ from dqshell.driver.sessions.exactly_once.token import CommitToken
 from dqshell.errors import Refused
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
+from tests.facts import Facts
 
 from .nodes import Notices, leader_of, leads, wait_until
-from .strangers import nobody
+from .strangers import listener, nobody, stays_silent
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from pathlib import Path
 
     from dqshell.driver import ServerInfo
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
 
-def test_with_servers_of_two_clusters_reads_work_and_writes_are_refused(
-    cluster: Sandbox, fresh_cluster: ClusterFactory, database: str
+def test_with_servers_of_two_clusters_nothing_is_read_written_or_copied(
+    cluster: Sandbox, fresh_cluster: ClusterFactory, database: str, tmp_path: Path
 ) -> None:
     other = fresh_cluster(1)
     for servers in [*cluster.addresses, *other.addresses], [*other.addresses, *cluster.addresses]:
         with Session(servers, database) as session:
-            assert session.run("SELECT 1").fetchall() == [(1,)]
-            with pytest.raises(Refused, match="belong to two clusters"):
-                session.run("CREATE TABLE t (x)")
-            session.run("BEGIN")
-            with pytest.raises(Refused):
-                session.run("CREATE TABLE t (x)")
-    done = within("-s", f"{other.addresses[0]},{cluster.addresses[0]}", database, "CREATE TABLE t (x)")
-    assert (done.code, done.stdout) == (7, "")
+            for sql in "SELECT 1", "CREATE TABLE t (x)", "SELECT 1":
+                with pytest.raises(Refused, match="belong to two clusters"):
+                    session.run(sql)
+    copy = str(tmp_path / "copy.db")
+    for words in (
+        [database, "CREATE TABLE t (x)"],
+        [database, "SELECT 1"],
+        [database, ".dump"],
+        ["size", database],
+        ["compare", database],
+        ["backup", database, copy],
+        ["backup", database, copy, "--node", other.addresses[0]],
+        ["dump", "--leader", database, "--output", str(tmp_path)],
+    ):
+        done = within("-s", f"{other.addresses[0]},{cluster.addresses[0]}", *words)
+        assert (done.code, done.stdout, done.stderr) == (7, "", Facts("two clusters")), words
+    assert not list(tmp_path.glob("*.db*"))
     for addresses in cluster.addresses, other.addresses:
         with Session(addresses, database) as session:
             assert session.run("SELECT count(*) FROM sqlite_schema").fetchall() == [(0,)]
 
 
-def test_other_names_and_addresses_where_nobody_is_do_no_harm(cluster: Sandbox, database: str) -> None:
+def test_other_names_and_addresses_where_nobody_is_do_no_harm(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     port = cluster.addresses[leader_of(cluster) - 1].rpartition(":")[2]
-    with nobody() as gone, Session([f"localhost:{port}", gone, cluster.addresses[0]], database) as session:
-        session.run("CREATE TABLE t (x)")
+    with nobody() as gone, listener(stays_silent) as silent:
+        servers = [f"localhost:{port}", gone, silent, cluster.addresses[0]]
+        with Session(servers, database) as session:
+            session.run("CREATE TABLE t (x)")
+        assert within("-s", ",".join(servers), database, "SELECT count(*) FROM t").stdout == "0\n"
+        assert within("-s", ",".join(servers), "backup", database, str(tmp_path / "copy.db")).code == 0
 
 
 def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_are_named(

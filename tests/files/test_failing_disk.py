@@ -20,6 +20,7 @@ from random import Random
 
 import pytest
 
+from dqshell.applications import by_name
 from dqshell.data_directory import lz4
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.files import Folder
@@ -29,6 +30,7 @@ from dqshell.driver import Session
 from dqshell.errors import Error
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.kube.sources import open_source
+from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, SavedMember
 from tests import snapshots
 from tests.cli.program import Finished, within
 from tests.conftest import UNHURRIED_MS, running_sandbox
@@ -144,6 +146,10 @@ def originals(launcher: list[str], tmp_path_factory: pytest.TempPathFactory) -> 
         copy_without_zeros(Path(home), folder / "whole-log")
         assert within("-s", target.addresses[0], "restore", "-y", str(folder / "backup" / "k8s.db"), "k8s").code == 0
         assert within("archive", str(folder / "whole-log"), str(folder / "archive")).code == 0
+        # The table kine makes this an archive of MicroK8s, which must account for the member's files.
+        withheld = by_name("microk8s").files.absent([])
+        member = SavedMember("microk8s", "", "/", "root:root", {"args/kubelet": SavedFile(b"-v")}, withheld)
+        (folder / "archive" / MEMBER).write_bytes(member.encode())
         shutil.copytree(folder / "whole-log", folder / "uncompressed")
         for path in (folder / "uncompressed").glob("snapshot-*[0-9]"):
             with Folder(str(path.parent)).source(path.name) as source:
@@ -428,8 +434,7 @@ def test_a_name_that_is_not_utf8_is_no_bug(tmp_path: Path) -> None:
         assert (done.code, done.stderr) == (1, Facts("damaged", "not UTF-8"))
 
 
-def test_kube_calls_impossible_rows_damage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.tools.history.opened._MAX_CHECKED_BYTES", 0)  # as for a large file
+def test_kube_calls_impossible_rows_damage(tmp_path: Path) -> None:
     path = tmp_path / "k8s.db"
     with closing(sqlite3.connect(path)) as connection, connection:
         kine = Table(lambda sql, params: connection.execute(sql, params).fetchall())

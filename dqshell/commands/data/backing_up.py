@@ -16,7 +16,6 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from dataclasses import asdict
 from functools import partial
 from time import gmtime, strftime
 from typing import NamedTuple
@@ -53,18 +52,14 @@ from ..framework.call import Call
 from ..framework.juju_models import application_with_models
 from ..framework.result import CommandResult
 from .arguments import only_one
-from .fetching import from_leader
+from .fetching import check_one_cluster, from_leader
 
 
 class _Copy(NamedTuple):
-    """A backup that was made, and what is to be said after its result.
-
-    `losses` describes what the backup lacks because its data directory is damaged.
-    """
+    """A backup that was made, and what is to be said after its result."""
 
     manifest: Manifest
     caveats: Sequence[str] = ()
-    losses: Sequence[str] = ()
 
 
 class _Content:
@@ -153,11 +148,11 @@ def make(
     content.warn_of_other_data(console, database)
     for line in copy.caveats:
         console.caveat(line)
-    for loss in copy.losses:
+    for loss in copy.manifest.lacks:
         console.warning(
             f"the data directory is damaged, so the backup lacks {loss}. Use another member's directory if you can"
         )
-    return ExitCode.FAILED if copy.losses else ExitCode.OK
+    return ExitCode.FAILED if copy.manifest.lacks else ExitCode.OK
 
 
 def _new_path_in(folder: str, database: str) -> str:
@@ -285,6 +280,7 @@ def from_cluster(
         member = find_node(console, target, node, lenient=True)
         role = "leader" if member.is_leader else member.role_name
         with target.network.connect(member.address) as connection:
+            check_one_cluster(connection, target)
             return copy(connection, role=role or "unknown")
     return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
@@ -293,7 +289,7 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
     """Make a backup from a node's data directory."""
     from ...tools.recovery.data_places import find_data
     from ...tools.recovery.inspect import has_several_voters
-    from ...tools.recovery.losses import lacks_of_a_backup, unused_files
+    from ...tools.recovery.losses import unused_files
     from ...tools.recovery.spares import caveats_if_left_behind
 
     with find_data([directory]) as places:
@@ -306,14 +302,14 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
             "changes that the cluster has not committed"
         )
     caveats += unused_files(inspection, database)
-    return _Copy(manifest, caveats, lacks_of_a_backup(inspection, database))
+    return _Copy(manifest, caveats)
 
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Copy:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
     from ...tools.history.log import open_newest
     from ...tools.history.opened import write_moment
-    from ...tools.history.selection import during, entry_of, estimate_notice
+    from ...tools.history.selection import during, entry_of
     from ...tools.recovery.data_places import find_data
 
     with (
@@ -321,7 +317,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         open_newest(during(places, moment, moment)) as log,
         new_backup(path) as (main, note),  # the backup, and its manifest
     ):
-        index, warning = entry_of(log, database, moment)
+        index = entry_of(log, database, moment)
         console.progress(f"reading {directory}")
         write_moment(log, database, index, main.file)
         check = partial(check_file, main.partial, console.progress)
@@ -330,12 +326,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         manifest = publish(
             main, note, console.progress, database, log.place.shown, role=f"entry {index}", at=written, examine=examine
         )
-        caveats = log.left_out()
-    if warning:
-        console.warning(warning)
-    elif not moment.isdecimal():  # a time, whose entry can only be estimated
-        caveats.append(estimate_notice())
-    return _Copy(manifest, caveats)
+        return _Copy(manifest, log.left_out())
 
 
 def _result(console: Console, title: str, path: str, manifest: Manifest) -> CommandResult:
@@ -345,7 +336,7 @@ def _result(console: Console, title: str, path: str, manifest: Manifest) -> Comm
         console.detail(text)
         size = readable_size(manifest.size)
         text = f"{size} of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}"
-    return CommandResult.record(f"{title}: {text}", file=path, **asdict(manifest)).wrapped()
+    return CommandResult.record(f"{title}: {text}", file=path, **manifest.fields()).wrapped()
 
 
 def _describe(manifest: Manifest) -> str:

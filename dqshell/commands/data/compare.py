@@ -31,6 +31,7 @@ from ...wording import counted
 from ..framework.call import Call
 from ..framework.options import show_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind
+from .fetching import check_one_cluster
 
 _MAX_SHOWN_ROWS_PER_NODE = 10
 
@@ -94,7 +95,8 @@ def compare(
     If a node differs, dqshell lists the first rows that differ, with the values of both the node and the leader.
 
     With --directory, dqshell compares two directories at the last entry that both have. A directory that only lacks
-    later entries counts as the same. A notice then says how many entries it lacks, and whether its log is damaged.
+    later entries counts as the same. A notice then says how many entries it lacks. If damage has destroyed
+    entries, the exit code is 1.
 
     Other clients may keep writing during the comparison. A node that lags behind gets --wait seconds to catch up. If a
     node does not catch up in that time, or does not answer, it is not compared.
@@ -163,11 +165,9 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResul
     """
     console, target = call.console, call.target
     leader = partial(connect_to_leader, console, target)
-    if database:
-        databases = [database]
-    else:
-        with leader() as connection:
-            databases = call.known_databases().names(connection.cluster())
+    with leader() as connection:
+        check_one_cluster(connection, target)
+        databases = [database] if database else call.known_databases().names(connection.cluster())
     if not databases:
         command = shell_command("dqshell", "compare", "DATABASE")
         raise InterfaceError("name the database", advice=f"Run:\n  {command}\n{call.which_databases()}")

@@ -15,6 +15,7 @@ from ...cluster.status.lookup import connect_to_leader
 from ...cluster.status.target import Target
 from ...driver import Connection
 from ...driver.node.crashes import died_in_routine
+from ...driver.routing.named_servers import check_servers, unlisted
 from ...errors.classes import ConnectionDropped, NodeUnreachable, NotLeader, NotSent, ReadCutOff
 from ...output.console import Console
 from ...shell_command import shell_command
@@ -66,6 +67,7 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
     for attempt in range(1, _MAX_ATTEMPTS + 1):
         with connect_to_leader(console, target, patient=attempt > 1) as connection:
             try:
+                check_one_cluster(connection, target)
                 return copy(connection)
             except (NodeUnreachable, NotLeader, NotSent, ReadCutOff) as error:
                 # Unless the network is to blame, the request may have crashed the node, and may crash the next one.
@@ -81,6 +83,15 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
                     f"the attempt to copy from {connection.address} failed: {error.reason}. dqshell is copying again"
                 )
     raise AssertionError("the last attempt ends")
+
+
+def check_one_cluster(connection: Connection, target: Target) -> None:
+    """Raise Refused if the user has named servers of another cluster besides that of the connected node."""
+    if len(target.cluster.servers) > 1:
+        members = target.cluster.members or connection.cluster()
+        if strangers := unlisted(target.cluster, connection.address, members):
+            leader = (connection.server or connection.leader()).address or connection.address
+            check_servers(strangers, leader, members, target.network)
 
 
 def _after_lost_leaders() -> str:

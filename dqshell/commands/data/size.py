@@ -7,6 +7,7 @@ import os
 import click
 
 from ...errors import InterfaceError
+from ...errors.facts import ExitCode
 from ...shell_command import shell_command
 from ...sql.executor import check_reads
 from ...tools.backups.compressed import check_head, is_sqlite_file, why_not_sqlite_file
@@ -27,7 +28,7 @@ from .measuring import show_size
     help="measure a node's data directory or an SQLite file, instead of a running cluster",
 )
 @show_options
-def size(call: Call, database: str | None = None, *, directory: str | None) -> None:
+def size(call: Call, database: str | None = None, *, directory: str | None) -> ExitCode:
     """Show how many rows and pages each table and index has, the largest first. Without DATABASE, the configured
     database is measured.
 
@@ -66,7 +67,8 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> N
             session_on(data.node, database or "file", console) as session,
         ):
             show_size(session, console, is_on_files=True)
-        return
+        return ExitCode.FAILED if data.is_damaged else ExitCode.OK
     with call.session(database, is_asked_for=is_named) as session:
         show_size(session, console)
         check_reads(session, console)
+    return ExitCode.OK

@@ -135,6 +135,8 @@ def archive(
     If one of the member's identifying files is lost or damaged, the archive keeps its earlier copy of that file, and
     the exit code is 1.
 
+    With --verify, the exit code is 1 if the archive lacks the identifying files, but not if it only lacks the keys.
+
     The option -q hides reminders about the identifying files, such as that the archive lacks the private keys. It does
     not hide the warning that you have given --with-keys, but no usable keys were saved.
     """
@@ -494,12 +496,12 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
         lacks = [f"the files of a present member, which {address} is not"]
         why = f"the saved certificates and settings belong to {address}, which is not a member of the cluster"
-    if lacks:
-        call.console.reminder(
-            f"{application.title} cannot be brought back from {path} alone: {why}",
-            "Archive a current member, using --with-keys and naming the application with -C. Or back up the member's "
-            "certificates and settings separately.",
-        )
+    problem = f"{application.title} cannot be brought back from {path} alone: {why}"
+    advice = "Archive a current member, using --with-keys and naming the application with -C."
+    if set(lacks).difference([*saved.withheld, *saved.flaws()] if saved else ()):
+        problems.texts.append(f"{problem}. {advice}")
+    elif lacks:  # they were left out on purpose, or `_verify_contents` has judged them
+        call.console.reminder(problem, f"{advice} Or back up the member's certificates and settings separately.")
     elif not problems.texts:
         _tell_member_is_saved(call, path, application, address)
     return {"name": application.name or None, "member": address or None, "lacks": lacks}

@@ -109,8 +109,7 @@ def _to_manifests(console: Console, source: KineSource, path: str, namespace: st
     """Write the manifests, and say how to apply them.
 
     With a `namespace`, `part` chooses that namespace's objects, and the cluster-wide objects that they need. The export
-    is incomplete if an object had a problem, or if the source `is_damaged`, which means that its newest entries are
-    lost.
+    is incomplete if an object had a problem, or if the source is damaged.
     """
     catalog = ObjectCatalog(source.kine)
     part = None
@@ -144,7 +143,7 @@ def _to_manifests(console: Console, source: KineSource, path: str, namespace: st
         commands[:0] = [shell_command(*apply, definitions), wait]
     steps = [NextStep("", command) for command in commands]
     done = f"{path} has {counted(exported.written, 'object')}"
-    is_complete = not (exported.problems or source.is_damaged)
+    is_complete = not (exported.problems or source.damage)
     return _result(console, done, path, exported.written, steps, is_complete)
 
 
@@ -205,4 +204,4 @@ def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
         restore = f"etcdutl snapshot restore FILE --bump-revision {revision + 1_000_000} --mark-compacted"
         steps[-1] = NextStep(f"{texts[-1]}. Or, before step 2, save a snapshot of etcd, and run", restore)
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a TTL"
-    return _result(console, done, etcd.url, copied.keys, steps, is_complete=not source.is_damaged)
+    return _result(console, done, etcd.url, copied.keys, steps, is_complete=not source.damage)

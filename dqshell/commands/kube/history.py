@@ -105,7 +105,7 @@ def history(
             if source.is_running:
                 notice += ". To see older changes, name a node's data directory with --directory"
             console.notice(notice)
-        return ExitCode.FAILED if source.is_damaged else ExitCode.OK
+        return ExitCode.FAILED if source.damage else ExitCode.OK
 
 
 def _show(

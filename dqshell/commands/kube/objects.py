@@ -99,7 +99,7 @@ def get(
         if resources and not any(resource.is_namespaced for resource in resources):
             namespace = None  # it did not limit the search, so the notice about an empty list must not name it
         display.finish(namespace)
-        if display.has_failed or source.is_damaged:
+        if display.has_failed or source.damage:
             return ExitCode.FAILED
         return ExitCode.OK
 

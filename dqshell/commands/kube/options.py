@@ -15,7 +15,7 @@ from contextlib import contextmanager
 
 import click
 
-from ...errors import ConfigurationError, InterfaceError, NoLeader
+from ...errors import ConfigurationError, Error, InterfaceError, NoLeader
 from ...sql.executor import check_reads
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.kine import Kine
@@ -74,10 +74,13 @@ def cluster_table(call: Call) -> Iterator[Kine]:
 
 
 @contextmanager
-def file_source(call: Call, path: str, past: HistoryLimits | None = None) -> Iterator[KineSource]:
+def file_source(
+    call: Call, path: str, past: HistoryLimits | None = None, *, is_for_writing: bool = False
+) -> Iterator[KineSource]:
     """The table at a path, as of --at. Its notices and warnings are shown.
 
     With `past`, it also has the rows that Kubernetes' compaction has removed, within these limits (see `open_source`).
+    `is_for_writing`: its objects are to be written to a cluster, so damage raises Error.
     """
     console = call.console
     console.progress(f"reading {path}")
@@ -85,14 +88,17 @@ def file_source(call: Call, path: str, past: HistoryLimits | None = None) -> Ite
     with open_source(path, database, call.values["at"], past) as source:
         console.progress("")
         for notice in source.notices:
-            if source.is_damaged:
-                console.warning(notice)
-            else:
-                console.notice(notice)
+            console.notice(notice)
         for caveat in source.caveats:
             console.caveat(caveat)
-        if source.warning:
-            console.warning(source.warning)
+        if source.damage and is_for_writing:
+            raise Error(
+                f"nothing was changed: {source.damage}",
+                advice="Use the data of another node, or another backup. From a damaged log, you can also take an "
+                "entry before the damage with --at.",
+            )
+        if source.damage:
+            console.warning(source.damage)
         yield source
 
 

@@ -104,7 +104,7 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
             console.line(json.dumps(_as_object(usage, contents, verdict)))
         else:
             console.show(("section", "name", "objects", "rows", "bytes", "text"), _rows(usage, contents, verdict))
-        return ExitCode.FAILED if source.is_damaged else ExitCode.OK
+        return ExitCode.FAILED if source.damage else ExitCode.OK
 
 
 def _largest(shares: Mapping[str, SpaceUsed]) -> list[tuple[str, SpaceUsed]]:

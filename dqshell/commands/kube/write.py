@@ -124,7 +124,7 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
     """
     entries = _RECENT_ARCHIVE_ENTRIES
     while True:
-        with options.file_source(call, path, HistoryLimits(entries=entries)) as source:
+        with options.file_source(call, path, HistoryLimits(entries=entries), is_for_writing=True) as source:
             try:
                 name = _key(call, source.kine, words)
                 return undeletion(
@@ -170,7 +170,7 @@ def restore(call: Call, file: str, *, namespace: str | None) -> CommandResult:
     their data.
     """
     console = call.console
-    with options.cluster_table(call) as kine, options.file_source(call, file) as source:
+    with options.cluster_table(call) as kine, options.file_source(call, file, is_for_writing=True) as source:
         if os.path.isfile(file) and backup.has_manifest(file):
             backup.compare_with_manifest(file, console.progress)
         console.progress(f"checking {file}")

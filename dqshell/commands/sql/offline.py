@@ -33,7 +33,7 @@ from ...tools.history.lines import lines_of
 from ...tools.history.log import Log, open_newest
 from ...tools.history.log_writer import OfflineTransaction
 from ...tools.history.opened import FileNode, open_file, open_moment
-from ...tools.history.selection import during, entry_of, estimate_notice
+from ...tools.history.selection import during, entry_of
 from ...tools.recovery.data_owner import application_of, is_of_this_machine, why_running
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.other_members import ask_members
@@ -88,10 +88,8 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
         if at is not None:
             raise ConfigurationError(f"--at needs a node's data directory, and {path} is an SQLite file")
         with open_file(path, "file") as node:
-            _report_flaws(console, node)
-            yield OfflineDatabase(
-                node, database, log=None, readonly=f"{path} is an SQLite file, which dqshell only reads"
-            )
+            readonly = f"{path} is an SQLite file, which dqshell only reads"
+            yield OfflineDatabase(node, database, None, readonly, _report_damage(console, node))
         return
     with ExitStack() as stack:
         places = stack.enter_context(find_data([path]))
@@ -107,40 +105,31 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             index = log.last
             address = os.path.basename(log.place.shown.rstrip("/"))
         else:
-            index, warning = entry_of(log, database, at)
+            index = entry_of(log, database, at)
             address = f"entry-{index}"
         node = stack.enter_context(open_moment(log, database, index, address))
-        console.progress("")
-        _report_gaps(console, log, database)
-        _report_flaws(console, node)
+        if at is None:
+            node.lacks = log.lacks(database)
+        is_damaged = _report_damage(console, node)
+        for notice in log.left_out():
+            console.caveat(notice)
         if at is None:
             readonly = _why_unchangeable(log, node)
         else:
             _report_moment(console, log, database, index)
-            if warning:
-                console.warning(warning)
-            elif not at.isdecimal():
-                console.caveat(estimate_notice())
             readonly = "--at shows an earlier state, which is read-only"
-        yield OfflineDatabase(node, database, log, readonly)
+        yield OfflineDatabase(node, database, log, readonly, is_damaged)
 
 
-def _report_gaps(console: Console, log: Log, database: str) -> None:
-    """Tell the user what is missing from the data that was read."""
-    for notice in log.left_out():
-        console.caveat(notice)
-    if log.loss:
-        console.caveat(
-            f"the results may lack changes, because damage has destroyed this part of the node's log: "
-            f"{log.loss.described(database)}. The data directory of another node may be complete"
-        )
-
-
-def _report_flaws(console: Console, node: FileNode) -> None:
-    for caveat in node.damage_caveats():
-        console.caveat(caveat)
+def _report_damage(console: Console, node: FileNode) -> bool:
+    """Check the database, and tell the user what it lacks. Returns whether it is damaged."""
+    damage = node.damage(console.progress)
+    console.progress("")
+    if damage:
+        console.warning(f"{damage}. If you can, use the data of another node, or another backup")
     if node.unknown:
         console.caveat(f"left out: {cannot_read(node.unknown)}")  # objects whose definitions this SQLite cannot read
+    return bool(damage)
 
 
 def _report_moment(console: Console, log: Log, database: str, index: int) -> None:
@@ -175,6 +164,7 @@ class OfflineDatabase:
     database: str
     log: Log | None  # None for an SQLite file
     readonly: str  # why it cannot be changed, or ""
+    is_damaged: bool  # then what is read from it must not pass for a success
 
     def write_changes(self, console: Console, cluster: str | None, *, unsafe: bool) -> None:
         """If the database was changed, add that to the node's log as a transaction. Show it and ask first.

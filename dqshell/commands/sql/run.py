@@ -309,6 +309,8 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
             code = feed(interpreter, call, statements)
         if code == ExitCode.OK:
             data.write_changes(output, values["cluster"], unsafe=values["unsafe"])
+            if data.is_damaged and not data.node.has_changed():  # a written change must not seem to have failed
+                code = ExitCode.FAILED
         elif code == ExitCode.REFUSED and data.readonly:
             output.notice(f"the session is read-only, because {data.readonly}")
         elif data.node.has_changed():

@@ -43,10 +43,11 @@ from ..node.crashes import died_in_routine, may_ask_another, suspecting
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement, danger_of_name
 from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
-from .cluster_identity import another_cluster, distinctive, going_on_with, keys, same_cluster
+from .cluster_identity import another_cluster, distinctive, going_on_with, keys
 from .databases import has_tables
 from .known_cluster import KnownCluster, go_to
 from .leader import Search
+from .named_servers import check_servers, unlisted
 from .network import Limits, Listener, Network
 from .remembered_members import remember, search_with_others
 from .stale_reads import Vote, Voters
@@ -58,6 +59,7 @@ _log = logging.getLogger(__name__)
 
 _MAX_NETWORK_DELAY_SECONDS = 0.5  # the limit of `delay`; a longer wait is not caused by the distance
 _LEADER_CHECK_SECONDS = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running
+_STRANGER_SECONDS = 0.3  # the least that a session waits for a named server that is no member, and may be down
 _KEEP_IN_CACHE = "PRAGMA cache_spill=OFF"
 # A busy session asks for the members again after the time of so many round trips, so that this costs it 2 % at most.
 _MEMBERS_EVERY_ROUND_TRIPS, _MIN_MEMBERS_SECONDS = 50, 0.1
@@ -216,8 +218,6 @@ class Link:
 
     def check_strangers(self) -> None:
         """Raise Refused if one of the `strangers` belongs to another cluster than the connected node."""
-        from .named_servers import check_servers  # most lists of servers have only members
-
         if self.address is not None:
             check_servers(self.strangers, self.address, self.members, self.network, _LEADER_CHECK_SECONDS)
             self._asked.update(self.strangers)
@@ -310,6 +310,10 @@ class Link:
             try:
                 self._identify(connection, members, is_for_reading)
                 is_identified = True
+                if self._has_several_servers and not self.members:  # this is the first connection
+                    strangers = unlisted(self.cluster, connection.address, members)
+                    seconds = min(_STRANGER_SECONDS + clock.monotonic() - search.begun, _LEADER_CHECK_SECONDS)
+                    self._asked.update(check_servers(strangers, connection.address, members, self.network, seconds))
                 with suspecting("dqshell's setup of the connection", is_routine=True):
                     if search.census.has_moved:  # another cluster has taken the place of ours
                         self._check_successor(connection.address, members)
@@ -397,13 +401,9 @@ class Link:
             self.listener.danger(going_on_with(address, cluster.members, members))
         cluster.follow(members, search.census.in_other_clusters)
         self.members, self._has_members_since = members, clock.monotonic()
-        if same_cluster(cluster.listed_members, members):
-            # The user's cluster.yaml describes this cluster, so its addresses need no check by `check_strangers`.
-            self._asked.update(cluster.listed.values())
-        known = {address, *(member.address for member in members)} | self._asked
         self.strangers = []
         if self._has_several_servers:  # if only one server was named, it is the one that led us to this cluster
-            self.strangers = [server for server in cluster.servers if server not in known]
+            self.strangers = [server for server in unlisted(cluster, address, members) if server not in self._asked]
         remember(self.network, cluster.servers, address, members, search.census)
         self._keep_witness(address)
         self.listener.joined(members)

@@ -1,9 +1,10 @@
-"""Check that the named servers belong to one cluster. If not, writes would go to whichever leader answers first.
+"""Check that the named servers belong to one cluster. If not, statements would go to whichever leader answers first.
 
 Suppose that the user gives `-s 10.0.0.1:9001,10.0.9.1:9001`, and the leader that was found does not list the second
-address. That may be harmless: a tunnel, a second address of a member, or a node that was removed. So before the first
-write, link.py has that server asked. It belongs to another cluster if it shares no member with ours, or if its side has
-another leader, or a majority to elect one. A server that does not answer is no obstacle.
+address. That may be harmless: a tunnel, a second address of a member, or a node that was removed. So that server is
+asked before a database is opened or copied. It belongs to another cluster if it shares no member with ours, or if its
+side has another leader, or a majority to elect one. A server that does not answer is no obstacle, but a session asks it
+again before its first write.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from ...shell_command import shell_command
 from ...system.threads import ask_all
 from ...wire.messages import VOTER, Cluster, Leader, ServerInfo
 from .cluster_identity import keys, same_cluster
+from .known_cluster import KnownCluster
 from .network import Network
 
 
@@ -28,10 +30,21 @@ class Answer(NamedTuple):
     members: list[ServerInfo]
 
 
+def unlisted(cluster: KnownCluster, node: str, members: Sequence[ServerInfo]) -> list[str]:
+    """The named servers that are neither the connected `node` nor among its `members`."""
+    known = {node, *(member.address for member in members)}
+    if same_cluster(cluster.listed_members, members):  # the user's cluster.yaml describes this cluster
+        known.update(cluster.listed.values())
+    return [server for server in cluster.servers if server not in known]
+
+
 def check_servers(
-    servers: Sequence[str], leader: str, members: Sequence[ServerInfo], network: Network, seconds: float
-) -> None:
-    """Raise Refused if one of these servers, which the `leader` does not list, belongs to another cluster."""
+    servers: Sequence[str], leader: str, members: Sequence[ServerInfo], network: Network, seconds: float = 1.0
+) -> list[str]:
+    """Raise Refused if one of these servers, which the `leader` does not list, belongs to another cluster.
+
+    Returns those that have answered that they follow this leader.
+    """
     answers: dict[str, Answer] = {}
     for answer in ask_all(partial(_ask, network, seconds), servers, seconds):
         answers[answer.address] = answer
@@ -42,6 +55,7 @@ def check_servers(
                 advice="Name servers of one cluster only: "
                 f"`{shell_command('-s', leader)}` or `{shell_command('-s', answer.address)}`.",
             )
+    return [answer.address for answer in answers.values() if answer.leader == leader]
 
 
 def _is_of_another_cluster(

@@ -8,7 +8,7 @@
 `back_up` gets the database from a node (see dump.py), and merges its WAL into the main file. `extract` rebuilds it from
 a data directory, without asking its node. Both write under a temporary name, and let SQLite check the copy, so a file
 with the final name is always complete. A damaged copy is kept, because it may be all that is left, but gets no
-manifest.
+manifest. A copy from a damaged log is a sound file, so its manifest says what it lacks, and `verify` rejects it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import json
 import logging
 import os
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from dataclasses import asdict, dataclass
@@ -38,6 +38,7 @@ from ...system import small_files
 from ...system.atomic_file import AtomicFile, MachineError, close, explained
 from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress, ignore
+from ...wording import listed
 from ..recovery.packed import END_INDEX, PackedFolder
 from ..recovery.page_file import PageFile, is_machine_failure
 from ..recovery.soundness import IntegrityResult, check_file, how_to_save_rows
@@ -69,6 +70,11 @@ class Manifest:
     size: int  # in bytes; of a compressed backup, as it is stored
     sha256: str  # in hex
     dqshell: str  # the version of dqshell
+    lacks: Sequence[str] = ()  # the changes that were lost with the damaged log that it was made from
+
+    def fields(self) -> dict[str, object]:
+        """What is stored and shown. A complete backup has no `lacks`, so that every release can read its manifest."""
+        return {name: value for name, value in asdict(self).items() if name != "lacks" or value}
 
 
 @contextmanager
@@ -93,6 +99,7 @@ def publish(
     role: str,
     at: float,
     examine: Examine = ignore,
+    lacks: Sequence[str] = (),
 ) -> Manifest:
     """Compress a backup if its name says so, write its manifest, and give both files their names.
 
@@ -103,8 +110,8 @@ def publish(
     compress(main, progress)
     size, digest = _size_and_digest(main.partial, progress)
     time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
-    manifest = Manifest(database, node, role, time, size, digest, __version__)
-    manifest_file.file.write(f"{json.dumps(asdict(manifest), indent=2)}\n".encode())
+    manifest = Manifest(database, node, role, time, size, digest, __version__, tuple(lacks))
+    manifest_file.file.write(f"{json.dumps(manifest.fields(), indent=2)}\n".encode())
     manifest_file.sync()  # a full disk must show before the backup has its name
     main.publish()
     manifest_file.publish()
@@ -271,6 +278,7 @@ def extract(
     from ...data_directory.directory import read_directory
     from ..recovery.data_owner import owner_of, stable_files
     from ..recovery.inspect import own_member
+    from ..recovery.losses import lacks_of_a_backup
 
     _log.debug("backing up %s from a data directory", database)
     begun = time()
@@ -309,7 +317,8 @@ def extract(
         member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
         state = "running" if why_running else "stopped"
-        return publish(main, manifest_file, progress, database, node, role=state, at=begun, examine=examine), directory
+        lacks = lacks_of_a_backup(directory, database)
+        return publish(main, manifest_file, progress, database, node, state, begun, examine, lacks), directory
 
 
 def read_manifest(path: str) -> Manifest:
@@ -320,6 +329,14 @@ def read_manifest(path: str) -> Manifest:
             return Manifest(**json.loads(small_files.read(name)))
     except (ValueError, TypeError):
         raise Error(f"{name} is not the manifest of a backup") from None
+
+
+def recorded_lacks(path: str) -> Sequence[str]:
+    """What an SQLite file lacks according to its manifest, if it has one."""
+    try:
+        return read_manifest(path).lacks
+    except Error:
+        return ()
 
 
 def has_manifest(path: str) -> bool:
@@ -345,19 +362,25 @@ def verify(path: str, progress: ReportProgress, notice: Notice = ignore, plain: 
 
 
 def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
-    """Return the manifest of a backup. Raises Error if the backup is not as it was made."""
+    """Return the manifest of a backup. Raises Error if the backup is incomplete, or not as it was made."""
     manifest = read_manifest(path)
     size, digest = _size_and_digest(path, progress)
+    forget = shell_command("mv", "--", manifest_of(path), f"{manifest_of(path)}.old")
     if (size, digest) != (manifest.size, manifest.sha256):
         problem = f"its checksum differs from the one in its manifest (the sha256 is now {digest})"
         if size != manifest.size:
             problem = f"it has {size} bytes, but had {manifest.size} when it was made"
-        forget = shell_command("mv", "--", manifest_of(path), f"{manifest_of(path)}.old")
         raise Error(
             f"{path} is not the original backup: {problem}",
             advice="The file was changed or damaged, so use another backup. If you have changed the file yourself, "
             "for example with VACUUM, you can still restore it. First move aside its manifest, which has the old "
             f"checksum:\n  {forget}\n{how_to_save_rows(path)}",
+        )
+    if manifest.lacks:
+        raise Error(
+            f"{path} is incomplete: it was made from a damaged data directory, and lacks {listed(manifest.lacks)}",
+            advice="Use another backup, or the data directory of another member. To restore this backup all the same, "
+            f"first move its manifest aside:\n  {forget}",
         )
     for log in logs_of(path):
         if log.endswith("-wal") and os.path.isfile(log) and os.path.getsize(log):

@@ -13,14 +13,14 @@ from contextlib import ExitStack, closing
 from ...data_directory.directory import read_directory
 from ...errors import ProgrammingError
 from ...system.progress import ReportProgress
-from ...wording import plural
+from ...wording import listed, plural
 from ..history.btree import free_pages
 from ..history.changes import rows_at
 from ..history.log import Log, open_log
 from ..history.moment import Moment
 from ..recovery.data_places import DataPlace
 from ..recovery.parting import find_parting
-from .results import DIFFERS, PARTED, UNKNOWN, ComparisonResult, describe_difference
+from .results import DIFFERS, PARTED, SAME, UNKNOWN, ComparisonResult, describe_difference
 
 
 def compare_directories(
@@ -35,6 +35,8 @@ def compare_directories(
         newest = max(logs, key=lambda log: (log.term, log.last))
         with closing(Moment(newest, newest.last)) as moment:
             names = sorted(name for name, pages in moment.databases.items() if pages.last)  # those that have any pages
+        if not names and newest.loss:
+            raise ProgrammingError(f"nothing can be compared, because the log in {newest.place.shown} is damaged")
         if database is not None and database not in names:
             advice = f"Its databases: {', '.join(names) or 'none'}."
             raise ProgrammingError(f"{newest.place.shown} has no database {database!r}", advice=advice)
@@ -49,22 +51,30 @@ def compare_directories(
                     is_suspect = result.state == DIFFERS or _last_common(log, newest) < log.last
                     if is_suspect and _have_parted(log, newest):
                         result.state, result.problem = DIFFERS, PARTED
+                    elif result.state == SAME and (damage := _describe_damage([log, newest], name)):
+                        result.state, result.problem = UNKNOWN, damage
                     elif result.state != UNKNOWN:
                         result.left_out = _describe_left_out(log, newest)
                     yield result
 
 
+def _describe_damage(logs: Sequence[Log], database: str) -> str:
+    """Say what damage keeps out of the comparison of two logs that agree in all else; "" if nothing."""
+    losses = [
+        f"{log.place.shown} is damaged, and lacks {listed(lacks)}" for log in logs if (lacks := log.lacks(database))
+    ]
+    return f"{'; '.join(losses)}. Up to entry {_last_common(*logs)}, both have the same data" if losses else ""
+
+
 def _describe_left_out(log: Log, newest: Log) -> str:
     """Say why the comparison ends early; "" if both logs were compared to their ends."""
     index = _last_common(log, newest)
-    reasons = [f"The log of {one.place.shown} is damaged" for one in (log, newest) if one.loss]
-    if index < newest.last:
-        count = newest.last - index
-        later = f"{count:,} later {plural(count, 'entry', 'entries')}"
-        reasons.insert(0, f"{log.place.shown} lacks {later} that {newest.place.shown} has")
-    if not reasons:
+    if not (count := newest.last - index):
         return ""
-    return ". ".join([f"{log.place.shown} and {newest.place.shown} were compared only up to entry {index}", *reasons])
+    return (
+        f"{log.place.shown} and {newest.place.shown} were compared only up to entry {index}. {log.place.shown} lacks "
+        f"{count:,} later {plural(count, 'entry', 'entries')} that {newest.place.shown} has"
+    )
 
 
 def _have_parted(log: Log, other: Log) -> bool:

@@ -28,7 +28,7 @@ from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
 from ...data_directory.log import LogReader, Segment
 from ...data_directory.metadata import decode_metadata
-from ...data_directory.names import META, ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in
+from ...data_directory.names import META, ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in, snapshot_in
 from ...data_directory.pages import SizeCollector, read_snapshot
 from ...data_directory.segments import Entry, Frames
 from ...data_directory.source import ByteSource
@@ -41,6 +41,7 @@ from ...system.interrupts import raise_if_interrupted
 from ..recovery.data_owner import owner_of, stable_files
 from ..recovery.data_places import DataPlace
 from ..recovery.file_times import plausible
+from ..recovery.losses import lacks_of_a_backup
 from ..recovery.packed import PackedFolder
 from ..recovery.parting import find_parting
 from ..recovery.spares import caveats_if_left_behind, may_be_left_behind
@@ -240,6 +241,23 @@ class Log:
         if isinstance(self.files, PackedFolder):
             return ", and ".join(f"{min(run[0].first, run[0].last)} to {run[-1].last}" for run in self.files.runs())
         return f"{self.first} to {self.last}"
+
+    def lacks(self, database: str) -> list[str]:
+        """What damage keeps out of the newest state of a database. Raises Error.
+
+        That takes a second reading of all files, which is made only if one is damaged, or is named after a later entry.
+        """
+        names = [*self.files.names(), *self.files.names_below()]
+        ends = [segment.last for segment in map(segment_in, names) if segment]
+        ends += [snapshot.index for snapshot in map(snapshot_in, names) if snapshot]
+        if not (self.damage or self.stale or max(ends, default=0) > self.last):
+            return []
+        return lacks_of_a_backup(self._examined, database)
+
+    @cached_property
+    def _examined(self) -> DataDirectory:
+        with explained("read", self.place.shown, sudo=True):
+            return read_directory(self.files)
 
     def left_out(self) -> list[str]:
         """Return notices for the user about transactions that may exist, but are missing from this log.

@@ -43,6 +43,8 @@ from ...wire import messages
 from ...wire.framing import HANDSHAKE, Frame, encode_frame
 from ...wire.rows import DONE, PART
 from ...wire.values import BLOB, FLOAT, INTEGER, NULL, TEXT, Value, encode_blob, encode_text
+from ...wording import listed
+from ..backups.backup import recorded_lacks
 from ..backups.companions import check_logs_are_readable, logs_of, reading_options
 from ..backups.compressed import unpacked
 from ..recovery import soundness
@@ -59,7 +61,6 @@ _SQLITE_ERROR, _SQLITE_CONSTRAINT = 1, 19
 _ROWS_PER_RESPONSE = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_RESPONSE_ROWS = 20
 _STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's virtual machine
-_MAX_CHECKED_BYTES = 16 << 20  # the largest database that `damage_caveats` checks
 _NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
 
 
@@ -145,7 +146,9 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
             unknown = skip_unknown(connection)
         except sqlite3.Error as error:
             raise _cannot_open(os.path.abspath(path), error) from None
-        yield stack.enter_context(_explaining_surprises(FileNode(connection, address, file, path, unknown)))
+        node = FileNode(connection, address, file, path, unknown)
+        node.lacks = recorded_lacks(path)
+        yield stack.enter_context(_explaining_surprises(node))
 
 
 def _is_cut_off(file: BinaryIO) -> bool:
@@ -198,6 +201,7 @@ class FileNode:
     So a session, all commands and all formats work on a file as they do on a cluster. Requests and responses are those
     of dqlite's protocol; no socket is involved, and `address` is only a name. All sessions share the `connection` to
     `file`, which messages call by its `name`. It ignores the `unknown` objects, whose definitions it cannot read.
+    `lacks` describes the changes that the file should have, but that were lost with a damaged log.
     """
 
     def __init__(
@@ -213,6 +217,7 @@ class FileNode:
         self.file = file
         self.name = name
         self.unknown = unknown
+        self.lacks: Sequence[str] = ()
         self._first_counter = self._counter()
         # The fixed answers: this node has the id 1, is the leader and the only voter, has the failure domain 0 and the
         # weight 0, and gives its database the id 0.
@@ -234,19 +239,20 @@ class FileNode:
             # The check has replaced our progress handler with its own.
             self.connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
 
-    def damage_caveats(self) -> list[str]:
-        """A caveat if the database is damaged, unless it is so large that the check would delay a command.
+    def damage(self, progress: ReportProgress) -> str:
+        """Why results cannot be trusted; "" if the database is complete and undamaged. Raises Interrupted.
 
         A query notices only some damage. For example, it takes a zeroed sector in a page for rows of NULLs.
 
         A changed value goes unnoticed, because SQLite's pages have no checksums, and neither have the uncompressed
         snapshots of cowsql.
         """
-        if os.fstat(self.file.fileno()).st_size <= _MAX_CHECKED_BYTES:
-            with suppress(MachineError):
-                if self.check(self.name, ignore, is_quick=True).flaws:
-                    return [f"rows may be missing or wrong, because {self.name} is damaged"]
-        return []
+        with suppress(MachineError):
+            if self.check(self.name, progress, is_quick=True).flaws:
+                return f"rows may be missing or wrong, because {self.name} is damaged"
+        if self.lacks:
+            return f"{self.name} lacks {listed(self.lacks)}, because the node's log is damaged"
+        return ""
 
     def has_changed(self) -> bool:
         """Whether something was committed to the file since it was opened."""
@@ -318,6 +324,10 @@ class FileNode:
         """
         if name == MISSING_DATABASE:
             yield from _encode_files(name, self.file, 0)
+            return
+        if self.lacks:  # the copy would pass for a complete one
+            reason = "damage has left the database incomplete, so only `dqshell backup --directory` can copy it"
+            yield messages.encode(messages.Failure(_SQLITE_ERROR, reason))
             return
         [(size,)] = self.connection.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
         if not logs_of(self.name):

@@ -3,7 +3,7 @@
 Users name entries by their index or by a time. Only the ends of segments have known times, so a time first selects
 whole segments, and then the estimates of clock.py select among their entries. If segments end at 02:00 and 02:30, then
 `--since 02:13` reads from the first entry after 02:00, and shows those whose estimate is 02:13 or later. `entry_of`
-finds the entry for `--at` in the same way.
+finds the entry for `--at`. It uses no estimate, and refuses a time that the files leave open.
 
 A *step* is one entry with its changed rows and its time. Two kinds of rows are hidden unless the user asks for them:
 *noise*, which is the heartbeat updates of an application such as LXD, and the commit tokens that dqshell itself writes
@@ -16,6 +16,7 @@ A `PackedFolder` is an archive, of which only the needed part is opened.
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -26,9 +27,11 @@ from math import inf
 from time import time as now
 
 from ... import applications
+from ...data_directory.damage import entries
+from ...data_directory.names import open_segments
 from ...data_directory.segments import Frames
 from ...driver.sessions.exactly_once.token import TABLE as SESSIONS
-from ...errors import Error, InterfaceError
+from ...errors import Error, InterfaceError, Refused
 from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import fold, text_literal
@@ -42,6 +45,7 @@ from .times import SECONDS, read_time
 
 _KEY_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # a quoted text may contain commas
 _WIDENING_FACTOR = 8  # how many times further back to look if too few transactions were found
+_MAX_EARLINESS_SECONDS = 120.0  # how much older than the wanted time a state from an archive may be
 
 
 @dataclass
@@ -55,8 +59,8 @@ class HiddenEntries:
     has_table: bool = False  # whether the table that was asked for was seen
 
     def forget_before(self, first: int) -> None:
-        for entries in self.noise, self.unknown, self.near:
-            entries[:] = [index for index in entries if index >= first]
+        for indexes in self.noise, self.unknown, self.near:
+            indexes[:] = [index for index in indexes if index >= first]
 
 
 @dataclass(frozen=True)
@@ -307,8 +311,8 @@ def _may_show_nothing(log: Log, has_earlier: bool) -> set[int]:
     show in their place.
     """
     # After a large commit, a transaction writes only page 1. A schema change may concern only dqshell's own tables.
-    entries = {event.index for event in log.events if _writes_only_first_page(event.frames)}
-    return entries | schema_changes(log.events) if has_earlier else entries
+    indexes = {event.index for event in log.events if _writes_only_first_page(event.frames)}
+    return indexes | schema_changes(log.events) if has_earlier else indexes
 
 
 def _writes_only_first_page(frames: Frames | None) -> bool:
@@ -403,75 +407,67 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
     return first, last
 
 
-def estimate_notice() -> str:
-    """What to say of an entry that was chosen by a time."""
-    return f"times are estimates, so check that this is the right entry with `{shell_command('dqshell', 'history')}`"
+def entry_of(log: Log, database: str, text: str, certain: int = 0) -> int:
+    """Return the entry that a text means. Raises InterfaceError, and Refused if that is not certain.
 
+    The text is an index, or a time, which means the last entry up to then. The caller may know a `certain` entry to be
+    from before that time.
 
-def entry_of(log: Log, database: str, text: str) -> tuple[int, str]:
-    """Return the entry that a text means, and a warning or "". Raises InterfaceError.
+    Only the files tell times; those inside rows are no proof, because they may be old. So the time falls between the
+    ends of two segments, and is certain if no entry between them has changed the database. There are two exceptions:
 
-    The text is an index, or a time, which means the last entry up to then.
+    - The last of these entries counts as later, because it has the time of the file. That is not so in a closed
+      segment, which the node may have closed much later.
+    - An archive that runs every minute has changes between any two runs. So its state shortly before the time will do.
     """
     if text.isdecimal():
-        return log.check(int(text)), ""
+        return log.check(int(text))
     time = inf if _is_now(text) else time_span(text, now())[0]
     log.check_has_entries()
-    # The files tell which segments had ended by then. In the next one, the estimates for its entries decide.
-    index = max(_written_by(log, time), log.first - 1)
-    segment_end = min([end for end in log.ends if end > index], default=log.last)
-    steps = history(log, index + 1, segment_end)
-    index = max([step.event.index for step in steps if step.time <= time], default=index)
-    # If this is the last readable event, the entry for that time may be among the damaged ones after it.
-    may_be_lost = log.loss and all(event.index <= index for event in log.events)
-    if index < log.first:
-        listing = shell_command("dqshell", "history")
-        raise InterfaceError(
-            f"the log does not cover the time {text!r}",
-            advice=f"The log has the entries {log.extent()}. To see their times, run:\n  {listing}",
-        )
-    if may_be_lost:
+    passed = max(bisect_right(log.times, time), bisect_right(log.ends, certain))  # segments that had ended by then
+    index = max([certain, *log.ends[:passed]])
+    end = min([*log.ends[passed:], log.last])
+    if end == log.last and log.lacks(database):
         changes = "the newest changes" if _is_now(text) else f"changes from before the time {text!r}"
         raise InterfaceError(
             f"the log is damaged, so {changes} may be missing",
             advice=f"Only the entries {log.first} to {log.last} have survived the damage. To use the last of them, "
             f"give its number, {log.last}, in place of the time.",
         )
-    return index, warning_if_later(log, database, index, time)
-
-
-def _written_by(log: Log, time: float) -> int:
-    """The last entry that the times of the files place before this time; 0 if there is none."""
-    return max([end for end, written in zip(log.ends, log.times, strict=True) if written <= time], default=0)
-
-
-def warning_if_later(log: Log, database: str, index: int, time: float, certain: int = 0) -> str:
-    """A warning if the database at the entry `index` may have changes from after the time; otherwise "".
-
-    `certain` is an entry that the caller knows to be from before the time, or 0. It is replaced by a later entry if the
-    times of the files show one. Times inside rows are no proof, because they may be old.
-
-    A warning is needed if there is no such entry, or if the database was written between `certain` and `index`. Its
-    advice is to use `certain`, if the log can show the database at that entry.
-    """
-    certain = max(certain, _written_by(log, time))
-    writes = [event.index for event in log.events if event.frames and event.frames.database == database]
-    if certain and not any(certain < entry <= index for entry in writes):
-        return ""
-    if not certain:
-        advice = "No entry in the log is known to be from before that time."
-    elif certain < max(log.first, log.certain_from - 1) or (log.first == 1 and certain < writes[0]):
-        # Either not all pages are known at that entry, or the database did not exist yet.
-        advice = (
-            f"The last entry that is certainly early enough is entry {certain}, but the log cannot show the database "
-            f"{database!r} that far back."
+    if index < log.first:
+        raise InterfaceError(
+            f"the log has no entry that is known to be from before the time {text!r}",
+            advice=f"The log has the entries {log.extent()}. Give the number of one in place of the time. To list "
+            "them, run:\n  " + shell_command("dqshell", "history", "--", database),
         )
-    else:
-        advice = f"For the last entry that is certainly from before that time, use `--at {certain}`"
-    return (
-        f"entry {index} may be later than the time that you gave, because the entry's time is only an "
-        f"estimate.\n{advice}\n"
-        f"To choose an entry by its changes, run:\n  {shell_command('dqshell', 'history', '--', database)}"
+    is_archive = isinstance(log.files, PackedFolder)
+    doubtful = [entry for entry in _writes(log, database) if index < entry <= end]
+    if not doubtful or (is_archive and passed and time - log.times[passed - 1] <= _MAX_EARLINESS_SECONDS):
+        return index
+    if doubtful == [end] and (is_archive or open_segments([log.segments[passed]])):
+        return index
+    raise uncertain_time(log, database, text, index, doubtful)
+
+
+def _writes(log: Log, database: str) -> list[int]:
+    return [event.index for event in log.events if event.frames and event.frames.database == database]
+
+
+def uncertain_time(log: Log, database: str, text: str, certain: int, doubtful: Sequence[int]) -> Refused:
+    """The refusal of a time that may lie before, among or after the `doubtful` entries.
+
+    The entry `certain` is from before that time. It is offered if the log can show the database there.
+    """
+    first, last = doubtful[0], doubtful[-1]
+    listing = shell_command("dqshell", "history", "--since", str(first), "--until", str(last), "--", database)
+    advice = f"Give --at the number of the last entry that you want. To list these entries, run:\n  {listing}"
+    exists = log.first > 1 or _writes(log, database)[0] <= certain
+    if exists and certain >= max(log.first, log.certain_from - 1):
+        advice += f"\nFor the last entry that is certainly from before that time, use `--at {certain}`."
+    return Refused(
+        f"the time {text!r} is uncertain: the log does not tell whether {entries(first, last)} changed {database!r} "
+        "before or after it",
+        advice=advice,
     )
 
 

@@ -23,21 +23,24 @@ from typing import NamedTuple
 from ...driver import Listener
 from ...errors import ConfigurationError, Error, InterfaceError
 from ...system.atomic_file import scratch_error
+from ...system.progress import ignore
 from ..backups.compressed import check_head, is_sqlite_file
 from ..history.changes import INSERT, Change
 from ..history.history import history
 from ..history.log import Log, open_newest
 from ..history.opened import FileNode, open_file, open_moment, session_on
 from ..history.reach import shown_time
-from ..history.selection import during, entry_of, estimate_notice, time_span, warning_if_later
+from ..history.selection import during, entry_of, time_span, uncertain_time
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import is_machine_failure, scratch_database
 from . import dbctl
-from .clock import MAX_RENEWAL_GAP_SECONDS, renewal
+from .clock import renewal
 from .kine import COLUMNS, MARK_KEY, Kine, is_kine
+from .resources import LEASES
 
 _TIME_MARGIN_SECONDS = 1800  # seconds by which the times in an archive may be off
+_HEARTBEATS = (LEASES.prefix, "/registry/masterleases/")  # the keys that Kubernetes writes every few seconds
 
 
 @dataclass(frozen=True)
@@ -68,11 +71,10 @@ class KineSource:
     node: FileNode | None = None  # what reads the files; None for a running cluster
     is_running: bool = False  # it is the table of a running cluster
     has_revisions: bool = True  # its ids are Kubernetes' revisions; a backup of `microk8s dbctl` has none
-    is_damaged: bool = False  # the newest entries are lost
+    damage: str = ""  # why rows may be missing or wrong
     has_earlier: bool = False  # an archive reaches further back than it was read
     notices: list[str] = field(default_factory=list)  # what the user should know of it
     caveats: list[str] = field(default_factory=list)  # messages that the table may lack transactions
-    warning: str = ""  # a message that the data may be newer than the time that was asked for
     entries: dict[int, int] = field(default_factory=dict)  # the entry of the raft log that wrote each revision
     removals: dict[int, Removal] = field(default_factory=dict)  # by revision, for the rows put back from the log
 
@@ -109,7 +111,7 @@ def open_source(path: str, database: str, at: str | None, limits: HistoryLimits 
         else:
             node = _from_dbctl(stack, path)
         kine = _table(stack, node, database, path)
-        yield KineSource(kine, node, has_revisions=is_file, caveats=node.damage_caveats())
+        yield KineSource(kine, node, has_revisions=is_file, damage=node.damage(ignore))
 
 
 def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
@@ -134,22 +136,14 @@ def _from_log(stack: ExitStack, path: str, database: str, at: str | None, limits
     log = stack.enter_context(open_newest(places))
     index = log.last
     notices = []
-    warning = ""
     if at is not None:
-        index, remark, warning = _entry_at(log, database, at)
-        notices.append(f"this is the database {database!r} as it was after log entry {index}{remark}")
+        index = _entry_at(log, database, at)
+        notices.append(f"this is the database {database!r} as it was after log entry {index}")
     node = stack.enter_context(open_moment(log, database, index, "file"))
-    caveats = log.left_out() + node.damage_caveats()
-    source = KineSource(_table(stack, node, database, path), node, notices=notices, caveats=caveats, warning=warning)
-    # `log.loss` is set if damage has made the newest entries unreadable. That matters if the newest state is wanted. It
-    # also matters if `at` is a time that leads to the last readable entry, because the time may really mean one of the
-    # lost entries.
-    if log.loss and (at is None or (index == log.last and not at.isdecimal())):
-        source.is_damaged = True
-        source.notices.append(
-            "the data may be out of date, because the log is damaged. dqshell could not read "
-            f"{log.loss.described(database)}"
-        )
+    if at is None:
+        node.lacks = log.lacks(database)
+    kine = _table(stack, node, database, path)
+    source = KineSource(kine, node, damage=node.damage(ignore), notices=notices, caveats=log.left_out())
     if limits:
         source.has_earlier = isinstance(log.files, PackedFolder) and log.files.has_before(log.first)
         try:
@@ -184,62 +178,46 @@ def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryL
     return during(places, first, last)
 
 
-class _Renewal(NamedTuple):
-    """An entry of the raft log that renews a lease, and its time."""
+def _entry_at(log: Log, database: str, at: str) -> int:
+    """The entry that `at` means. Raises InterfaceError, and Refused if that is not certain.
 
-    entry: int
-    time: float
-
-
-def _entry_at(log: Log, database: str, at: str) -> tuple[int, str, str]:
-    """The entry that `at` means, a remark on its time for the notice, and a warning if it may be later than `at`.
-
-    A time is looked up between two renewals of leases, which are more exact than the times of the log's files. The
-    times of the files are used only if the log has no renewal at all.
+    A time lies between two renewals of leases, and is certain if no object has changed between them. After the last
+    renewal, the times of the log's files decide.
     """
     if at.isdecimal():
-        return log.check(int(at)), "", ""
+        return log.check(int(at))
     wanted = moment(at)
-    before: _Renewal | None = None
-    for renewed in _renewals(log, database):
-        if renewed.time <= wanted:
-            before = renewed
-        elif before is None:
-            advice = f"The first lease renewal in the log is from {shown_time(renewed.time)}. Choose a later time."
+    before = 0  # the entry of the last renewal up to that time
+    doubtful: list[int] = []
+    for entry, renewed_at in _timeline(log, database):
+        if renewed_at is None:
+            doubtful.append(entry)
+        elif renewed_at == wanted:
+            return entry
+        elif renewed_at < wanted:
+            before, doubtful = entry, []
+        elif not before:
+            advice = f"The first lease renewal in the log is from {shown_time(renewed_at)}. Choose a later time."
             raise InterfaceError(f"the log has nothing from {at}", advice=advice)
+        elif doubtful:
+            raise uncertain_time(log, database, at, before, doubtful)
         else:
-            index = _interpolated(before, renewed, wanted)
-            span = f"between {shown_time(before.time)} and {shown_time(renewed.time)}"
-            return (
-                index,
-                f", which was written {span}, judging by Kubernetes' leases",
-                warning_if_later(log, database, index, wanted, before.entry),
-            )
-    if before is not None:  # all renewals are at or before the wanted time
-        index = log.last if wanted > before.time else before.entry
-        warning = warning_if_later(log, database, index, wanted, before.entry)
-        return index, f"; the last lease is from {shown_time(before.time)}", warning
-    index, warning = entry_of(log, database, at)
-    return index, "" if warning else f"; {estimate_notice()}", warning
+            return before
+    return entry_of(log, database, at, before)
 
 
-def _interpolated(before: _Renewal, after: _Renewal, wanted: float) -> int:
-    """The entry at a time between two renewals, if the writes came at a steady rate."""
-    span = after.time - before.time
-    if span > MAX_RENEWAL_GAP_SECONDS:  # Kubernetes did not run in between
-        return before.entry
-    return before.entry + int((after.entry - before.entry) * ((wanted - before.time) / span))
-
-
-def _renewals(log: Log, database: str) -> Iterator[_Renewal]:
-    """Yield each entry of the raft log that renews a lease, in order."""
+def _timeline(log: Log, database: str) -> Iterator[tuple[int, float | None]]:
+    """Yield each entry of the raft log that renews a lease, with its time, and each that changes an object."""
     for step in history(log, log.first, log.last, database):
-        for change in step.changes:
-            row = change.after
-            if change.change == INSERT and row and is_kine(change.table, row):
-                renewed_at = renewal(str(row["name"]), _blob(row["value"]), _blob(row["old_value"]))
-                if renewed_at is not None:
-                    yield _Renewal(step.event.index, renewed_at)
+        rows = [
+            one.after for one in step.changes if one.change == INSERT and one.after and is_kine(one.table, one.after)
+        ]
+        for row in rows:
+            if renewed_at := renewal(str(row["name"]), _blob(row["value"]), _blob(row["old_value"])):
+                yield step.event.index, renewed_at
+        is_heartbeat = rows and all(str(row["name"]).startswith(_HEARTBEATS) for row in rows)
+        if step.changes and not (is_heartbeat or _advanced_mark(step.changes)):
+            yield step.event.index, None
 
 
 def _blob(value: object) -> bytes:

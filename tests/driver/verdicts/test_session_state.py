@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import nullcontext
 
 import pytest
 
@@ -74,15 +74,15 @@ def test_the_voters_are_asked_along_with_a_new_connection_only_for_a_read(sim, m
 
 
 @pytest.mark.parametrize("second", [N2, N4])
-def test_a_named_server_of_another_cluster_stops_a_write_but_not_a_read(sim, monkeypatch, second):
+def test_a_named_server_of_another_cluster_stops_a_read_and_a_write(sim, monkeypatch, second):
     def alone(_network, _seconds, node):
         return named_servers.Answer(node, node, [ServerInfo(9, node, VOTER)])
 
     monkeypatch.setattr(named_servers, "_ask", alone)
     with sim.session().elsewhere("db", [N1, second]) as session:
-        session.run(SELECT)
-        with suppress(errors.Refused):
-            session.run(INSERT)
+        for sql in SELECT, INSERT:
+            with pytest.raises(errors.Refused) if second == N4 else nullcontext():
+                session.run(sql)
     assert sim.rows == ([] if second == N4 else [1])
 
 

@@ -165,7 +165,7 @@ def campaign(directory: Path, transactions: int, seed: int, threshold: int, trai
 
 def compare(to: Path, moment: str, client: Client) -> int:
     """Compare an archived moment with what the client has read. Returns the number of its last transaction."""
-    with log_at(to, moment) as log, open_moment(log, "library", entry_of(log, "library", moment)[0], "then") as node:
+    with log_at(to, moment) as log, open_moment(log, "library", entry_of(log, "library", moment), "then") as node:
         number = node.connection.execute("SELECT n FROM progress").fetchone()[0]
         assert number == -1 or digest(node.connection.execute(ROWS)) == client.seen[number], (moment, number)
         return int(number)

@@ -481,7 +481,7 @@ def test_what_is_written_after_a_quiet_night_does_not_belong_to_the_night(node: 
             os.utime(path, (time, time))
         assert copy(node, to).code == 0
     done = within("--directory", str(to), "--at", f"@{morning - 3600}", "library", "SELECT 1")
-    assert done.stderr == Facts("after entry 12", "estimates")
+    assert (done.code, done.stderr) == (7, Facts("uncertain", "--at 12"))
     changes = json.loads(within("history", "--directory", str(to), "--since", "13", "-f", "json").stdout)
     assert {datetime.fromisoformat(one["time"]).timestamp() for one in changes} == {morning}
 

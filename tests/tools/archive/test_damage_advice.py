@@ -70,10 +70,11 @@ def test_compare_tells_of_the_entries_that_it_leaves_out(node: RecordedNode, is_
     else:
         Path("other/open-1").unlink()
     done = within(*words)
-    assert (done.code, done.stdout) == (0, "library: other has the same data as node\n")
-    last = 31 if is_damaged else 35
-    assert done.stderr == Facts(f"only up to entry {last}", f"other lacks {node.last - last} later entries")
-    assert ("log of other is damaged" in done.stderr) == is_damaged
+    if is_damaged:
+        assert (done.code, done.stdout) == (1, Facts("other is damaged", "entries 32 to 42", "entry 31"))
+    else:
+        assert (done.code, done.stdout) == (0, "library: other has the same data as node\n")
+        assert done.stderr == Facts("only up to entry 35", f"other lacks {node.last - 35} later entries")
 
 
 def test_a_damaged_node_is_not_taken_for_another_cluster(node: RecordedNode) -> None:

@@ -212,8 +212,8 @@ def test_the_recovered_keys_are_private_and_an_undo_brings_the_archive_back(lxd:
 def test_an_older_archive_gets_no_promise_until_the_next_run(lxd: Machine) -> None:
     lxd.archive()
     (lxd.to / MEMBER).unlink()
-    done = lxd.verify()
-    assert (done.code, done.stderr) == (0, Facts("LXD cannot", "local.db", *KEYS))
+    done = lxd.verify("-q")
+    assert (done.code, done.stderr) == (1, Facts("LXD cannot", "local.db", *KEYS))
     done = lxd.recover()
     assert (done.code, done.stderr, PROMISE in done.stdout) == (0, Facts("lacks", "local.db", *KEYS), False)
     lxd.run("recover", "--undo", "--yes", lxd.to)
@@ -233,7 +233,15 @@ def test_the_files_serve_for_no_other_address(lxd: Machine, keep: str, options: 
 def test_the_files_of_a_former_member_do_not_count(lxd: Machine) -> None:
     lxd.local("UPDATE config SET value = 'n9.invalid:1'")
     lxd.archive("--with-keys")
-    assert lxd.verify().stderr == Facts("cannot be brought back", "n9.invalid:1")
+    done = lxd.verify("-q")
+    assert (done.code, done.stderr) == (1, Facts("cannot be brought back", "n9.invalid:1"))
+
+
+def test_a_file_that_the_member_itself_lacked_fails_the_verification(lxd: Machine) -> None:
+    (lxd.home / "server.crt").unlink()
+    lxd.archive()
+    done = lxd.verify("-q")
+    assert (done.code, done.stderr) == (1, Facts("cannot be brought back", "server.crt"))
 
 
 def test_a_data_directory_without_its_files_gets_no_promise(lxd: Machine) -> None:

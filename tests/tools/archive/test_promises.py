@@ -103,7 +103,7 @@ def test_one_wrong_clock_spoils_no_other_time(node: RecordedNode, to: Path, wron
     changes = json.loads(within("history", "--directory", str(to), "-f", "json").stdout)
     times = {one["entry"]: datetime.fromisoformat(one["time"]).timestamp() - begin for one in changes}
     assert [times[entry] for entry in (12, 22, 32, 42, 52)] == [0, 600, 1800, 1800, 2400]
-    for moment, entry in ("now", 52), (f"@{begin + 2000}", 42):
+    for moment, entry in ("now", 52), (f"@{begin + 1900}", 42):
         assert within("--directory", str(to), "--at", moment, "library", "SELECT 1").stderr == Facts(f"entry {entry}")
     assert copy(node, to, "--keep", "30d").code == 0
     assert rows_at(to, 5) == node.states[5]

@@ -1,5 +1,6 @@
-"""`--at TIME` warns if it may have picked a later entry, and names one that is certainly earlier."""
+"""`--at TIME` gives the state at that time, or refuses and offers the entries."""
 
+import os
 import re
 import time
 
@@ -7,8 +8,11 @@ import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
+from tests.tools.archive.recorded_node import RecordedNode
+from tests.tools.backups.test_every_backup import commands_in
 
 COUNT = "SELECT count(*) FROM users"
+BEGIN, HOUR = 1_790_000_000, 3600
 
 
 @pytest.fixture
@@ -35,19 +39,57 @@ def test_the_advised_entry_is_before_the_mistake(node, tmp_path):
     node.start(1)
     write(node, COUNT)
     moment = time_before_a_mistake(node)
+    options = "-q", "--directory", node.directory, "--at"
+    for words in ("shop", COUNT), ("backup", "shop", str(tmp_path / "then.db")):
+        done = within(*words, *options, moment)
+        assert (done.code, done.stdout, list(tmp_path.glob("*then.db*"))) == (7, "", []), done
+        [entry] = re.findall(r"--at (\d+)", done.stderr)
+        assert within("shop", COUNT, *options, entry).stdout == "1\n"
+        [listing] = commands_in(done.stderr)
+        assert within(*listing).stdout == Facts("delete users")
+    done = within("shop", COUNT, *options, f"@{time.time()}")
+    assert (done.code, done.stdout, done.stderr) == (0, "0\n", "")
+
     archive = str(tmp_path / "archive")
     assert within("archive", node.directory, archive).code == 0
-    for number, directory in enumerate([node.directory, archive]):
-        options = "-q", "--directory", directory, "--at"
-        for words in ("shop", COUNT), ("backup", "shop", str(tmp_path / f"{number}.db")):
-            done = within(*words, *options, moment)
-            assert (done.code, done.stderr) == (0, Facts("warning", "may be later")), done
-            [entry] = re.findall(r"--at (\d+)", done.stderr)
-            done = within("shop", COUNT, *options, entry)
-            assert (done.stdout, done.stderr) == ("1\n", "")
-        assert "warning" not in within("shop", COUNT, *options, f"@{time.time()}").stderr
+    done = within("shop", COUNT, "-q", "--directory", archive, "--at", moment)
+    assert (done.code, done.stdout, done.stderr) == (0, "1\n", "")
 
 
 def test_an_entry_from_before_the_database_is_not_advised(node):
     done = within("shop", COUNT, "--directory", node.directory, "--at", time_before_a_mistake(node))
-    assert (done.stderr, "--at" in done.stderr) == (Facts("may be later", "dqshell history"), False)
+    assert (done.code, done.stderr, re.findall(r"--at \d+", done.stderr)) == (7, Facts("dqshell history"), [])
+
+
+def test_the_writes_to_another_database_leave_a_time_certain(node):
+    node.stop(1)
+    node.start(1)
+    moment = f"@{time.time()}"
+    time.sleep(0.1)
+    assert within("-s", node.addresses[0], "sql", "other", "CREATE TABLE t (a); INSERT INTO t VALUES (1)").code == 0
+    done = within("shop", COUNT, "-q", "--directory", node.directory, "--at", moment)
+    assert (done.code, done.stdout, done.stderr) == (0, "1\n", "")
+
+
+@pytest.mark.parametrize(
+    ("source", "seconds", "entry"),
+    [
+        ("node", 60, None),  # an estimate would give entry 7, and lose what was written in that minute
+        ("node", HOUR + 1800, 14),  # the open segment has one entry, and so tells its time
+        ("node", 2 * HOUR, 15),
+        ("archive", 60, 7),
+        ("archive", 1800, None),
+        ("archive", HOUR + 1800, 14),
+    ],
+)
+def test_a_state_is_not_too_early_either(tmp_path, source, seconds, entry):
+    """The entries 7, 14 and 15 end their segments, an hour after each other."""
+    node = RecordedNode(tmp_path)
+    node.fill(13)
+    node.save()
+    for hours, path in enumerate([*sorted(node.path.glob("0*")), node.path / "open-1"]):
+        os.utime(path, (BEGIN + hours * HOUR,) * 2)
+    assert within("archive", str(node.path), str(tmp_path / "archive")).code == 0
+    done = within("library", "SELECT 1", "--directory", str(tmp_path / source), "--at", f"@{BEGIN + seconds}")
+    expected = (0, Facts(f"after entry {entry}")) if entry else (7, Facts("entries 8 to 14", "--at 7"))
+    assert (done.code, done.stderr) == expected

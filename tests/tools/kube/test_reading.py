@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import stat
 import time
 from pathlib import Path
@@ -232,18 +233,37 @@ def test_the_screen_shows_the_writers_and_outlives_the_cluster(fresh_cluster: Cl
             expect("revision 3;")
 
 
-def test_a_time_after_the_damaged_end_of_a_log_gets_a_warning(fresh_cluster: ClusterFactory) -> None:
+def test_a_time_after_the_damaged_end_of_a_log_is_refused(fresh_cluster: ClusterFactory, live: Running) -> None:
     node, begun = fresh_cluster(1, STEADY_LATENCY_MS), int(time.time()) - 30
-    with Session(node.addresses, "k8s", create=True) as session:
-        live = Running(session, OLD_PAIR)
-        live.put(lease(begun), _map("shop/a", v="early"), lease(begun + 5))
-        live.put(_map("shop/a", v="overwritten"))
-        live.put(lease(begun + 10), _map("shop/a", v="late"), lease(begun + 20))
+    with Session(node.addresses, live.session.database, create=True) as session:
+        table = Running(session, OLD_PAIR)
+        table.put(lease(begun), _map("shop/a", v="early"), lease(begun + 5))
+        table.put(_map("shop/a", v="overwritten"))
+        table.put(lease(begun + 10), _map("shop/a", v="late"), lease(begun + 20))
     node.stop(1)
     [segment] = [one for one in Path(node.directory).rglob("0*-0*") if b"overwritten" in one.read_bytes()]
     flip(segment, segment.read_bytes().index(b"overwritten"))
-    words = "kube", "get", "cm", "a", "-n", "shop", "-o", "json", "--directory", node.directory, "--at"
-    before, after = within(*words, f"@{begun + 4}"), within(*words, f"@{begun + 20}")
+    source = "--database", live.session.database, "--directory", node.directory
+    words = "kube", "get", "cm", "a", "-n", "shop", "-o", "json", *source, "--at"
+    before, after, newest = within(*words, f"@{begun + 5}"), within(*words, f"@{begun + 20}"), within(*words[:-1])
     assert (before.code, "damaged" in before.stderr) == (0, False)
-    assert (after.code, after.stderr) == (1, Facts("may be out of date", "the log is damaged"))
-    assert json.loads(after.stdout)["data"] == {"v": "early"}
+    assert (after.code, after.stdout, after.stderr) == (2, "", Facts("the log is damaged"))
+    assert (newest.code, json.loads(newest.stdout)["data"]) == (1, {"v": "early"})
+    for writes in ["restore", node.directory], ["undelete", "cm", "a", "--directory", node.directory]:
+        assert live.kube(*writes, "--yes", code=1).stderr == Facts("nothing was changed", "damaged")
+
+
+def test_a_time_is_certain_only_if_no_object_has_changed_between_two_leases(fresh_cluster: ClusterFactory) -> None:
+    node, begun = fresh_cluster(1, STEADY_LATENCY_MS), int(time.time()) - 60
+    with Session(node.addresses, "k8s", create=True) as session:
+        live = Running(session, OLD_PAIR)
+        live.put(_map("shop/a", v="1"), lease(begun), lease(begun + 10), _map("shop/a", v="2"), lease(begun + 20))
+    words = "kube", "get", "cm", "a", "-n", "shop", "-o", "json", "-q", "--directory", node.directory, "--at"
+    for seconds, value in (5, "1"), (10, "1"), (25, "2"):
+        done = within(*words, f"@{begun + seconds}")
+        assert (done.code, done.stderr, json.loads(done.stdout)["data"]) == (0, "", {"v": value})
+    for seconds in 11, 19:
+        done = within(*words, f"@{begun + seconds}")
+        assert (done.code, done.stdout, done.stderr) == (7, "", Facts("uncertain"))
+    [entry] = re.findall(r"--at (\d+)", done.stderr)
+    assert json.loads(within(*words, entry).stdout)["data"] == {"v": "1"}

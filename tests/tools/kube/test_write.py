@@ -221,8 +221,6 @@ def test_the_log_of_a_node_has_what_compaction_removed(fresh_cluster: ClusterFac
     offline[-1] = str(tmp_path / "archive")
     then = within("kube", "get", "cm", "a", *offline, "--at", f"@{begun + 10}")
     assert (json.loads(then.stdout)["data"], "warning" in then.stderr) == ({"v": "1"}, False), then
-    between = within("kube", "get", "cm", "a", *offline, "-q", "--at", f"@{begun + 19}")
-    assert f"--at {changes[1]['entry'] - 1}" in between.stderr.partition("warning")[2], between
 
 
 @pytest.mark.slow
