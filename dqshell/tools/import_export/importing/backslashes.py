@@ -34,6 +34,7 @@ _QUOTE = rb'"(?<![^~\n]")'  # at the beginning of a field
 _DOUBLED = _QUOTE + rb'(?:(?:[^"\t\n]*"")+[^"\t\n]*)?">'  # a quoted field that has doubled quotes, or is empty
 _NEEDLESS = _QUOTE + rb'[^"\t\n,;]+">'  # quotes that no spreadsheet would have added
 _ESCAPED = rb'<"[^"]*\\"(?!["\r\n~]|\Z)'  # a quoted field that has \" inside
+ONLY_SEPARATORS = rb"\n~+\r?$"  # a whole line
 _NULL = rb"\\(?<![^~\n]\\)N>"
 _OF_COPY = rb"\\(?<![^~\n]\\)(?:\\x[0-9a-f]*>|\.\r?$)"  # a blob, or the line behind the last record
 _PATH = rb'<"?[A-Za-z]:\\[^\\]'
@@ -68,6 +69,7 @@ class Signs:
         with text.surveyed("form") as file:
             for block, _ in blocks(file, b"\n"):
                 self.has_comma_number = self.has_comma_number or comma_number.search(block) is not None
+                self._look_for([ONLY_SEPARATORS], b"\n" + block)
                 if b'"' in block:
                     self._look_for(of_quotes, block)
                 if b"\\" in block:

@@ -112,6 +112,8 @@ class DelimitedRecords(RecordsInLines):
                     fields = [str(field).replace(_NUL, "\0") for field in fields]
             except (csv.Error, MemoryError) as error:
                 raise InterfaceError(f"line {line}: {_reason_of(error)}") from None
+            if self.skips_separators and not "".join(self._record).strip(f"{self._separators.column}\r\n"):
+                continue
             # A blank line has no field, or a single one of blanks.
             if self._is_over or self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
                 break
@@ -179,6 +181,9 @@ class DelimitedRecords(RecordsInLines):
         lines = self._lines.peek(most)
         if not lines or self._parts or self._separators.has_blanks:
             return None
+        blank = self._column * (width - 1)
+        if self.skips_separators and (blank in lines or blank + b"\r" in lines):
+            return None
         joined = self._column.join(lines)
         if self._quote and self._quote in joined:
             return self._take_quoted(most, width)
@@ -212,7 +217,7 @@ class DelimitedRecords(RecordsInLines):
             rows = list(islice(reader, most))
         except csv.Error:  # malformed, or not complete yet
             return None
-        if set(map(len, rows)) != {width}:
+        if set(map(len, rows)) != {width} or (self.skips_separators and [""] * width in rows):
             return None
         fields: list[Field] = list(chain.from_iterable(rows))
         if self.has_nulls and "" in fields:

@@ -149,7 +149,7 @@ class ColumnNumbers:
 
         Without any comma, a point begins a fraction, unless another column of the file has decimal commas.
         """
-        if not (self.with_comma or (beside_decimal_commas and self.with_point)):
+        if not (self.with_comma or (beside_decimal_commas and (self.with_point or self.readings[POINT].misfit))):
             return [PLAIN]
         return [style for style, reading in self.readings.items() if not reading.misfit]
 

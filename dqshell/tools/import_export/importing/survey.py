@@ -31,7 +31,7 @@ from ....wording import counted
 from ..formula_marks import unmarked
 from ..marks import EXACT, HEADERLESS, has_mark
 from . import header
-from .backslashes import Reader, Signs, choose_reader
+from .backslashes import ONLY_SEPARATORS, Reader, Signs, choose_reader
 from .column_types import choose_types
 from .header import Sampled
 from .json_records import JsonRecords, JsonValues, keys_in
@@ -126,8 +126,14 @@ class Survey:
             form.skip_lines = sample[0].line - 1
         columns = self._columns(names) if sample or not self._needs_header else []
 
+        # In an export, in a pipe from a program, and with --null, such a line is a row without values.
+        skips = ONLY_SEPARATORS in signs and self._source.has_marks and form.has_nulls and not form.is_export
+        if skips and sample:
+            self._console.caveat("lines that have only separators are left out, like blank lines")
+
         def open_records(file: Readable) -> Records:
             records = reader(file)
+            records.skips_separators = skips
             records.skip_lines(form.skip_lines)
             if has_header:
                 next(records, None)
@@ -188,7 +194,7 @@ class Survey:
         records = reader(BytesIO(head))
         records.skip_lines(self._form.skip_lines)
         sample = []
-        for line, content in islice(records, _SAMPLE_RECORDS):
+        for line, content in islice(records, _SAMPLE_RECORDS + head.count(b"\n#")):  # comments do not count
             with suppress(DataError):
                 fields = content if isinstance(content, list) else records.fields((line, content))
                 sample.append(Sampled.of(line, fields))
