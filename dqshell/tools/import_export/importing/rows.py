@@ -261,7 +261,7 @@ def _no_number(text: str, column: Column) -> Value:
         return None
     if not names_a_number(column.kind):
         return text
-    if text.lower().lstrip("+-") in _INFINITIES and not column.is_as_written:
+    if text.lower().lstrip("+-") in _INFINITIES and not column.takes_texts:
         return float(text)
     if column.takes_texts or text in (column.own_texts or ()):
         return text
