@@ -1,8 +1,9 @@
 """Merge the user's config.toml with the machine's, /etc/dqshell/config.toml, which has the lower precedence.
 
-The user's value wins, key by key. But if the user's file names the servers of a cluster, that cluster takes nothing
-from the machine's file, where the same name may stand for another cluster, with other certificates. Nor does a mistake
-in the machine's file keep that cluster from being used. If the machine's [clusters.prod] has `servers` and `cert`:
+The user's value wins, key by key. But if the user's file names the servers of a cluster, that cluster takes only
+`read_only` from the machine's file, where the same name may stand for another cluster, with other certificates. Nor
+does a mistake in the machine's file keep that cluster from being used. If the machine's [clusters.prod] has `servers`
+and `cert`:
 
     the user's [clusters.prod] has    what applies
     timeout                           the user's timeout, and the machine's servers and cert
@@ -26,7 +27,7 @@ class Configuration:
     own         the user's file
     system      the machine's file, if its settings apply
     unreadable  the error, if the machine's file cannot be read
-    replaced    the machine's file, if DQSHELL_CONFIG names another in its place. Only `lifted_read_only` looks at it
+    replaced    the machine's file, if DQSHELL_CONFIG names another in its place. Only its `read_only` applies
     """
 
     def __init__(
@@ -58,28 +59,18 @@ class Configuration:
         if self.system is not None and not self.is_own(cluster):
             self.system.check()
 
-    def lifted_read_only(self, cluster: str) -> str:
-        """A notice that the cluster is writable although the machine's file sets `read_only`; "" if that is not so.
+    def read_only_origin(self, cluster: str) -> str:
+        """Where the machine's file makes a cluster read-only, as a key or in a DSN; "" if it does not.
 
-        It happens if the user's file replaces the machine's section, and itself says nothing about `read_only`.
+        That holds even if the user's file replaces the machine's section, or the whole file.
         """
-        own, machine = self.own, self._of_machine
-        if own is None or machine is None or machine in self.files_of(cluster):
+        machine = self._of_machine
+        if machine is None:
             return ""
-        if not _read_only(machine, cluster) or _read_only(own, cluster) is not None:
-            return ""
-        return (
-            f"{cluster} is not read-only, although {machine.path} sets read_only. Your own file {own.path} replaces "
-            f"that file's settings for {cluster}. To forbid writes, add `read_only = true` to [clusters.{cluster}] in "
-            "your file. To allow writes without this notice, add `read_only = false`."
-        )
-
-
-def _read_only(file: ConfigFile, cluster: str) -> bool | None:
-    """What a file says about `read_only` for a cluster, as a key or in a DSN; None if nothing."""
-    values = file.clusters.get(cluster, {})
-    text = str(values.get("servers", ""))
-    if text.startswith(servers.SCHEME):
-        with suppress(ConfigurationError):  # it is reported to those who use the DSN
-            values = servers.read_dsn(text, file.path) | values
-    return bool(values["read_only"]) if "read_only" in values else None
+        values = machine.clusters.get(cluster, {})
+        key = "read_only" if "read_only" in values else "servers"
+        text = str(values.get("servers", ""))
+        if text.startswith(servers.SCHEME):
+            with suppress(ConfigurationError):  # it is reported to those who use the DSN
+                values = servers.read_dsn(text, machine.path) | values
+        return machine.where("clusters", cluster, key) if values.get("read_only") else ""

@@ -190,7 +190,7 @@ def load(variables: Mapping[str, str]) -> Configuration | None:
     """The configuration files, if there are any. Raises ConfigurationError for a fault of the user's file.
 
     A fault of the machine's file is not raised, but kept as `unreadable`. If DQSHELL_CONFIG is set, the machine's file
-    does not apply. It is then read as `replaced`, only to tell the user if its `read_only` is lost.
+    does not apply. It is then read as `replaced`, only for its `read_only`.
     """
     own_path, system_path = _own_path(variables), locate_system(variables)
     if own_path is None and system_path is None:
@@ -300,8 +300,8 @@ def _add_named(
 ) -> None:
     """Add the settings of the cluster `name`: first its sections in the files, and then the profile of that name.
 
-    If the user's file has the cluster's servers (`is_own`), it replaces the machine's section. The user gets a notice
-    if that loses the machine's `read_only`.
+    If the user's file has the cluster's servers (`is_own`), it replaces the machine's section, except for a `read_only`
+    that the user's section does not mention.
 
     Without a profile, ConfigurationError is raised in two cases:
 
@@ -321,8 +321,8 @@ def _add_named(
             chosen.add(file.clusters[name], origin, is_lasting=True, base=os.path.dirname(file.path))
         if unreadable is not None and not configuration.is_own(name):
             chosen.notices.append(f"{unreadable.message}, so its settings do not apply")
-        if not chosen.is_given("read_only") and (lifted := configuration.lifted_read_only(name)):
-            chosen.notices.append(lifted)
+        if of_machine := configuration.read_only_origin(name):
+            chosen.add({"read_only": True}, lambda _: of_machine, is_lasting=True)
     profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:
         settings = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)

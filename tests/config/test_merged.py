@@ -219,28 +219,29 @@ def test_the_owner_of_the_machines_file_keeps_its_commands(root, monkeypatch):
 
 @pytest.mark.parametrize("machine", ["'a.invalid:1'\nread_only = true", "'dqlite://a.invalid:1?read_only=true'"])
 @pytest.mark.parametrize(
-    ("own", "replaces_the_file", "is_told"),
+    ("own", "replaces_the_file", "is_read_only"),
     [
         ("via = 'a.invalid:1=b.invalid:1'", False, True),
         ("servers = 'a.invalid:1'", False, True),
         ("wait = 1", True, True),
-        ("wait = 1", False, False),
+        ("wait = 1", False, True),
         ("servers = 'a.invalid:1'\nread_only = false", False, False),
         ("servers = 'dqlite://a.invalid:1?read_only=false'", True, False),
     ],
 )
-def test_a_read_only_that_is_lifted_without_being_named_gets_a_notice(root, machine, own, replaces_the_file, is_told):
+def test_the_machines_read_only_holds_unless_it_is_lifted_by_name(root, machine, own, replaces_the_file, is_read_only):
     write(root, SYSTEM, f"[clusters.prod]\nservers = {machine}\n")
     write(root, OWN, f"[clusters.prod]\n{own}\n")
     variables = {"DQSHELL_CONFIG": f"{root}{OWN}"} if replaces_the_file else {}
-    for words in ["config", "-C", "prod"], ["config", "check"]:
-        done = run(root, *words, **variables)
-        assert (done.code, "prod is not read-only" in done.stderr) == (0, is_told), done
-    assert "not read-only" not in run(root, "config", "-C", "prod", "--no-readonly", **variables).stderr
+    variables |= {"HOME": f"{root}/home"}
+    configuration = settings.load(variables)
+    chosen = settings.cluster({"cluster": "prod"}, variables, configuration)
+    assert (chosen.flag("read_only"), f"{root}{SYSTEM}" in chosen.origin("read_only")) == (is_read_only, is_read_only)
+    assert not settings.cluster({"cluster": "prod", "no_readonly": True}, variables, configuration).flag("read_only")
 
 
-def test_a_write_through_a_tunnel_is_applied_with_the_notice(root, cluster, database):
+def test_a_write_through_a_tunnel_is_refused(root, cluster, database):
     write(root, SYSTEM, f"[clusters.prod]\nservers = {cluster.addresses}\nread_only = true\n")
     write(root, OWN, f"[clusters.prod]\nvia = {[f'{address}={address}' for address in cluster.addresses]}\n")
     done = run(root, "-C", "prod", database, "CREATE TABLE t(a)")
-    assert (done.code, done.stderr) == (0, Facts("not read-only", f"{root}{SYSTEM}", f"{root}{OWN}"))
+    assert (done.code, done.stderr) == (7, Facts("read-only", f"{root}{SYSTEM}"))

@@ -135,9 +135,8 @@ def check(call: Call) -> CommandResult:
     The file /etc/dqshell/config.toml, and the private keys that it names, may be readable only by root. If you may not
     read one of these files, a notice says that it was not checked. To check it, run the command with sudo.
 
-    A notice also tells you if a valid setting in /etc/dqshell/config.toml has no effect:
-    - Its read_only is lost if your own file replaces the section of that cluster, and does not set read_only.
-    - Its startup commands are ignored if dqshell cannot trust the file, as dqshell-config(5) explains.
+    A notice also tells you if the startup commands in /etc/dqshell/config.toml are ignored, because dqshell cannot
+    trust the file, as dqshell-config(5) explains.
     """
     variables = call.environment.variables
     own = settings.locate(variables)

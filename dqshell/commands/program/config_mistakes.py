@@ -53,8 +53,7 @@ def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
 def settings_left_out(variables: Mapping[str, str]) -> Iterator[str]:
     """Notices about valid settings of the machine's file that do not apply. They are no mistakes.
 
-    Settings that can run programs are ignored if the file cannot be trusted (`drop_foreign_commands`). And the
-    machine's `read_only` is lost if the user's file replaces that cluster's section (`lifted_read_only`).
+    Settings that can run programs are ignored if the file cannot be trusted (`drop_foreign_commands`).
     """
     try:
         configuration = settings.load(variables)
@@ -64,7 +63,6 @@ def settings_left_out(variables: Mapping[str, str]) -> Iterator[str]:
         return
     for file in configuration.files:
         yield from settings.drop_foreign_commands(file, variables)
-    yield from filter(None, map(configuration.lifted_read_only, configuration.clusters))
 
 
 class _Finding(NamedTuple):
