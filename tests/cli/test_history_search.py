@@ -134,7 +134,18 @@ def test_secrets_reach_a_terminal_only_on_request(home: str, words: tuple[str, .
     done = on_terminal(home, *words)
     assert ("hunter" in done.stdout, done.stderr) == (False, Facts("--show-secrets"))
     assert "hunter2" in on_terminal(home, *words, "--show-secrets").stdout
-    assert "hunter2" in history(home, *words).stdout
+
+
+@pytest.mark.parametrize("words", [(), ("-f", "json"), ("-f", "csv"), ("--grep", "password")])
+def test_secrets_reach_a_pipe_only_on_request(home: str, words: tuple[str, ...]) -> None:
+    done = history(home, "-q", *words)
+    assert ("hunter" in done.stdout, "(secret)" in done.stdout, done.stderr) == (False, True, Facts("--show-secrets"))
+    assert "hunter2" in history(home, *words, "--show-secrets").stdout
+
+
+def test_the_sql_of_an_undo_is_never_masked(home: str) -> None:
+    script = history(home, "--undo", "4").stdout
+    assert ("hunter2" in script, "(secret)" in script) == (True, False)
 
 
 def test_a_masked_secret_is_seen_to_change(home: str) -> None:

@@ -88,7 +88,7 @@ _PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are
 @click.option(
     "--show-secrets",
     is_flag=True,
-    help="show the passwords and keys of applications, which are otherwise masked on a terminal",
+    help="show the passwords and keys of applications, which are otherwise masked",
 )
 @click.option(
     "--undo",
@@ -141,13 +141,14 @@ def history(
     The log does not record who wrote an entry, or when. The times in the output are therefore estimates, and are marked
     with "~".
 
-    On a terminal, dqshell masks the passwords and keys of applications that it knows, and summarizes a change of many
-    rows. If you send the output to a file or a pipe, it lists every row, and secrets are not masked.
+    dqshell masks the passwords and keys of applications that it knows, also in a file or a pipe. The SQL of --undo is
+    never masked, and so a terminal gets it only if it has no secrets, or with --show-secrets.
+
+    On a terminal, a change of many rows is summarized. A file or a pipe gets every row.
     """
     if directory is None:
         directory = call.data_directories()[0]
-    console = call.console
-    hides_secrets = console.on_terminal and not show_secrets
+    hides_secrets = not show_secrets
     selection = Selection(
         database, table, key, since, until, last, grep, kinds=tuple(only or ()), without=tuple(without or ())
     )
@@ -326,7 +327,7 @@ class _Caveats:
         if self._is_empty and log.first <= log.last:
             console.notice(f"no changes in entries {log.first} to {log.last} match")
         if self._has_masked:
-            console.notice("secrets are masked; --show-secrets shows them")
+            console.caveat("secrets are masked; --show-secrets shows them")
         if self._first_unconfirmed:
             console.notice(
                 f"the files do not show whether the entries from {self._first_unconfirmed} on are committed. That is "
@@ -401,8 +402,7 @@ def _show_lines(console: Console, entries: Iterable[HistoryEntry], *, with_datab
     if has_summed_up:
         console.tell(
             "hint",
-            "Large changes were shortened for the terminal. To see all rows, add `| less` to this command. Secrets "
-            "are not masked in a pipe.",
+            "Large changes were shortened for the terminal. To see all rows, add `| less` to this command.",
             shown=True,
         )
 

@@ -12,6 +12,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
+from ...applications import by_name
 from ...errors import Refused
 from ...output.console import Console
 from ...shell_command import shell_command
@@ -53,9 +54,10 @@ def print_undo(
         undone = read_undone(log, spans, database, is_noise)
         changes = [Change(row.table, UPDATE, row.key, row.before, row.after) for row in undone.rows]
         check_undo(changes)
-        application = application_of(undone.tables) if hides_secrets else None
+        application = application_of(undone.tables) or by_name(call.application)
         # The script cannot be masked like a list, because the masks would get into the data.
-        if application and any(masked(change, application) is not change for change in changes):
+        must_hide = hides_secrets and console.on_terminal
+        if must_hide and application and any(masked(change, application) is not change for change in changes):
             raise Refused(
                 "the SQL contains secrets, so dqshell does not print it on a terminal",
                 advice="Send the output to a pipe or a file, or use --show-secrets.",
