@@ -3,8 +3,9 @@
 After `--param id=7`, the executor asks `Parameters.of` for the values of `SELECT * FROM t WHERE id = :id`, and gets
 [7]. The sign of a parameter is its first character. A name that is stored without a sign fits :id, @id and $id.
 
-The user gives a value as text, so its type is inferred. For `--param`, 7 is an integer and x'00ff' a blob, but 007, '7'
-and Ada are texts. `.parameter set` also takes an SQL expression, which the server evaluates at once.
+The user gives a value as text, so its type is inferred. For `--param`, 7 is an integer, but 007, '7' and x'00ff' are
+texts, exactly as given. `--param name:sql=` takes an SQL literal. `.parameter set` also takes an SQL expression, which
+the server evaluates at once.
 
 sqlite3 stores the values in a temporary table. We do not, because that would be lost with the connection.
 """
@@ -51,12 +52,14 @@ class Parameters:
         return bool(self._values)
 
     def give(self, name: str, text: str) -> None:
-        """Set a value from `--param`. A name that ends with `:text` gets the text as it is, and `:null` gets NULL."""
+        """Set a value from `--param`. The name may end with `:text`, `:sql` or `:null`, as the option has checked."""
         bare, _, kind = name.rpartition(":")
-        if bare:  # the option's parser has refused any other `kind` than text and null
-            self._values[bare] = text if kind == "text" else None
+        if not bare:
+            self._values[name] = plain_value(text)
+        elif kind == "sql":
+            self._values[bare] = sql_value(text)
         else:
-            self._values[name] = argument(text)
+            self._values[bare] = text if kind == "text" else None
 
     def set(self, name: str, text: str, session: Session) -> None:
         """Set a value from `.parameter set`: an SQL expression, which the server evaluates, or otherwise plain text.
@@ -213,19 +216,31 @@ def _with_sign(name: str) -> str:
     return f":{name}"
 
 
-def argument(text: str) -> Value:
-    """The value for a text after `--param`.
-
-    It is a number only if SQLite would write that number in the same way, so 1.50 stays a text. 'text' and x'blob' are
-    read as in SQL. Anything else, including NULL, is the text itself.
-    """
+def plain_value(text: str) -> Value:
+    """A number if SQLite would write that number in the same way, and otherwise the text. So 1.50 stays a text."""
     _, value = literal(text)
-    if value is None or text != text.strip():
-        return text
     # Adding 0 turns -0.0 into 0.0, which is how SQLite writes it.
-    if isinstance(value, (int, float)) and _as_literal(value + 0) != text:
-        return text
+    if isinstance(value, (int, float)) and _as_literal(value + 0) == text:
+        return value
+    return text
+
+
+def sql_value(text: str) -> Value:
+    """The value of a literal after `--param name:sql=`. Raises InterfaceError if the text is none."""
+    known, value = literal(text)
+    if not known or value == text:  # the latter is a number that is too large
+        raise InterfaceError(
+            "--param NAME:sql= needs an SQL literal, such as 1.50, 'text', x'00ff' or NULL",
+            advice="For an expression, use `.parameter set`.",
+        )
     return value
+
+
+def argument(text: str) -> Value:
+    """The value for an argument of `.run`. It is a `plain_value`, but 'text' and x'blob' are read as in SQL."""
+    if _TEXT.fullmatch(text) or _BLOB.fullmatch(text):
+        return sql_value(text)
+    return plain_value(text)
 
 
 @lru_cache(maxsize=1)  # a script asks twice: to describe the command, and to run it

@@ -312,7 +312,7 @@ def test_a_file_is_no_database(cluster: Sandbox, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("options", "shown"),
     [
-        (["-header", "-csv"], "a,b\r\n1,x\r\n"),
+        (["-header", "-csv"], "a,b\n1,x\n"),
         (["-json"], '[{"a":1,"b":"x"}]\n'),
         (["-batch", "-noheader", "-list"], "1|x\n"),
         (["-readonly", "-tabs"], "1\tx\n"),

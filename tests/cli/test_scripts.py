@@ -58,7 +58,7 @@ def test_a_script_may_choose_its_exit_code_and_read_what_a_command_says(servers:
 
 
 def test_parameters_come_from_options(servers: str, table: str) -> None:
-    options = ("--param", "id=7", "--param", "name=O'Neill", "--param=4=x'00ff'")
+    options = ("--param", "id=7", "--param", "name=O'Neill", "--param=4:sql=x'00ff'")
     done = within("-s", servers, *options, table, "SELECT :id + 1, @name, $id, hex(?4), typeof(:id)")
     assert (done.stdout, done.stderr) == ("8|O'Neill|7|00FF|integer\n", "")
     script = b"INSERT INTO t VALUES (:id);\nDELETE FROM t WHERE a <> $id;\n.print :id\nSELECT a FROM t;\n"

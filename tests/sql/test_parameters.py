@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.errors.classes import NoValue
+from dqshell.errors.classes import InterfaceError, NoValue
 from dqshell.sql.parameters import Parameters, argument
 
 if TYPE_CHECKING:
@@ -23,9 +23,18 @@ if TYPE_CHECKING:
         *(("'it''s'", "it's"), ("'7'", "7"), ("'NULL'", "NULL"), ("x'00fF'", b"\0\xff")),
     ],
 )
-def test_a_number_as_sqlite_writes_it_and_a_quoted_value_are_what_they_say(text: str, value: Value) -> None:
-    found = argument(text)
-    assert (found, type(found)) == (value, type(value))
+def test_a_literal_is_what_it_says_after_sql_and_as_an_argument_of_run(text: str, value: Value) -> None:
+    parameters = Parameters()
+    parameters.give("a:sql", text)
+    parameters.give("b", text)
+    found = [argument(text), *parameters.of("SELECT :a, :b")]
+    assert repr(found) == repr([value, value, text if "'" in text else value])
+
+
+@pytest.mark.parametrize("text", ["Ada", "", "1+1", "'open", "x'0'", "9" * 30])
+def test_sql_takes_only_a_literal(text: str) -> None:
+    with pytest.raises(InterfaceError, match="literal"):
+        Parameters().give("a:sql", text)
 
 
 @pytest.mark.parametrize(
@@ -53,8 +62,8 @@ def test_the_name_can_say_that_a_value_is_text_or_null() -> None:
 def test_a_name_without_a_sign_stands_for_all_three() -> None:
     parameters = Parameters()
     parameters.give("a", "1")
-    parameters.give("2", "'two'")
-    parameters.give("@b", "x'03'")
+    parameters.give("2", "two")
+    parameters.give("@b:sql", "x'03'")
     assert parameters.of("SELECT :a, ?2, @a, $a, @b") == [1, "two", 1, 1, b"\3"]
     assert parameters.of("SELECT 'a :a', \":a\" -- ?\n") == []
 

@@ -25,6 +25,7 @@ from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, PathKind, ValueKind, 
 from .words import split_words
 
 MAX_PARAMETER_NUMBER = 32766  # the highest number that SQLite accepts by default
+SQLITE3_CSV = "csv --lf"  # what -csv stands for. In sqlite3, only `.mode csv` ends its lines with CRLF
 
 _ONE_WORD_STATEMENTS = {"ANALYZE", "REINDEX", "VACUUM"}
 VERBS = _ONE_WORD_STATEMENTS | set(
@@ -40,7 +41,8 @@ NO_KEY_FROM_STDIN = "standard input is kept for SQL, data and answers"
 
 def one_of(words: str) -> ValueKind:
     """The type of a value that is one of these words, which are given as in "json|text"."""
-    return ValueKind(words, setting_types.choice(*words.split("|")).parse)
+    parse = setting_types.choice(*words.split("|")).parse
+    return ValueKind(words, lambda text: parse("csv" if text == SQLITE3_CSV else text))
 
 
 def dot_option(usage: str, help: str = "") -> click.Option:
@@ -95,7 +97,7 @@ def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
 
 
 def parameter(text: str) -> tuple[str, str]:
-    """The name and value of a parameter. The name may end with `:text` or `:null`."""
+    """The name and value of a parameter. The name may end with `:text`, `:sql` or `:null`."""
     name, equals, value = text.partition("=")
     plain, _, kind = name.rpartition(":")
     if not plain:  # a colon at the beginning belongs to the name
@@ -104,9 +106,9 @@ def parameter(text: str) -> tuple[str, str]:
     elif kind == "null":
         is_complete = not value
     else:
-        is_complete = kind == "text" and bool(equals)
+        is_complete = kind in ("text", "sql") and bool(equals)
     if not is_complete:
-        raise ValueError("NAME=VALUE, NAME:text=VALUE or NAME:null")
+        raise ValueError("NAME=VALUE, NAME:text=VALUE, NAME:sql=LITERAL or NAME:null")
     _check_parameter_name(plain)
     return name, value
 
@@ -204,13 +206,14 @@ fresh_option = _setting_option("--fresh")
 exactly_once_option = _setting_option("--exactly-once")
 
 # Groups that many commands share.
-_MODES = "ascii box column csv html json line list markdown quote table tabs".split()
+_MODES = "ascii box column html json line list markdown quote table tabs".split()
 output_options = together(
     format_option, click.option("-H", "--headers", is_flag=True, help="show column names, even in formats such as csv")
 )
 # Every command with -c or -s needs all of these, or click reads -csv as "-c sv".
 sqlite3_options = together(
     *(_sqlite3_option(f"-{mode}", "format", flag_value=mode) for mode in _MODES),
+    _sqlite3_option("-csv", "format", flag_value=SQLITE3_CSV),
     _sqlite3_option("-header", "headers"),
     _sqlite3_option("-readonly", "readonly"),
     *map(_sqlite3_option, ("-noheader", "-batch", "-bail", "-nofollow")),  # ignored: dqshell's default anyway
@@ -308,9 +311,9 @@ sql_options = together(
         "--param",
         type=ValueKind("NAME=VALUE", parameter),
         multiple=True,
-        help="give a value to the parameter :NAME, @NAME, $NAME or ?N in the SQL. VALUE is taken as text, unless it "
-        "is a plain number (7 or 1.5, but not 007) or an SQL literal ('text' or x'blob'). To pass any VALUE as "
-        "text, write NAME:text=VALUE. To pass NULL, write NAME:null",
+        help="give a value to the parameter :NAME, @NAME, $NAME or ?N in the SQL. VALUE is a number if that loses "
+        "nothing (7 or 1.5, but not 007 or 1.50), and otherwise the text as it is. To pass any VALUE as text, write "
+        "NAME:text=VALUE. For an SQL literal such as x'00ff', write NAME:sql=LITERAL. To pass NULL, write NAME:null",
     ),
     click.option(
         "--transaction",
