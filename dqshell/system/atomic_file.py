@@ -41,9 +41,9 @@ class MachineError(Error):
 
 
 class AtomicFile:
-    """A new file for `path`. Until `publish`, it is called PATH.partial, and only its owner can read it.
+    """A new file for `path`. Until `publish`, it is called PATH.partial.
 
-    If it may `replace` a file, it takes over that file's permissions, or gets the usual ones.
+    Only its owner can read it. But if it may `replace` a file, and does so, it takes over that file's permissions.
 
     As a context manager, it removes the file unless it was published. It overwrites what a killed process has left, but
     does not disturb a running one.
@@ -101,7 +101,7 @@ class AtomicFile:
             os.fsync(self.file.fileno())
 
     def publish(self, private: bool = False) -> None:
-        """Sync the file to disk, and give it its name. If `private`, only its owner can read it even then."""
+        """Sync the file to disk, and give it its name. If `private`, it takes over no permissions."""
         with explained("write", self.path):
             if self._replace and not private:
                 _give_access(self.file.fileno(), self.path)
@@ -122,9 +122,6 @@ def _give_access(descriptor: int, path: str) -> None:
     try:
         status = os.stat(path)
     except FileNotFoundError:
-        mask = os.umask(0o077)  # it can be read only by setting it
-        os.umask(mask)
-        os.fchmod(descriptor, 0o666 & ~mask)
         return
     mode = status.st_mode & 0o777
     try:

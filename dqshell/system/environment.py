@@ -206,10 +206,10 @@ def _room_in_pipe(descriptor: int) -> int:
 
 
 def _open_to_write(path: str, flags: int) -> int:
-    """Open, and wait until a pipe has a reader. Raises OSError, Cancelled."""
+    """Open, and wait until a pipe has a reader. Only its owner can read a new file. Raises OSError, Cancelled."""
     while True:
         try:
-            return os.open(path, flags | os.O_NONBLOCK, 0o666)
+            return os.open(path, flags | os.O_NONBLOCK, 0o600)
         except OSError as error:
             if error.errno != errno.ENXIO or not stat.S_ISFIFO(os.stat(path).st_mode):
                 raise

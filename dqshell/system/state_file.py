@@ -60,6 +60,10 @@ def save(path: str | os.PathLike[str], facts: object, private: bool = False) -> 
         check_writable(os.path.dirname(path))
         with AtomicFile(path, replace=True, needs_lock=False) as atomic:
             atomic.file.write(data)
+            if not private:
+                mask = os.umask(0o077)  # it can be read only by setting it
+                os.umask(mask)
+                os.fchmod(atomic.file.fileno(), 0o666 & ~mask)
             atomic.publish(private)
     except OSError as error:
         raise cannot("write", path, error).amended(advice=directories.how_to_mend(error) or "") from None
