@@ -13,6 +13,7 @@ The console writes to an `OutputFile` while one is set. `export` also uses `kind
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
@@ -153,6 +154,14 @@ class OutputFile:
 
     def _write_error(self, error: OSError) -> Error:
         return Error(f"cannot write {self.path}: {reason_of(error)}")
+
+
+def is_regular_file(stream: IO[str] | IO[bytes] | OutputFile) -> bool:
+    """Whether a stream writes to a file on a disk, and not to a pipe or a device."""
+    try:
+        return stat.S_ISREG(os.fstat(stream.fileno()).st_mode)
+    except OSError:  # a stream in memory has no descriptor
+        return False
 
 
 def kind_of(path: str) -> tuple[str, str]:

@@ -17,6 +17,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from .formulas import marked
 from .renderer import Form, Page, Renderer, Write
 from .settings import Settings
 from .values import MIN_ROUNDED_INTEGER, escaped
@@ -63,7 +64,7 @@ class List(Renderer):
 
         Its parts are, in this order:
 
-        - the format's name
+        - the format's name; with ' before it, the module leaves a page to Python if a text in it may be a formula
         - `ends`: the text before each value of a row, and then the text after the last value
         - the text between two rows, which is empty, because `ends` has the row separator
         - the text for NULL
@@ -71,13 +72,16 @@ class List(Renderer):
         - a function that writes a blob; None for a `lossless` file, where the module itself writes the hex digits
         """
         settings = self._settings
-        has_options = settings.blobs or settings.big_integers_as_text or settings.formulas_as_text
+        marks = settings.formulas == "text"
+        # Unless the output is lossless, a blob may be written as a text, and so need a mark.
+        has_options = settings.blobs or settings.big_integers_as_text or (marks and not settings.lossless)
         if not self._format or settings.for_terminal or has_options:
             return None
         ends = (b"", *[_encoded(self._separator)] * (len(self._names) - 1), _encoded(self._row_separator))
         quoted = ord(self._separator) if self._format == "csv" else 0
         blob = None if settings.lossless else lambda blob: self._blobs([blob])[0]
-        return self._format, ends, b"", _encoded(self._nulls([None])[0]), quoted, blob
+        name = f"'{self._format}" if marks else self._format
+        return name, ends, b"", _encoded(self._nulls([None])[0]), quoted, blob
 
     def _head(self) -> str:
         if not self._settings.headers:
@@ -96,6 +100,12 @@ class List(Renderer):
         if self._settings.big_integers_as_text:
             return [str(value) if abs(value) < MIN_ROUNDED_INTEGER else f"'{value}" for value in column]
         return list(map(repr, column))
+
+    def _texts(self, column: Sequence[str]) -> Sequence[str]:
+        return super()._texts(self._marked(column))
+
+    def _marked(self, column: Sequence[str]) -> Sequence[str]:
+        return list(map(marked, column)) if self._settings.formulas == "text" else column
 
 
 def _encoded(text: str) -> bytes:
@@ -124,7 +134,7 @@ class Csv(List):
         return super().form()
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        texts = self._quoted(_no_formulas(column) if self._settings.formulas_as_text else column)
+        texts = self._quoted(self._marked(column))
         if (self._is_first or self._has_one_column) and _may_mislead("".join(texts)):
             return [text if text[0] == '"' or not _may_mislead(text) else f'"{text}"' for text in texts]
         return texts
@@ -145,18 +155,10 @@ class Csv(List):
 _HAS_ODD_CHARACTER = re.compile("[^!#-&(-~]").search  # a blank, a quote, or what is not printable ASCII
 _IN_NUMBERS = "0123456789abcdef+-.nul\\x"  # the characters that may occur in numbers and blobs
 
-# Characters that begin a formula in a spreadsheet. Some spreadsheets ignore a tab or a line end before them.
-_BEGINS_FORMULA = ("=", "+", "-", "@", "\t", "\r", "\n", "\uff1d", "\uff0b", "\uff0d", "\uff20")
-
 
 def _may_mislead(text: str) -> bool:
     """Whether the text has a separator of another format, or a character that begins JSON."""
     return ";" in text or "|" in text or "[" in text or "{" in text
-
-
-def _no_formulas(column: Sequence[str]) -> Sequence[str]:
-    """Put an apostrophe before each text that a spreadsheet would evaluate."""
-    return [f"'{cell}" if cell.startswith(_BEGINS_FORMULA) else cell for cell in column]
 
 
 class Tcl(List):
@@ -222,9 +224,7 @@ class Tsv(List):
         return None if self._is_ambiguous else super().form()
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        if self._settings.formulas_as_text:
-            column = _no_formulas(column)
-        column = escaped(column, _TSV_ESCAPES)
+        column = escaped(self._marked(column), _TSV_ESCAPES)
         if self._is_first:
             column = [f"\\{text}" if text.startswith(_MISLEADING_TSV) else text for text in column]
         if self._is_ambiguous:

@@ -5,7 +5,8 @@
     jsonl   {"id":1,"name":"Ada"}
             {"id":2,"name":null}
 
-The output is always valid UTF-8. The classes fill in the attributes and hooks that `Renderer` (renderer.py) explains.
+The output is always valid UTF-8, and no object has a key twice, because readers would keep only one of the values.
+The classes fill in the attributes and hooks that `Renderer` (renderer.py) explains.
 `form` describes the same format to the optional C module, which writes it faster.
 """
 
@@ -45,7 +46,7 @@ class Json(Renderer):
         self._convert[dict] = self._convert[tuple] = lambda column: list(map(self.nested, column))
 
     def _prepare(self) -> None:
-        self._keys = list(map(_string, self._names))
+        self._keys = list(map(_string, _distinct(self._names)))
         # The keys are the same in each row, so they become a template for the % operator.
         self._row = "{" + ",".join([key.replace("%", "%%") + ":%s" for key in self._keys]) + self._end
 
@@ -57,7 +58,7 @@ class Json(Renderer):
         """
         if self._settings.for_terminal or self._settings.big_integers_as_text:  # the compiled module does neither
             return None
-        keys = [_without_surrogates(key).encode() + b":" for key in self._keys]
+        keys = [key.encode() + b":" for key in self._keys]
         ends = (b"{" + keys[0], *[b"," + key for key in keys[1:]], self._end.encode())
         return self._format, ends, self._between.encode(), b"null", 0, lambda blob: self._blobs([blob])[0]
 
@@ -108,6 +109,20 @@ class JsonLines(Json):
         if self._settings.blobs or self._settings.lossless:
             return super()._blob(blob)
         return blob.hex()
+
+
+def _distinct(names: Sequence[str]) -> list[str]:
+    """Number the names that repeat an earlier one, as SQLite does in a subquery: id, id:1, id:2."""
+    names = list(map(_without_surrogates, names))
+    given = set(names)
+    keys: dict[str, None] = {}  # an ordered set
+    for name in names:
+        key, number = name, 0
+        while key in keys or (number and key in given):
+            number += 1
+            key = f"{name}:{number}"
+        keys[key] = None
+    return list(keys)
 
 
 def json_of(cell: dict[str, Value] | tuple[Value, ...]) -> str:

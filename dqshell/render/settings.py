@@ -75,7 +75,7 @@ class Settings:
         # For values that readers may misunderstand:
         self.blobs = ""  # "hex", "base64", "text", or "" for the mode's own way (see values.blob_text)
         self.big_integers_as_text = False  # quote integers that many readers round; csv and tsv put ' before them
-        self.formulas_as_text = False  # csv and tsv put ' before texts that a spreadsheet would take for formulas
+        self.formulas = ""  # "text": csv and tsv put ' before what a spreadsheet would run; "formula"; "": not chosen
         # The output is meant to be read back, as from `export`. So texts are not cut at a NUL if the mode can write
         # one, blobs can be told from texts, and a result without rows has its headers.
         self.lossless = False
@@ -109,6 +109,11 @@ class Settings:
             return self.numbers == "right"
         return self.mode == "auto" and self.for_terminal
 
+    def mark_formulas(self) -> None:
+        """Keep spreadsheets from running the texts of csv and tsv, unless the user has chosen otherwise."""
+        if self.mode in ("csv", "tsv") or (self.mode == "list" and self.separator == "\t"):
+            self.formulas = self.formulas or "text"
+
     def set_mode(self, name: str, table: str = "table", options: Mapping[str, Any] = {}) -> None:
         """Change the mode, and the settings that depend on it, as `.mode` does in sqlite3.
 
@@ -132,7 +137,7 @@ class Settings:
         # These options last only until the next `.mode`, and only in the modes that have a use for them.
         self.big_integers_as_text = options.get("big_ints") == "text" and self.mode in ("json", "jsonl", "csv", "tsv")
         self.blobs = "" if self.mode in ("insert", "quote") else blobs  # these write them as SQL
-        self.formulas_as_text = options.get("formulas") == "text" and self.mode in ("csv", "tsv")
+        self.formulas = options.get("formulas", "") if name in ("csv", "tsv", "tabs") else ""
         if "lf" in options:
             self.row_separator = "\n"
         self.nullvalue = options.get("null", self.nullvalue)
@@ -174,7 +179,7 @@ class Settings:
             words += ["--big-ints", "text"]
         if self.blobs:
             words += ["--blobs", self.blobs]
-        if self.formulas_as_text:
+        if self.formulas == "text":
             words += ["--formulas", "text"]
         if self.mode == "csv" and self.row_separator == "\n":
             words += ["--lf"]

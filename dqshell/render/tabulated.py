@@ -5,14 +5,15 @@ tabulate takes the whole result at once, and much memory for it, so larger resul
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
 from typing import Any
 
 from ..errors import InterfaceError
+from .markup import ESCAPES
 from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .values import are_numbers, markdown_cell, without_nul
-
-_OF_MARKDOWN = ("github", "pipe")
+from .values import are_numbers, without_nul
 
 MAX_RESULT_ROWS = 10_000
 MAX_RESULT_CHARACTERS = 4_000_000
@@ -36,10 +37,7 @@ class Tabulated(Renderer):
         self._kinds = self._kinds or [set() for _ in self._names]
         for kinds, column in zip(self._kinds, zip(*page, strict=True), strict=True):
             kinds.update(map(type, column))
-        cells = self._cells(without_nul(self._safe(page)))
-        if self._settings.mode in _OF_MARKDOWN:
-            cells = [list(map(markdown_cell, column)) for column in cells]
-        rows = list(zip(*cells, strict=True))
+        rows = list(zip(*self._cells(without_nul(self._safe(page))), strict=True))
         self._rows += rows
         self._room -= sum(map(len, map("".join, rows)))
         if len(self._rows) > MAX_RESULT_ROWS or self._room < 0:
@@ -65,16 +63,24 @@ class Tabulated(Renderer):
             keeps_blanks["preserve_whitespace"] = True
         else:
             tabulate.PRESERVE_WHITESPACE = True
-        names = self._names
-        if self._settings.mode in _OF_MARKDOWN:
-            names = tuple(map(markdown_cell, names))
         alignments = ["right" if are_numbers(kinds) else "left" for kinds in self._kinds]
         text = tabulate.tabulate(
             self._rows,
-            headers=names,
+            headers=self._escaped(self._names),
             tablefmt=self._settings.mode,
             disable_numparse=True,
             colalign=alignments,
             **keeps_blanks,
         )
+        if self._settings.mode.startswith("latex"):  # a [ or * that begins a row would belong to the \\ before it
+            text = re.sub(r"(?m)^ (?=[\[*])", " {}", text)
         self._write(text + "\n")
+
+    def _escaped(self, texts: Sequence[str]) -> Sequence[str]:
+        return list(map(ESCAPES.get(self._settings.mode, str), texts))
+
+    def _texts(self, column: Sequence[str]) -> Sequence[str]:
+        return self._escaped(super()._texts(column))
+
+    def _nulls(self, column: Sequence[None]) -> Sequence[str]:
+        return self._escaped(super()._nulls(column))

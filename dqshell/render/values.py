@@ -83,21 +83,24 @@ def escaped(column: Sequence[str], escapes: Iterable[tuple[str, str]]) -> Sequen
 
 
 def markdown_cell(text: str) -> str:
-    """Escape a text for a cell of a Markdown table, which a line end or a `|` would end.
-
-    What begins a link, a tag or an entity is escaped, too: a link or a tag may run something.
-    """
+    """Escape a text for a cell of a Markdown table, so that it is shown as it is, and does not end the cell."""
     return re.sub(_MARKDOWN, _escape_for_markdown, text)
 
 
-# Group 2 is a sign to escape, and group 1 the backslashes before it. The rest matches line ends and control characters.
-_MARKDOWN = r"(\\*)([|\[]|<(?=[A-Za-z/!?])|&(?=#?\w+;))|\r\n?|\n|[\x00-\x1f]"
+# Group 1 is a sign to escape. The rest matches line ends and control characters.
+_MARKDOWN = r"""(?x)
+    ( [|\[*`~$]
+    | \\(?![^\W_])                  # before a letter or a digit, a backslash escapes nothing
+    | (?<![^\W_])_ | _(?![^\W_])    # nor does an underscore within a word mean anything
+    | <(?=\S) | &(?=\#?\w+;)
+    | :(?=//) | (?<=[Ww]{3})\.      # GitHub makes links of bare addresses
+    ) | \r\n? | [\x00-\x1f]"""
 
 
 def _escape_for_markdown(match: re.Match[str]) -> str:
     text = match.group()
-    if match[2]:
-        return f"{match[1] * 2}\\{match[2]}"  # otherwise a backslash before it would escape ours
+    if match[1]:
+        return f"\\{text}"
     if text[0] in "\r\n":
         return "<br>"
     if text == "\t":

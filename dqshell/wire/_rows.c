@@ -12,7 +12,7 @@
    with 4 bits of type for each column, padded to whole words, and then its values (see values.py).
 
    `form` is a tuple: (format, ends, between, null, separator, special)
-     format      one of the names in FORMATS
+     format      one of the names in FORMATS. With ' before it, write() returns None if a text may be a formula
      ends        bytes before the first cell, between it and the next, ..., after the last: one more than there are columns
      between     bytes between two rows
      null        bytes for a NULL
@@ -396,7 +396,7 @@ typedef struct {
     PyObject *special;
     const char *between, *null;
     Py_ssize_t between_size, null_size;
-    int separator;
+    int separator, marks;
 } form;
 
 /* Most ends are one separator, or empty. */
@@ -406,6 +406,14 @@ static inline void put_end(text *out, piece end)
         put(out, end.data, 1);
     else if (end.size)
         put(out, end.data, (size_t)end.size);
+}
+
+/* Whether a value is a text that render/formulas.py may mark. The last five bytes begin Unicode's blanks and wide signs. */
+static int may_be_formula(const value *found)
+{
+    if (found->type != TEXT || !found->size)
+        return 0;
+    return (unsigned char)found->data[0] <= ' ' || strchr("=+-@'\"\xc2\xe1\xe2\xe3\xef", found->data[0]);
 }
 
 static int put_value(text *out, const form *how, const value *found)
@@ -497,7 +505,8 @@ static int read_form(PyObject *arguments, Py_ssize_t columns, form *how)
     if (!PyArg_ParseTuple(arguments, "sO!y#y#iO", &name, &PyTuple_Type, &ends, &how->between, &how->between_size,
                           &how->null, &how->null_size, &how->separator, &how->special))
         return 0;
-    while (format < FORMATS && strcmp(name, FORMAT_NAMES[format]))
+    how->marks = name[0] == '\'';
+    while (format < FORMATS && strcmp(name + how->marks, FORMAT_NAMES[format]))
         format++;
     how->format = (enum format)format;
     if (format < FORMATS && PyTuple_Size(ends) == columns + 1) {
@@ -528,7 +537,8 @@ static PyObject *write_rows(PyObject *module, PyObject *arguments)
         for (Py_ssize_t column = 0; is_sound && column < columns; column++) {
             value found;
             put_end(&out, how.ends[column]);
-            is_sound = next_value(&all, column, &found) && put_value(&out, &how, &found);
+            is_sound = next_value(&all, column, &found) && !(how.marks && may_be_formula(&found)) &&
+                       put_value(&out, &how, &found);
         }
         put_end(&out, how.ends[columns]);
     }

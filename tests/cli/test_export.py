@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import COUNTING, MANY, Running, command, surroundings, within
+from tests.cli.program import MANY, Running, command, surroundings, within
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.limits import LIMIT
@@ -43,7 +43,7 @@ def servers(cluster: Sandbox, database: str) -> str:
 def test_a_table_is_what_it_is_whatever_its_columns_are_declared(servers: str, database: str, tmp_path: Path) -> None:
     path = tmp_path / "t.csv"
     done = within("-s", servers, "export", database, "t", "-o", str(path), "-H")
-    assert (done.code, done.stdout, done.stderr) == (0, "", Facts("column 'at'", "column 'flag'", ".sql"))
+    assert (done.code, done.stdout, done.stderr) == (0, "", Facts("column 'flag'", ".sql"))
     assert done.stderr.endswith(f"\nnotice: {path}: {len(path.read_bytes())} bytes\n")
     assert path.read_bytes() == 'a,"b c",at,flag\r\n1,"x,y",,\r\n2,"é",2024,5\r\n3,,1.5,yes\r\n'.encode()
     assert sorted(other.name for other in tmp_path.iterdir()) == ["t.csv"]
@@ -100,7 +100,7 @@ def test_an_empty_table_keeps_its_header(mode: str, servers: str, database: str)
     assert (done.code, done.stdout.count("only")) == (0, 1)
 
 
-def test_a_text_with_a_nul_is_whole_or_said_to_be_cut(servers: str, database: str) -> None:
+def test_a_text_with_a_nul_is_whole_or_an_error(servers: str, database: str, tmp_path: Path) -> None:
     fill = "CREATE TABLE n (\"b c\"); INSERT INTO n VALUES (NULL), ('x' || char(0) || 'y')"
     assert within("-s", servers, database, fill).code == 0
 
@@ -111,16 +111,24 @@ def test_a_text_with_a_nul_is_whole_or_said_to_be_cut(servers: str, database: st
 
     assert written("-f", "json") == ('[{"b c":null},\n{"b c":"x\\u0000y"}]\n', Facts("import", "NUL", "b c", ".sql"))
     assert written("-f", "insert t") == ("INSERT INTO t VALUES(NULL);\nINSERT INTO t VALUES('x'||char(0)||'y');\n", "")
-    text, said = written("-f", "csv")
-    assert text == "\r\nx\r\n"
-    assert said == Facts("notice", "cuts off some texts in 'b c' at a NUL")
+    path = tmp_path / "n"
+    path.write_text("before")
+    for words in (
+        *[("export", database, "n", "-f", mode, "-o", str(path)) for mode in ("csv", "tsv", "markdown")],
+        ("export", database, "n"),
+        ("export", database, "--query", "SELECT * FROM n ORDER BY 1; -- all", "-f", "json", "-o", str(path)),
+        (database, f"\\copy n to '{path}' csv"),
+        (database, f"\\copy (SELECT * FROM n) to '{path}'"),
+    ):
+        done = within("-q", "-s", servers, *words)
+        assert (done.code, done.stdout, done.stderr, path.read_text()) == (1, "", Facts("'b c'", "NUL"), "before")
 
 
 def test_a_text_that_is_not_utf_8_is_whole_or_reported(servers: str, database: str) -> None:
     query = "SELECT CAST(x'41ff' AS TEXT) AS a"
-    for mode, count in ("csv", 1), ("json", 1), ("insert", 0):
+    for mode, code, count in ("csv", 0, 1), ("json", 1, 1), ("insert", 0, 0):
         done = within("-s", servers, "export", database, "--query", query, "-f", mode)
-        assert (done.code, done.stderr.count("not UTF-8")) == (0, count)
+        assert (done.code, done.stderr.count("not UTF-8")) == (code, count)
     assert done.stdout == "INSERT INTO \"table\" VALUES(CAST(X'41ff' AS TEXT));\n"
 
 
@@ -166,7 +174,9 @@ def test_a_file_is_what_standard_output_would_be(servers: str, database: str, tm
         assert path.read_bytes() == within(*words).bytes
 
 
-def test_whoever_could_read_a_file_can_read_the_next_one(servers: str, database: str, tmp_path: Path) -> None:
+def test_a_new_file_is_private_and_a_replaced_one_keeps_its_readers(
+    servers: str, database: str, tmp_path: Path
+) -> None:
     path = tmp_path / "t.csv"
     words = ("-s", servers, "export", database, "t", "-o", str(path))
     before = os.umask(0o027)
@@ -174,7 +184,7 @@ def test_whoever_could_read_a_file_can_read_the_next_one(servers: str, database:
         assert within(*words).code == 0
     finally:
         os.umask(before)
-    assert stat.S_IMODE(path.stat().st_mode) == 0o640
+    assert stat.S_IMODE(path.stat().st_mode) == 0o600
     path.chmod(0o604)
     if os.geteuid() == 0:
         os.chown(path, 12, 34)
@@ -264,13 +274,10 @@ def test_a_full_disk_is_an_error(servers: str, database: str, tmp_path: Path) ->
     assert (done.code, done.first) == (1, "error: cannot write /nowhere/at/all.partial: no such file or directory")
 
 
-@pytest.mark.parametrize("row", [1, 5000])
-@pytest.mark.parametrize("text", ["a|b", "a\nb", '"a"', "plain"])
-def test_a_list_that_cannot_be_read_back_is_reported(servers: str, database: str, text: str, row: int) -> None:
-    query = f"{COUNTING}SELECT n, iif(n = {row}, '{text}', 'x') FROM c LIMIT 5000"
+def test_a_pipe_gets_csv(servers: str, database: str) -> None:
+    query = "VALUES ('x|y', NULL), ('a,b', ''), ('=1+1', 'c' || char(10))"
     done = within("-s", servers, "export", database, "--query", query)
-    assert done.code == 0
-    assert ("-f csv" in done.stderr) is (text != "plain")
+    assert (done.stdout, done.stderr) == ('"x|y",\n"a,b",""\n=1+1,"c\n"\n', "")
 
 
 def test_a_file_with_an_unknown_ending_gets_a_hint_that_works(servers, database, tmp_path, monkeypatch):

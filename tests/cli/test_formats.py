@@ -72,7 +72,8 @@ def test_every_value_looks_as_in_sqlite3_in_every_mode(servers: str, database: s
         f".headers {headers}\n.mode {mode}\n"
         f"SELECT * FROM t WHERE {1 if mode in ('quote', 'insert', 'qbox') else IS_WHOLE} "
         f"AND {IS_NARROW if mode in TABLES else 1};\n"
-        'SELECT v AS a, v AS a, \'\' AS "", 1 AS "it\'s" FROM t WHERE id < 9;\n'
+        f"SELECT v AS a, v AS {'b' if mode == 'json' else 'a'}, "  # sqlite3 would write a key twice
+        '\'\' AS "", 1 AS "it\'s" FROM t WHERE id < 9;\n'
         "SELECT * FROM declared;\nSELECT 1 WHERE 0;\n"
         for mode in MODES
         if mode != "markdown"  # which escapes more than sqlite3

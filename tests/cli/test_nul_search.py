@@ -63,6 +63,6 @@ def test_the_answer_is_too_short_to_leave_a_reader(cluster, database, tmp_path) 
     fill = f"CREATE TABLE t AS {NUMBERS.format(20_000)} SELECT i || char(i % 2) AS a FROM s"
     assert within(*where, database, fill).code == 0
     trace = tmp_path / "trace"
-    assert within(*where, "--trace", str(trace), "export", database, "t").code == 0
+    assert within(*where, "--trace", str(trace), "export", database, "t", "-f", "json").code == 0
     answer = re.search(r"(?s)instr\(c0.*? ROWS [^:]*: ([^\n]*)", trace.read_text())
     assert answer[1] == "1 row"

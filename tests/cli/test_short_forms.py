@@ -22,7 +22,7 @@ WITHOUT_DATABASE = {
     "backup": ("backup copy.db", "bytes of {database} from"),
     "compare": ("compare", "{database}"),
     "dump": ("dump {node}", "{database}-wal"),
-    "export": ("export books", "1|Emma"),
+    "export": ("export books", "1,Emma"),
     "health": ("health --write", "green"),
     "import": ("import people.csv", "1 row imported into people"),
     "sessions": ("sessions --expire 1", "0 removed"),
@@ -173,9 +173,9 @@ def test_import_adds_only_to_a_table_that_is_named(run):
     Path("People.csv.gz").write_bytes(gzip.compress(b"2;Bob\n"))
     assert "the table people was created" in run("import people.csv").stderr
     [line] = suggested(run("import People.csv.gz --columns name,id"))
-    assert run("export people").stdout == "1|Ada\n"
+    assert run("export people").stdout == "1,Ada\n"
     assert run(line).code == 0
-    assert run("export people").stdout == "1|Ada\nBob|2\n"
+    assert run("export people").stdout == "1,Ada\nBob,2\n"
     assert run("import people.csv People.csv.gz").first == "error: only one file can be imported at a time"
     assert run("import -", stdin="a\n1\n").first.startswith("error: name the table with --table")
 
@@ -190,14 +190,14 @@ def test_import_adds_only_to_a_table_that_is_named(run):
 def test_a_corrected_import_fills_the_table_that_was_meant(words, table, run):
     [line] = suggested(run(f"import {words}"))
     assert run(line).code == 0
-    assert run(f"export {table}").stdout == "1|Ada\n"
+    assert run(f"export {table}").stdout == "1,Ada\n"
 
 
 @pytest.mark.parametrize("words", ["people.csv staff", "staff people.csv"])
 def test_the_table_of_an_import_may_follow_the_database(words, run):
     assert run(f"import {{database}} {words}").code == 0
     assert run("import {database} people.csv people.csv").code == 2
-    assert run("export staff").stdout == "1|Ada\n"
+    assert run("export staff").stdout == "1,Ada\n"
 
 
 @pytest.mark.parametrize("option", ["--json", "-o json", "--output json"])
@@ -220,14 +220,14 @@ def test_a_file_that_was_taken_for_a_database_is_read_as_the_hint_says(run):
 
 def test_the_option_of_psql_makes_one_transaction(run):
     assert run("-1 'DELETE FROM books; SELECT nope'").code == 1
-    assert run("export books").stdout == "1|Emma\n"
+    assert run("export books").stdout == "1,Emma\n"
 
 
 def test_one_table_comes_back_as_the_help_of_restore_says(run):
     assert run("backup library.db").code == run("'DROP TABLE books'").code == 0
     [line] = re.findall(r"dqshell (restore .* --table books)", run("restore --help").stdout)
     assert run(line.replace(" library ", " {database} ")).code == 0
-    assert run("export books").stdout == "1|Emma\n"
+    assert run("export books").stdout == "1,Emma\n"
 
 
 @pytest.mark.parametrize("words", ["books", "--table books", "{database} books", "{database} --table books"])
@@ -239,7 +239,7 @@ def test_the_file_of_an_export_may_come_last(words, run):
 @pytest.mark.parametrize("words", ["copy.db", "{database} copy.db"])
 def test_a_corrected_restore_keeps_its_options(words, run):
     assert run("backup copy.db").code == run("'DELETE FROM books'").code == 0
-    for option, rows in (("--dry-run", ""), ("--yes", "1|Emma\n")):
+    for option, rows in (("--dry-run", ""), ("--yes", "1,Emma\n")):
         [line] = suggested(run(f"restore --force {option} {words}"))
         assert run(line).code == 0
         assert run("export books").stdout == rows

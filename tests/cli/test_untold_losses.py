@@ -57,7 +57,6 @@ def test_quiet_shows_what_an_import_leaves_out_or_alters(sql, load) -> None:
 def test_quiet_shows_what_an_export_or_a_statement_loses(quietly, sql) -> None:
     sql("CREATE TABLE t (a PRIMARY KEY); CREATE TABLE child (a REFERENCES t ON DELETE CASCADE)")
     sql("INSERT INTO t VALUES ('a' || char(0) || 'b'); INSERT INTO child SELECT a FROM t")
-    assert quietly("export", "t", "-o", "t.csv").stderr == Facts("NUL")
     assert quietly("export", "t", "-o", "t.json").stderr == ""
     assert sql(".dump chlid").stderr == Facts("chlid")
     assert sql("PRAGMA foreign_key=OFF").stderr == Facts("no effect")

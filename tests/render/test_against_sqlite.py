@@ -81,6 +81,8 @@ def case(
     table: str | None = None,
 ) -> Case:
     """A case for both programs."""
+    if mode == "json":  # sqlite3 would write a key twice
+        names = [f"{name} {place}" if name in names[:place] else name for place, name in enumerate(names)]
     commands = []
     if headers is not None:
         commands.append(f".headers {'on' if headers else 'off'}")

@@ -134,6 +134,15 @@ def test_plain_pages_before_and_after_one_that_needs_care(mode: str) -> None:
     assert pages == 3
 
 
+@pytest.mark.parametrize("mode", ["csv", "tsv", "tabs"])
+def test_only_a_page_that_may_have_a_formula_is_left_to_python(mode: str) -> None:
+    blanks = filter(str.isspace, map(chr, range(0x4000)))
+    formulas = [f"{sign}A1" for sign in "=+-@\uff1d\uff0b\uff0d\uff20"] + [f"{first}=A1" for first in (*blanks, *"'\"")]
+    bodies = responses(["a", "b"], [[(-1, text)] for text in (*formulas, "plain", "é")])
+    chosen = settings_of(mode, formulas="text", lossless=True)
+    assert shown(chosen, ["a", "b"], bodies) == (shown(chosen, ["a", "b"], bodies, plainly=True)[0], 2)
+
+
 def test_a_not_a_number_is_written_alike() -> None:
     bodies = responses(["n"], [[(nan,)], [(0.5,)]])
     for mode in FAST:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import re
 from typing import TYPE_CHECKING
 
@@ -9,8 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from dqshell.render.formulas import marked
 from dqshell.render.renderer import open_renderer
 from dqshell.render.settings import Settings
+from dqshell.tools.import_export.formula_marks import unmarked
 
 if TYPE_CHECKING:
     from dqshell.render.values import Value
@@ -36,7 +39,11 @@ def lines(mode: str, name: str, value: Value, **settings: object) -> list[str]:
     [
         ("a|b", "a\\|b"),
         ("a\\|b", "a\\\\\\|b"),
-        ("\\", "\\"),
+        ("\\", "\\\\"),
+        ("C:\\dir\\\nx", "C:\\dir\\\\<br>x"),
+        ("*a* __b__ `c` ~d~ $e$", r"\*a\* \_\_b\_\_ \`c\` \~d\~ \$e\$"),
+        ("created_at 2024-01-02 10:00", "created_at 2024-01-02 10:00"),
+        ("http://a.b www.a.b", r"http\://a.b www\.a.b"),
         ("one\ntwo\r\nthree\rfour", "one<br>two<br>three<br>four"),
         ("<script>1 < 2</script>", "\\<script>1 < 2\\</script>"),
         ("\\<script>", "\\\\\\<script>"),
@@ -71,13 +78,40 @@ def test_what_stands_for_null_is_a_cell_too() -> None:
     assert lines("markdown", "a", None, nullvalue="a|b")[-1].startswith("| a\\|b ")
 
 
+MARKUP = "*a* _b_ -c- [d|e] {f} <g> ''h'' &amp; \\\n!! i"
+
+
+@pytest.mark.parametrize("mode", ["asciidoc", "jira", "mediawiki", "moinmoin", "textile", "youtrack"])
+def test_a_wiki_gets_no_sign_of_a_name_or_a_value(mode: str) -> None:
+    def signs(text: str) -> str:
+        return re.sub(r"&#\d+;|[\w ]", "", text)
+
+    written, plain = "\n".join(lines(mode, MARKUP, MARKUP)), "\n".join(lines(mode, "a", "a"))
+    assert signs(written) == signs(plain)
+    assert html.unescape(written).count(MARKUP.replace("\n", " ")) == 2
+
+
+@pytest.mark.parametrize(
+    ("mode", "text", "cell"),
+    [
+        ("rst", "*a* `b`_ |c|\n- d", r"\*a\* \`b\`\_ \|c\| \- d"),
+        ("orgtbl", "a|b\n*c*", "a\\vert{}b \u200b*\u200bc\u200b*\u200b"),
+        ("latex", "[1]\n\n50%", r"{}[1]  50\%"),
+        ("jira", "2024-01-02 10:00, a.b", "2024-01-02 10:00, a.b"),
+        ("unsafehtml", "<b>a</b>", "<b>a</b>"),
+    ],
+)
+def test_other_markup_has_escapes_of_its_own(mode: str, text: str, cell: str) -> None:
+    assert any(cell in line for line in lines(mode, "a", text))
+
+
 @pytest.mark.parametrize("mode", ["csv", "tsv"])
 @pytest.mark.parametrize(
-    "text", ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", "\n=1", "=cmd|' /C calc'!A0", "\uff1d1"]
+    "text", ["=1+1", "+A1", "-2+3", " =1", "@SUM(A1)", "\t=1", "\r=1", "\n=1", "=cmd|' /C calc'!A0", "\uff1d1"]
 )
 def test_a_spreadsheet_takes_no_text_for_a_formula(mode: str, text: str) -> None:
     usual = "\n".join(lines(mode, text, text, headers=True))
-    safe = "\n".join(lines(mode, text, text, headers=True, formulas_as_text=True))
+    safe = "\n".join(lines(mode, text, text, headers=True, formulas="text"))
     assert len(re.findall("^\"?'", safe, re.MULTILINE)) == 2
     assert re.sub("^(\"?)'", r"\1", safe, flags=re.MULTILINE).replace('"', "") == usual.replace('"', "")
 
@@ -85,9 +119,22 @@ def test_a_spreadsheet_takes_no_text_for_a_formula(mode: str, text: str) -> None
 @pytest.mark.parametrize("separator", [",", "-"])
 def test_numbers_stay_numbers(separator: str) -> None:
     chosen = Settings("csv")
-    chosen.formulas_as_text, chosen.separator = True, separator
+    chosen.formulas, chosen.separator = "text", separator
     written: list[str] = []
     renderer = open_renderer(chosen, written.append)
     renderer.columns(["a", "b", "c"])
     renderer.rows([(-5, -2.5, "plain")])
     assert "'" not in "".join(written)
+
+
+@pytest.mark.parametrize(
+    "text", ["-5", "-1.5e-3", "-1.234,50", "+5%", "+49 (0)30/1234-56", "+1-555-123-4567 x89", "-", "'Ada'", "a=b", ""]
+)
+def test_numbers_telephone_numbers_and_other_texts_get_no_mark(text: str) -> None:
+    assert (marked(text), unmarked(text), unmarked(f"'{text}")) == (text, text, f"'{text}")
+
+
+@given(text=st.text("'\"=+-@ \t1a"))
+def test_every_text_comes_back_from_its_mark(text: str) -> None:
+    assert unmarked(marked(text)) == text
+    assert marked(text).lstrip('" \t')[:1] not in ("=", "@")

@@ -21,7 +21,7 @@ import click
 from ...driver import Session
 from ...errors import InterfaceError
 from ...output.console import Console
-from ...output.output_file import kind_of
+from ...output.output_file import is_regular_file, kind_of
 from ...output.progress import FileProgress, with_progress
 from ...render.literals import identifier
 from ...render.renderer import Write
@@ -87,7 +87,7 @@ def settings_for(path: str, mode: str = "") -> Settings:
 @click.option("--table", type=ValueKind("TABLE"), help="name the table to export, as the argument TABLE does")
 @click.option("--query", type=ValueKind("SQL"), help="export the result of this query instead of a table")
 @click.option("-o", "--output", type=FILE_OR_STREAM, help="write to this file  [default: standard output]")
-@click.option("--private", is_flag=True, help="let only the file's owner read it")
+@click.option("--private", is_flag=True, help="let only the file's owner read it, even if it replaces one")
 @statement_timeout_option
 @fresh_option
 @show_options
@@ -103,8 +103,8 @@ def export(
 ) -> None:
     """Write TABLE, or the result of a query, to FILE. Without DATABASE, the configured database is read.
 
-    The format is chosen by -f, or by the extension of FILE. In csv, tsv and xlsx, the names of the columns are written
-    only if you give -H.
+    The format is chosen by -f, or by the extension of FILE, and is otherwise csv. In csv, tsv and xlsx, the names of
+    the columns are written only if you give -H.
 
     Examples:
       dqshell export library books books.csv -H
@@ -116,8 +116,10 @@ def export(
     dqshell creates or replaces FILE only when the export is complete. If the export fails, an existing file therefore
     stays unchanged.
 
-    A new file gets the permissions that your umask allows, and a replaced file keeps its permissions. To let only the
-    owner read the file, give --private.
+    Only its owner can read a new file. A replaced file keeps its permissions, unless you give --private.
+
+    In a csv or tsv file, a text that a spreadsheet would run as a formula gets an apostrophe before it, which an import
+    takes off again. A pipe gets no such apostrophes.
     """
     typed_words = words if output is None else ()
     if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):
@@ -130,6 +132,8 @@ def export(
     _check_output(path, private, format)
     if path is None:
         settings = call.console.settings
+        if format is None and not call.console.on_terminal:
+            choose(settings, "csv --lf")
     else:
         call.values["format"] = None  # -f is the format of the file, not that of the console
         settings = settings_for(path, format or "")
@@ -151,14 +155,25 @@ def export(
             export = exporting.TableExport(session, console, table, settings).run
         check = partial(check_reads, session, console, "run the export again")
         if path is None:
-            with with_progress(console.write, FileProgress.of_results(console)) as write:
-                export(write)
-            console.flush()
-            check()
+            _to_standard_output(console, export, check)
         else:
             size = exporting.export_to_file(console, export, settings, path, check, private)
-            if size is not None:
-                _report_file(console, path, size, settings)
+            _report_file(console, path, size, settings)
+
+
+def _to_standard_output(console: Console, export: Callable[[Write], None], check: Callable[[], object]) -> None:
+    """Export to a terminal or a pipe, or to a file to which the shell has redirected the output. Raises Error."""
+    stdout = console.environment.stdout
+    is_whole_file = False
+    if is_regular_file(stdout):
+        console.settings.mark_formulas()
+        is_whole_file = os.path.getsize(stdout.fileno()) == 0
+    with with_progress(console.write, FileProgress.of_results(console)) as write:
+        export(write)
+    console.flush()
+    check()
+    if is_whole_file:
+        _set_marks(stdout.fileno(), console.settings)
 
 
 def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
@@ -255,13 +270,20 @@ def _check_output(path: str | None, private: bool, format: str | None) -> None:
         raise InterfaceError(f"--output: {path!r} is a directory")
 
 
-def _report_file(console: Console, path: str, size: int, settings: Settings) -> None:
-    """Report an exported file. Note in its extended attributes what an import cannot tell from its content."""
-    notice = f"{path}: {size:,} bytes"
-    if not settings.headers and settings.mode in _WITH_HEADER:
-        notice += ", without a header (-H adds one)"
-        if size:
-            set_mark(path, HEADERLESS)
-    if settings.mode == "tsv":
-        set_mark(path, EXACT)
-    console.conclude(notice)
+def _report_file(console: Console, path: str, size: int | None, settings: Settings) -> None:
+    """Mark and report an exported file. A device or a pipe has no size, and gets no report."""
+    if size is not None:
+        _set_marks(path, settings)
+        about_header = ", without a header (-H adds one)" if _lacks_header(settings) else ""
+        console.conclude(f"{path}: {size:,} bytes{about_header}")
+
+
+def _lacks_header(settings: Settings) -> bool:
+    return not settings.headers and settings.mode in _WITH_HEADER
+
+
+def _set_marks(file: str | int, settings: Settings) -> None:
+    """Note in the extended attributes of an exported file what an import cannot tell from its content."""
+    if _lacks_header(settings) and os.path.getsize(file):
+        set_mark(file, HEADERLESS)
+    set_mark(file, EXACT)

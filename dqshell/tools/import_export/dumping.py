@@ -182,8 +182,7 @@ class SqlDump:
     def _parts(self) -> Iterator[_Part]:
         """Yield the statements that follow from the schema, with a placeholder for the rows of each table.
 
-        A table keeps its rowids if a virtual table refers to them. With `data_only` it does not, because its rows may
-        be loaded into a table that already uses those rowids.
+        A table keeps its rowids if a virtual table refers to them.
         """
         self._writable_schema = False
         if not self._data_only:
@@ -197,7 +196,7 @@ class SqlDump:
         staged = set() if self._patterns else set(staged_among([name for name, _ in tables]))
         self._markers = list(filter(is_marker, staged))
         # A virtual table, such as a full-text index, may store the rowids of another table, which must then keep them.
-        if not self._data_only and self._schema.objects("table", mentioning=["VIRTUAL"]):
+        if self._schema.objects("table", mentioning=["VIRTUAL"]):
             self._indexed_by_rowid = tables_with_indexed_rowids(self._schema.objects())
         for name, sql in tables:
             if name not in staged:
@@ -219,6 +218,8 @@ class SqlDump:
         if is_internal and (name not in _RESTORED_INTERNALS or "nosys" in self._options):
             return
         if self._data_only:
+            if Definition(sql).is_virtual:  # its rowids say to which rows of another table it refers
+                self._indexed_by_rowid.add(fold(name))
             yield self._rows(name)
         elif Definition(sql).is_virtual:
             yield from self._virtual_table(name, sql)

@@ -4,12 +4,8 @@ The ending of the file's name tells the format, as in books.csv or books.jsonl, 
 `TableExport` and `export_query` produce the text. `export_to_file` puts it into a file, which gets its name only when
 it is complete.
 
-Not every format can hold every value. So an export tells the user what could not be read back, such as a text that is
-not UTF-8, or one that contains a NUL character (see nul_texts.py and lossy_values.py).
-
-Servers cut a text off at its first NUL. So each query goes through a `WholeTexts`. That class first searches the
-columns whose names it is given, lists the positions of those with a NUL in `cut`, and then fetches their texts as hex
-digits. If it is given no names, or if `cut` is emptied, it runs the query as it is.
+Not every format can hold every value. A text that would be cut off or changed is an error (see nul_texts.py). Of values
+that a format writes like others, the user is told (see lossy_values.py).
 """
 
 from __future__ import annotations
@@ -21,9 +17,10 @@ from io import BufferedWriter, TextIOWrapper
 from typing import IO
 
 from ...driver import Session
-from ...errors.classes import Cancelled, InterfaceError, Interrupted
+from ...errors import Error, InterfaceError, Interrupted
+from ...errors.classes import Cancelled
 from ...output.console import Console
-from ...output.output_file import kind_of, packer
+from ...output.output_file import is_regular_file, kind_of, packer
 from ...output.progress import FileProgress, with_progress
 from ...render.renderer import Page, Write, open_renderer
 from ...render.settings import Settings
@@ -34,11 +31,10 @@ from ...sqltext.tokens import tokens
 from ...system.atomic_file import AtomicFile, explained
 from ...system.environment import OutputStream
 from ...system.interrupts import raise_if_interrupted
-from ...wording import listed
 from .consistent_read import Queryable, read_consistently
-from .importing.table import TargetTable, named_columns
-from .lossy_values import lossy_values, report
-from .nul_texts import WholeTexts
+from .importing.table import TargetTable
+from .lossy_values import lossy_values, named_columns, report
+from .nul_texts import WholeTexts, check_query
 
 _BY_ENDING = {
     "csv": "csv",
@@ -55,8 +51,6 @@ _BY_ENDING = {
     "xlsx": "xlsx",
 }
 
-_MAX_NAMED_COLUMNS = 5
-
 OWN_STREAMS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
 
 
@@ -71,11 +65,12 @@ def is_file_name(word: str) -> bool:
 
 
 def export_query(session: Session, console: Console, sql: str, settings: Settings, write: Write) -> None:
-    """Write the result of a query. The query may be slow, so it is not run twice to look for NULs. Raises Error."""
+    """Write the result of a query. The search for NULs comes last, so that the first rows do not wait. Raises Error."""
     statement = Statement(sql)
     if not (statement.reads and statement.yields_rows):
         raise InterfaceError("only a query that changes nothing can be exported")
     _write_rows(WholeTexts(session, statement.sql, []), settings, write, console.caveat)
+    check_query(session, sql)
 
 
 class TableExport:
@@ -94,7 +89,7 @@ class TableExport:
         self._settings = settings
         self._is_view = table.is_view
         self._names = [column for column, _ in columns]
-        self._lossy = [lossy_values(kind, column in table.required, settings) for column, kind in columns]
+        self._lossy = [lossy_values(kind, settings) for _, kind in columns]
         # Without "t.", SQLite would take the quoted name of a column that was dropped meanwhile for a text.
         selected = ", ".join(f"t.{quoted(column)}" for column in self._names)
         self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))
@@ -124,31 +119,25 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     """
     settings.lossless = True
     renderer = open_renderer(settings, write)
-    names = whole.names
-    if whole.cut and not renderer.keeps_nul:
-        cut = listed([repr(names[place]) for place in whole.cut], _MAX_NAMED_COLUMNS)
-        tell(
-            f"the export cuts off some texts in {cut} at a NUL character. To keep the texts whole, export to .sql or "
-            ".json"
-        )
-        whole.cut = []
+    if not renderer.keeps_nul:
+        whole.check_no_nul("Export to .sql or .json, which keeps these texts whole.")
     result = whole.run()
     not_utf_8: set[str] = set()  # the names of the columns with such texts
-    is_unambiguous = True
-    columns = names or result.columns or []
-    is_list = settings.mode == "list"  # it has neither quotes nor escapes, so its cells must be seen one by one
+    columns = whole.names or result.columns or []
     try:
         renderer.columns(columns)
-        for page in whole.pages(result, lambda: None if is_list else renderer.form()):
+        for page in whole.pages(result, renderer.form):
             raise_if_interrupted()
-            if is_list:
-                is_unambiguous = is_unambiguous and _is_unambiguous(page, settings.separator)
             if isinstance(page, str):
                 renderer.text(page)
-            else:
-                renderer.rows(page)
-                # A page that the compiled module has rendered, and that arrives as a text, is all UTF-8.
-                not_utf_8.update(columns[place] for place in _not_utf_8(page))
+                continue  # a page that the compiled module has rendered is all UTF-8
+            not_utf_8.update(columns[place] for place in _not_utf_8(page))
+            if not_utf_8 and settings.mode in ("json", "jsonl"):
+                raise Error(
+                    f"some texts in the {named_columns(not_utf_8)} are not UTF-8, so JSON cannot hold them",
+                    advice="For an exact copy, export to .sql.",
+                )
+            renderer.rows(page)
     except Cancelled:
         raise Interrupted("interrupted") from None
     finally:
@@ -159,22 +148,6 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
             f"some texts in the {named_columns(not_utf_8)} are not UTF-8, so this export cannot be imported again "
             "exactly. For an exact copy, export to .sql"
         )
-    if settings.mode in ("json", "jsonl") and len(set(columns)) < len(columns):
-        tell(
-            "some columns have the same name, and programs that read JSON keep only the last of them. Rename the "
-            "columns with AS"
-        )
-    if not is_unambiguous:
-        tell(
-            "some texts contain a separator, a line end or a quote, so this list output is ambiguous. If a program "
-            "is to read it, use `-f csv`"
-        )
-
-
-def _is_unambiguous(page: str | Page, separator: str) -> bool:
-    """Whether the cells of these rows can be told apart without quotes."""
-    texts = "".join(_texts(page))
-    return not any(mark in texts for mark in (separator, "\n", '"'))
 
 
 def _not_utf_8(page: Page) -> list[int]:
@@ -186,16 +159,10 @@ def _not_utf_8(page: Page) -> list[int]:
 
 def _is_utf_8(page: Page) -> bool:
     try:
-        "".join(_texts(page)).encode()
+        "".join([cell for row in page for cell in row if isinstance(cell, str)]).encode()
     except UnicodeEncodeError:
         return False
     return True
-
-
-def _texts(page: str | Page) -> list[str]:
-    if isinstance(page, str):
-        return [page]
-    return [cell for row in page for cell in row if isinstance(cell, str)]
 
 
 def export_to_file(
@@ -208,16 +175,21 @@ def export_to_file(
 ) -> int | None:
     """Let `export` write into a file, which is replaced if it exists, and return the file's size.
 
-    `check` is called after everything was read, and may raise Error. If `private`, only the owner can read the file.
+    `check` is called after everything was read, and may raise Error. Only the owner can read a new file, and with
+    `private` also a replaced one.
+
     Devices, pipes and our own streams are written directly, and have no size. Raises Error; then a file is unchanged.
     """
     if os.path.exists(path) and (path.startswith(OWN_STREAMS) or not os.path.isfile(path)):
         with explained("write", path):
             with BufferedWriter(OutputStream(path, "a"), 1 << 16) as device:
                 settings.for_terminal = device.isatty()
+                if is_regular_file(device):
+                    settings.mark_formulas()
                 _fill(console, device, export, path)
             check()
         return None
+    settings.mark_formulas()
     with AtomicFile(os.path.realpath(path), replace=True) as atomic:
         with explained("write", path):
             _fill(console, atomic.file, export, path)

@@ -1,10 +1,10 @@
 """Record, in an extended attribute of an exported file, the facts that an import cannot infer from its content.
 
     headerless  it has no header, although its first row may look just like one
-    exact       an empty field of tsv is an empty text, because NULL would have been written as \\N
+    exact       it is an unedited export. So in tsv, backslashes are escapes, and an empty field is an empty text
 
 Each fact is one attribute, called a mark, so the content stays as it is. A mark holds the file's size, and is void once
-that has changed. Most copies lack it, and some file systems keep none. Then the import has to guess, and says so.
+that has changed. Most copies lack it, and some file systems keep none. Then an import may need an option.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ HEADERLESS = "user.dqshell.headerless"
 EXACT = "user.dqshell.exact"
 
 
-def set_mark(path: str, mark: str) -> None:
-    """Mark a complete file, if its file system allows that."""
+def set_mark(path: str | int, mark: str) -> None:
+    """Mark a complete file, which may be given by its descriptor, if its file system allows that."""
     if hasattr(os, "setxattr"):
         with suppress(OSError):
             os.setxattr(path, mark, b"%d" % os.path.getsize(path))

@@ -1,4 +1,4 @@
-"""Read texts that contain a NUL character, for `dqshell export` and `.dump`.
+"""Read texts that contain a NUL character, for `dqshell export` and `.dump`, or refuse to cut them off.
 
 A server cuts a text off at its first NUL, so 'a' || char(0) || 'b' arrives as 'a', without an error. Therefore a first
 query searches all rows for such texts. If a column has one, the real query asks for all texts of that column as hex
@@ -15,12 +15,17 @@ from typing import Any, NamedTuple
 
 from ...driver import Result, Session
 from ...driver.quirks.releases import RUNS_ALONE, needs_cleanup
+from ...errors import Error, ProgrammingError
 from ...sqltext.chains import joined
+from ...sqltext.parameters import parameter_names
+from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
 from ...wire.values import Value
+from ...wording import listed
 from .consistent_read import Queryable
 
 _TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
+_MAX_NAMED_COLUMNS = 5
 _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
 
 
@@ -105,6 +110,12 @@ class WholeTexts:
             return f"{self._query.select(flags)} WHERE {any_flag} OR random() % 16 = 0"
         return f"{self._query.select(f'DISTINCT {flags}')} WHERE {any_flag}"
 
+    def check_no_nul(self, advice: str) -> None:
+        """Raise Error if a text has a NUL, for a caller that cannot write such a text whole."""
+        if self.cut:
+            names = listed([repr(self.names[place]) for place in self.cut], _MAX_NAMED_COLUMNS)
+            raise Error(f"some texts in {names} would be cut off at a NUL character", advice=advice)
+
     def run(self) -> Result:
         """Run the query. Read the result through `pages`, because its texts may be hex digits."""
         if not self.cut:
@@ -134,3 +145,21 @@ class WholeTexts:
             if isinstance(cell := cells[place], str):
                 cells[place] = bytes.fromhex(cell).decode(self._encoding, errors)
         return tuple(cells)
+
+
+def check_query(session: Session, sql: str) -> None:
+    """Search the result of a user's query, and raise Error if a text has a NUL. This runs the query once more.
+
+    Only a plain query can be searched, not a PRAGMA, a write with RETURNING, or a statement with parameters.
+    """
+    statement = Statement(sql)
+    if statement.verb not in ("SELECT", "VALUES", "WITH") or not statement.reads or parameter_names(sql):
+        return
+    try:
+        empty = session.run(f"SELECT * FROM ({statement.sql}\n) LIMIT 0")
+        empty.fetchall()
+    except ProgrammingError:  # the query itself fails too, with a message about the user's own text
+        return
+    WholeTexts(session, statement.sql, empty.columns or []).check_no_nul(
+        "Select such a column with hex(). Or export its table to .sql or .json, which keeps the texts whole."
+    )

@@ -91,8 +91,13 @@ def test_a_restore_and_the_dump_of_a_backup_keep_them(old):
     assert within("--directory", "now.db", "-e", ".dump").stdout == dump
 
 
-def test_a_table_that_is_dumped_alone_keeps_them_unless_its_rows_are_to_be_added_to_others(old):
+def test_a_table_keeps_them_if_it_is_dumped_alone_or_without_its_definition(old):
     old.change(BY_ROWID["fts5"])
     assert with_rowids(old.dqshell(old.name, ".dump pages").stdout) == {"pages"}
-    rows = old.dqshell(old.name, ".dump --data-only pages").stdout
-    assert rows.startswith("INSERT INTO pages VALUES('frog',")
+    rows = old.dqshell(old.name, ".dump --data-only pages other").stdout
+    assert with_rowids(rows) == {"pages"}
+    assert (
+        "INSERT INTO search(rowid,body) VALUES(2,'a green frog');" in old.dqshell(old.name, ".dump --data-only").stdout
+    )
+    old.change(f"DELETE FROM pages; {rows}")
+    assert old.dqshell(old.name, "SELECT body FROM search WHERE search MATCH 'frog'").stdout == "a green frog\n"
