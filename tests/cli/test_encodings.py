@@ -6,7 +6,7 @@ import gzip
 import re
 import shlex
 import subprocess
-from io import BufferedReader, BytesIO
+from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,7 +15,7 @@ import pytest
 from dqshell.errors.classes import Cancelled
 from dqshell.system.decoding import WrongEncoding
 from dqshell.tools.import_export.importing.source import ImportSource
-from dqshell.tools.import_export.importing.text import DecodedText, check_text
+from dqshell.tools.import_export.importing.text import Text
 from tests.cli.program import Finished, command, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT
@@ -59,10 +59,6 @@ def run(servers: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
 
 def hinted_options(done: Finished) -> list[str]:
     return shlex.split(re.findall("`(--encoding .*)`", done.stderr)[0])
-
-
-def hinted_command(done: Finished) -> list[str]:
-    return shlex.split(re.findall("dqshell (import .*)", done.stderr)[0])
 
 
 @pytest.mark.parametrize("name", FILES)
@@ -115,6 +111,7 @@ def test_standard_input_from_a_file_is_checked_from_where_it_stands(run: Run, se
 def test_a_pipe_is_resumed_without_duplicates(run: Run, database: str, options: str) -> None:
     words = "import", database, "-", "t", *options.split()
     data = FILES["a.jsonl" if "jsonl" in options else "a.csv"]
+    run(database, "CREATE TABLE t (a, b)")  # a pipe for a new table is checked in advance
     done = run(*words, stdin=data)
     assert (done.code != 0, done.stderr, "Correct" in done.stderr) == (True, REFUSAL, False)
     stay = int(run(database, "SELECT count(*) FROM t").stdout or 0)
@@ -125,6 +122,7 @@ def test_a_pipe_is_resumed_without_duplicates(run: Run, database: str, options: 
 
 
 def test_rows_that_a_pipe_gave_in_a_named_encoding_are_in_doubt(run: Run, database: str) -> None:
+    run(database, "CREATE TABLE t (a, b)")
     done = run("import", database, "-", "t", "--encoding", "cp1252", stdin=CSV + b"1,\x81\n")
     assert (done.code, done.stderr) == (1, Facts("Check the imported rows", "--encoding NAME --skip"))
 
@@ -134,13 +132,11 @@ def test_rows_that_a_pipe_gave_in_a_named_encoding_are_in_doubt(run: Run, databa
     "line",
     [".import -H a.csv t", ".import --skip 1 --columns a,b a.csv t", r"\copy t from a.csv csv header"],
 )
-def test_a_dot_command_prints_an_import_that_works(run: Run, database: str, line: str, has_table: bool) -> None:
+def test_a_dot_command_refuses_it_too(run: Run, database: str, line: str, has_table: bool) -> None:
     run(database, "CREATE TABLE t (a, b)" if has_table else "SELECT 1")
     done = run(database, line)
     assert (done.code, done.stderr) == (1, REFUSAL)
     assert run(database, "SELECT count(*) FROM t").stdout == ("0\n" if has_table else "")
-    assert within(*hinted_command(done)).code == 0
-    assert run(database, SUMMARY).stdout == EACH_ROW_ONCE
 
 
 @pytest.mark.parametrize("line", [".import -H '|cat a.csv' t", r"\copy t from '|cat a.csv' csv header"])
@@ -148,12 +144,12 @@ def test_a_dot_command_that_reads_a_pipe_is_resumed_without_duplicates(run: Run,
     done = run(database, "CREATE TABLE t (a, b)", line)
     stay = int(run(database, "SELECT count(*) FROM t").stdout)
     assert (done.stderr, f"{stay:,} rows were imported" in done.stderr) == (REFUSAL, True)
-    assert within(*hinted_command(done)).code == 0
+    assert run("import", database, "-", "t", "-H", *hinted_options(done), stdin=CSV).code == 0
     assert run(database, SUMMARY).stdout == EACH_ROW_ONCE
 
 
 def test_rows_from_a_pipe_in_a_transaction_must_be_rolled_back(run: Run, database: str) -> None:
-    done = run(database, "BEGIN", ".import -H '|cat a.csv' t")
+    done = run(database, "CREATE TABLE t (a, b)", "BEGIN", ".import -H '|cat a.csv' t")
     assert (done.stderr, "Do not commit" in done.stderr, "--skip" in done.stderr) == (REFUSAL, True, False)
 
 
@@ -188,7 +184,7 @@ class Trickle(BytesIO):
 
 
 def text_of(data: bytes) -> str:
-    text = DecodedText(ImportSource("a pipe", Trickle(data)), "")
+    text = Text(ImportSource("a pipe", Trickle(data)), "", console()).whole()
     return b"".join(iter(lambda: text.read(100), b"")).decode()
 
 
@@ -204,11 +200,13 @@ def test_a_part_of_a_character_is_refused(data: bytes) -> None:
         text_of(data)
 
 
-def test_ctrl_c_ends_the_check(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_ends_the_check(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     def interrupt() -> None:
         raise Cancelled
 
-    source = ImportSource("a file", BufferedReader(BytesIO(b"a\n" * 1_000_000)))
-    monkeypatch.setattr("dqshell.tools.import_export.importing.source.raise_if_interrupted", interrupt)
-    with pytest.raises(Cancelled):
-        check_text(source, "", console())
+    (tmp_path / "a.csv").write_bytes(b"a\n" * 1_000_000)
+    with ImportSource.open(str(tmp_path / "a.csv")) as source:
+        text = Text(source, "", console())
+        monkeypatch.setattr("dqshell.tools.import_export.importing.source.raise_if_interrupted", interrupt)
+        with pytest.raises(Cancelled):
+            text.check()

@@ -71,7 +71,6 @@ def test_a_table_that_is_missing_gets_its_columns_from_the_first_record(into: In
     done = into.run('id,name\r\n1,Ada\r\n2,"Grace\nH."\r\n')
     assert (done.code, done.stdout) == (0, "")
     assert "notice: the table t was created, with the columns id INTEGER, name TEXT\n" in done.stderr
-    assert "--types text" in done.stderr
     assert re.search(r"notice: 2 rows imported into t in \d+\.\d s( \([\d,]+ a second\))?\n$", done.stderr)
     assert into.sql("SELECT * FROM t") == "1,'Ada'\n2,char(10)\n".replace("char(10)", "'Grace\nH.'")
 
@@ -91,14 +90,7 @@ def test_columns_are_chosen_by_a_header_or_by_an_option(into: Into) -> None:
 def test_only_the_letters_of_ascii_have_no_case_in_names(into: Into) -> None:
     assert into.run('{"É": 1, "é": 2}\n', name="data.jsonl").code == 0
     assert into.run("é,É\n4,3\n", "-H").code == 0
-    assert into.sql('SELECT "É", "é" FROM t') == "1,2\n'3','4'\n"
-
-
-def test_null_is_what_an_option_says(into: Into) -> None:
-    into.sql("CREATE TABLE t (a, b)")
-    assert into.run("1,\nNULL,x\n", "--null", "NULL").code == 0
-    assert into.run(",y\n", "--null", "").code == 0
-    assert into.sql("SELECT a, b FROM t") == "'1',''\nNULL,'x'\nNULL,'y'\n"
+    assert into.sql('SELECT "É", "é" FROM t') == "1,2\n3,4\n"
 
 
 def test_tab_separated_text_comes_back_as_it_was_written(into: Into, cluster: Sandbox, database: str) -> None:
@@ -117,8 +109,8 @@ def test_tab_separated_text_comes_back_as_it_was_written(into: Into, cluster: Sa
 @pytest.mark.parametrize("options", [(), ("--null", "none")])
 def test_an_empty_line_is_an_empty_text_where_there_is_one_column(options: tuple[str, ...], into: Into) -> None:
     into.sql("CREATE TABLE t (a)")
-    assert into.run("\na\n\r\n\nb\n\n", *options, name="data.tsv").code == 0
-    assert into.sql("SELECT * FROM t") == "''\n'a'\n''\n''\n'b'\n''\n"
+    assert into.run("\nx\n\r\n\nb\n\n", *options, name="data.tsv").code == 0
+    assert into.sql("SELECT * FROM t") == "''\n'x'\n''\n''\n'b'\n''\n"
     assert into.run("\n", *options, "--skip", "0", name="data.tsv").code == 0
     assert into.sql("SELECT count(*) FROM t") == "7\n"
 
@@ -152,7 +144,7 @@ def test_bad_records_are_rejected_with_line_and_reason(into: Into, tmp_path: Pat
         (2, "expected 2 fields but found 1", ["2"]),
         (3, "NOT NULL constraint failed: t.b", ["3\n", "y"]),
         (5, "UNIQUE constraint failed: t.a", ["1", "z"]),
-        (6, "datatype mismatch", ["four", "w"]),
+        (6, Facts("'four'", "not a number"), ["four", "w"]),
     ]
 
 
@@ -163,7 +155,7 @@ def test_bad_records_are_rejected_with_line_and_reason(into: Into, tmp_path: Pat
         ("1,x\n2,y\n3\n4,w\n", "f.csv", "expected 2 fields but found 1"),
         ('[1, "x"]\n{"a": 2, "b": 1}\n{"no": 1}\n', "f.jsonl", "there is no column 'no' to import into"),
         ('[1, "x"]\n{"a": 2, "b": 1}\n{oops\n', "f.jsonl", "not JSON"),
-        ('[1, "x"]\n{"a": 2, "b": 1}\n[9223372036854775808, 1]\n', "f.jsonl", "more than 64 bits"),
+        ('[1, "x"]\n{"a": 2, "b": 1}\n[9223372036854775808, 1]\n', "f.jsonl", "would be rounded"),
         ('[1, "x"]\n{"a": 2, "b": 1}\n[3, "\\u0000"]\n', "f.jsonl", "the text has a NUL"),
     ],
 )
@@ -189,7 +181,7 @@ def test_a_file_that_ends_inside_quotes_has_a_bad_record(into: Into, tmp_path: P
     assert done.first == Facts("error: line 3", "ends inside quotes", "2 rows")
     assert into.sql("SELECT * FROM t") == "'1','x'\n'2','y'\n"
     assert into.run(data, "--skip", "2", "--reject", str(tmp_path / "bad")).code == 1
-    assert json.loads((tmp_path / "bad").read_text())["record"] == ["3", "open\n4,z\n"]
+    assert json.loads((tmp_path / "bad").read_text())["record"] == '3,"open\n4,z'
     assert into.run('"a,b\n1,2\n', "-H").code == 1
     assert into.sql("SELECT count(*) FROM t") == "2\n"
 
@@ -204,7 +196,7 @@ def test_what_cannot_be_meant_is_refused_before_anything_is_done(into: Into) -> 
     into.sql("DROP TABLE t")
     many = ",".join(f"c{number}" for number in range(2001))
     for data, name in ((f"{many}\n", "data.csv"), (json.dumps({str(key): 1 for key in range(2001)}), "data.jsonl")):
-        done = into.run(data, name=name)
+        done = into.run(data, "-H", name=name)
         assert (done.code, done.first) == (2, Facts("2,001 columns", "too many", "2,000"))
     assert into.sql("SELECT name FROM sqlite_schema") == ""
     assert into.run(f"{many}\n{many}\n".replace(",c2000", "")).stderr == Facts("2000 columns", "1 row imported")
@@ -221,7 +213,7 @@ def test_a_file_in_another_format_is_not_taken_for_csv(into: Into) -> None:
 
 def test_an_object_without_keys_names_no_columns(into: Into) -> None:
     done = into.run("{}\n{}\n", name="data.jsonl")
-    assert (done.code, done.first) == (2, Facts("no table t", "has no keys to name its columns"))
+    assert (done.code, done.first) == (2, Facts("no table t", "no keys to name its columns"))
 
 
 def test_rejects_are_of_what_a_next_run_passes_over_and_are_added_to_by_it(into: Into, tmp_path: Path) -> None:
@@ -301,11 +293,6 @@ def test_bad_records_are_counted_where_it_goes_on_after_a_loss() -> None:
     assert [loading.done(settled) for settled in (0, 1, 2, 3, 4, 5, 6)] == [0, 3, 4, 5, 7, 8, 9]
 
 
-def test_standard_input_is_a_file_too(into: Into) -> None:
-    assert into.run("a\n1\n2\n", stdin=True).code == 0
-    assert into.sql("SELECT * FROM t") == "'1'\n'2'\n"
-
-
 def test_nothing_to_import_is_fine(into: Into) -> None:
     assert into.run("").code == 0
     into.sql("CREATE TABLE t (a)")
@@ -369,7 +356,7 @@ def test_what_cannot_be_done_is_said_before_anything_is(into: Into, cluster: San
     done = within("-s", servers, "import", database, "none.csv", "--table", "t")
     assert (done.code, done.first) == (2, "error: cannot open none.csv: no such file or directory")
     assert within("-s", servers, "import", database, "none.csv").code == 2
-    done = into.run("a\n1\n", "--reject", "/nowhere/at/all")
+    done = into.run("a\n1\n", "-H", "--reject", "/nowhere/at/all")
     assert (done.code, done.first) == (2, "error: cannot write /nowhere/at/all: no such file or directory")
     assert into.sql("SELECT name FROM sqlite_schema") == ""
 
@@ -538,22 +525,9 @@ def test_what_would_end_nodes_is_refused_with_its_line(into: Into) -> None:
     assert into.sql("SELECT id FROM t").split() == ["'1'", "'4'"]
 
 
-@pytest.mark.parametrize(
-    ("values", "obstacle", "advice"),
-    [
-        ("9.99 120.50 17.25", "120.50", ["--types", "numeric"]),
-        ("9 17.0 120.5", "17.0", ["--types", "numeric"]),
-        ("1e1 9 120.5", "1e1", ["--types", "numeric"]),
-        ("9.99 n/a 120.5", "n/a", ["--null", "n/a"]),
-        pytest.param("9.99 " * 2500 + "120.50", "120.50", ["--types", "numeric"], id="late"),
-    ],
-)
-def test_the_value_that_makes_numbers_text_is_named(into: Into, values: str, obstacle: str, advice: list[str]) -> None:
-    data = "id,name,price\n" + "".join(f"1,Ada,{value}\n" for value in values.split())
-    said = into.run(data, "-H").stderr
-    assert said == Facts("column 'price'", obstacle, advice[0])
-    assert "'name' is TEXT" not in said
-    assert "--types text" not in said
-    assert into.sql("SELECT DISTINCT typeof(price) FROM t; DROP TABLE t") == "'text'\n"
-    assert "column 'price'" not in into.run(data, "-H", *advice).stderr
-    assert into.sql("SELECT max(price) FROM t") == "120.5\n"
+def test_a_word_that_may_stand_for_null_is_named_if_it_makes_numbers_text(into: Into) -> None:
+    data = "id,price\n1,9.99\n2,n/a\n3,120.5\n"
+    assert into.run(data, "-H").stderr == Facts("'price'", "n/a", "--null")
+    into.sql("DROP TABLE t")
+    assert "--null" not in into.run(data, "-H", "--null", "n/a").stderr
+    assert into.sql("SELECT price FROM t") == "9.99\nNULL\n120.5\n"

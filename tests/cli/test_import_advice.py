@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 from pathlib import Path
 
@@ -15,43 +14,6 @@ from tests.facts import Facts
 __all__ = ["run"]
 
 
-def test_the_advised_types_change_only_quantities(run):
-    rows = "01067,12.50,+4930123,1.0,1.50\n" + "80331,3.00,+4989123,2,2.50\n" * 1500 + "80331,9.00,+4989123,3,007\n"
-    Path("2026-sales.csv").write_text(f'zip,"price, net",phone,amount,late\n{rows}')
-    said = run("import 2026-sales.csv -H").stderr
-    assert len([line for line in said.splitlines() if "is TEXT" in line]) == 1
-    [table], [option] = re.findall(r"imported into (\S+)", said), re.findall(r"(?m)^  (--types .*)", said)
-    assert "has no effect" in run(f"import - 2026-sales {option}", stdin="").stderr
-    assert run(f"'DROP TABLE {table}'").code == 0
-    assert "--types" not in run(f"import 2026-sales.csv -H {option}").stderr
-    assert run(f"'SELECT * FROM {table} LIMIT 1'").stdout == "01067|12.5|+4930123|1|1.50\n"
-
-
-def test_types_can_be_combined_and_are_checked(run):
-    for wrong in "nope=text", "b=money", "b", "b=money,c=text":
-        assert run(f"import - t --types {wrong}", stdin="a,b,c\n01,02,03\n").code == 2
-    assert run("import - t --types A=text,numeric --types c=text", stdin="a,b,c\n01,02,03\n").code == 0
-    assert run("export t").stdout == "01|2|03\n"
-
-
-def test_a_header_with_another_name_gets_a_warning_and_the_options_for_it(run):
-    assert run("'UPDATE books SET id = NULL'").code == 0  # beside a number, the new ids would get a notice
-    said = run("-q import - books", stdin="Title,No.\nUlysses,2\n").stderr
-    assert said == Facts("warning", "line 1", "header")
-    assert run(f"-q import - books {said.splitlines()[-1]}", stdin="Title,No.\nUlysses,2\n").stderr == ""
-    assert run("export books").stdout.endswith("\n2|Ulysses\n")
-    assert run("-q import - books", stdin="3,Dracula\n").stderr == ""
-
-
-def test_such_a_header_stops_an_update(run):
-    assert run("'CREATE UNIQUE INDEX ids ON books(id)'").code == 0
-    line, records = "import - books --on-conflict update", "Title,No.\nUlysses,1\n"
-    done = run(line, stdin=records)
-    assert (done.code, run("export books").stdout) == (2, "1|Emma\n")
-    assert run(f"{line} {done.stderr.splitlines()[-1]}", stdin=records).code == 0
-    assert run("export books").stdout == "1|Ulysses\n"
-
-
 def test_a_file_and_a_table_go_to_the_configured_database(run):
     Path("staff").mkdir()
     Path("plain").write_text("2,Bob\n")
@@ -59,7 +21,7 @@ def test_a_file_and_a_table_go_to_the_configured_database(run):
         assert run(f"import {file} staff", stdin="3,Cy\n").code == 0
         assert run(f"import {file} staff", DQSHELL_DATABASE="").code == 2
     assert run("import people.csv mistyped.csv").code == 2
-    assert run("export staff").stdout == "1|Ada\n2|Bob\n3|Cy\n"
+    assert run("export staff").stdout == "1,Ada\n2,Bob\n3,Cy\n"
 
 
 @pytest.mark.parametrize("files", ["a.csv b.csv", "a.csv.gz b.tsv", "a.txt b.txt", "part-1 part-2"])
@@ -68,7 +30,7 @@ def test_the_first_of_two_files_does_not_become_a_database(run, files):
         Path(file).write_text("2,Ulysses\n")
     assert run(f"import {files} books").code == run(f"import {files} --table books", DQSHELL_DATABASE="").code == 2
     [line] = suggested(run(f"import {files} --table books"))
-    assert (run(line).code, run("export books").stdout) == (0, "1|Emma\n2|Ulysses\n")
+    assert (run(line).code, run("export books").stdout) == (0, "1,Emma\n2,Ulysses\n")
 
 
 def test_a_database_may_have_the_name_of_a_file(run, database):
@@ -80,7 +42,7 @@ def test_a_database_may_have_the_name_of_a_file(run, database):
 def test_a_table_with_the_name_of_a_file_is_exported_in_any_home(run, monkeypatch, is_known):
     monkeypatch.setattr("dqshell.driver.routing.cluster_cache.Databases.has_anywhere", lambda *_: is_known)
     assert run("import people.csv --table sales.csv").code == 0
-    assert run("export {database} sales.csv", DQSHELL_DATABASE="").stdout == "1|Ada\n"
+    assert run("export {database} sales.csv", DQSHELL_DATABASE="").stdout == "1,Ada\n"
     assert (run("export books out.csv").code, Path("out.csv").read_text()) == (0, "1,Emma\n")
     done = run("export {database} sales.csv -f csv", DQSHELL_DATABASE="other", DQSHELL_CREATE="")
     *_, as_table = suggested(done)
@@ -101,9 +63,9 @@ def test_the_header_of_a_spreadsheet_swaps_no_fields_in_an_update(run):
     for header in "Email,Surname,Given name", "E-mail,Last Name,First Name":
         records = f"{header}\na@x,Lee,Anna\n"
         done = run(line, stdin=records)
-        assert (done.code, run("export staff").stdout) == (2, "a@x|Ann|Lee\n")
+        assert (done.code, run("export staff").stdout) == (2, "a@x,Ann,Lee\n")
     assert run(f"{line} {done.stderr.splitlines()[-1]}", stdin=records).code == 0
-    assert run("export staff").stdout == "a@x|Anna|Lee\n"
+    assert run("export staff").stdout == "a@x,Anna,Lee\n"
 
 
 def test_the_hint_does_not_choose_between_two_similar_columns(run):
@@ -135,20 +97,11 @@ def test_a_skipped_record_with_an_open_quote_is_said_to_be_the_rest_of_the_file(
     assert said == Facts("line 2 is skipped", "the rest of the file")
 
 
-def test_the_advised_update_converts_only_texts_that_come_back_unchanged(run):
-    kept = ["1.10", "-007", "12e3", "007", "+1", " 1", "1.", "-0", "x", ""]
-    rows = ", ".join(f"('{text}', 'old')" for text in [*kept, "-7", "1.5"])
-    assert run(f'"INSERT INTO books VALUES {rows}"').code == 0
-    [update] = re.findall(r"(?m)^  (UPDATE .*)", run("import - books", stdin="9,new\n").stderr)
-    assert run(shlex.quote(update)).code == 0
-    values = run("'SELECT quote(id) FROM books'").stdout.splitlines()
-    assert values == ["1", *(f"'{text}'" for text in kept), "-7", "1.5", "9"]
-
-
 @pytest.mark.parametrize("line", ["import t.csv books", "'.import --csv t.csv books'"])
-def test_a_stray_quote_that_merges_lines_gets_a_warning(run, line):
+def test_a_stray_quote_that_would_merge_lines_is_named_with_them(run, line):
     Path("t.csv").write_text('a,b\nc,"5 inch\nd,e\nf,"i"\ng,h\n')
     done = run(line)
-    assert (done.code, done.stderr) == (0, Facts("warning", "lines 2 to 4", "stray quote"))
+    assert (done.code, done.stderr) == (1, Facts("lines 2 to 4", "stray quote"))
+    assert "inch" not in run("export books").stdout
     Path("t.csv").write_text('a,5" disk\nc,"two\r\n""lines"""\r\n\ng,"h\ni"')
-    assert "stray" not in run(line).stderr
+    assert run(line).code == 0

@@ -29,7 +29,7 @@ def has_table(sim: SimulatedCluster, name: str) -> bool:
 
 @pytest.mark.parametrize(
     ("line", "fact"),
-    [("5", "neither a JSON object nor an array"), ('{"a": NaN}', "NaN is not"), ("[1, 2]", "1 value but found 2")],
+    [("5", "neither a JSON object nor an array"), ('{"a": 1, "a": 2}', "'a'"), ("[1, 2]", "1 value but found 2")],
 )
 def test_a_bad_line_of_json_is_named_and_can_be_left_out(on_sim: Program, sim, line: str, fact: str) -> None:
     Path("t.jsonl").write_text(f'{{"a": 1}}\n{line}\n{{"a": 3}}\n')
@@ -81,22 +81,6 @@ def test_dot_import_reads_rows_that_end_with_another_character(on_sim: Program, 
     assert on_sim("db", ".separator , ;", ".import t.csv t").code == 0
     assert sim.rows == ["a\nb", "c;d", "", "e"]
     assert on_sim("db", ".separator ; ;", ".import t.csv t").stderr == Facts("column separator cannot be ';'")
-
-
-@pytest.mark.parametrize("options", ["--reject bad.jsonl", "--on-error skip"])
-def test_a_rejected_record_is_not_said_to_be_imported(on_sim: Program, sim, options: str) -> None:
-    sim.sqlite.execute("CREATE TABLE p (id INTEGER PRIMARY KEY, name TEXT, n INT)")
-    Path("p.csv").write_text(f"id,name,n\n1,a,1\n2,b,2\n3,c,3\nTotal,,{10**20}\n")
-    done = on_sim("import", "db", "p.csv", "--table", "p", "-H", *options.split())
-    assert done.stderr == Facts("3 rows imported", "1 rejected", "'Total'", "stored as text if its record was imported")
-    assert not re.search("line 5 was imported|has rounded", done.stderr)
-
-
-def test_an_ignored_record_is_not_said_to_be_imported(on_sim: Program, sim) -> None:
-    sim.sqlite.executescript("CREATE TABLE p (id TEXT PRIMARY KEY, name, n); INSERT INTO p (id) VALUES ('Total')")
-    Path("p.csv").write_text("id,name,n\n1,a,1\n2,b,2\n3,c,3\nTotal,,6\n")
-    done = on_sim("import", "db", "p.csv", "--table", "p", "-H", "--on-conflict", "ignore")
-    assert done.stderr == Facts("line 5 looks different", "1 already there")
 
 
 @pytest.mark.parametrize(("hint", "rows"), [(0, [1, 2, 3]), (1, [1, 3])])

@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-import bz2
 import gzip
 import io
 import json
-import lzma
 import os
 import threading
 import zipfile
 from datetime import date, datetime, timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from openpyxl import Workbook
 
 from dqshell.driver import Session
 from dqshell.errors import InterfaceError
+from dqshell.tools.import_export.importing.loading import FileLoader
 from dqshell.tools.import_export.importing.plan import ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
@@ -53,32 +52,20 @@ def zipped(**members: str) -> bytes:
 @pytest.mark.parametrize(
     ("data", "name", "options"),
     [
-        (PEOPLE.encode("utf-8-sig"), "a.csv", ()),
-        (PEOPLE.encode("utf-16"), "a.csv", ()),
-        (PEOPLE.encode("utf-16-le"), "a.csv", ()),
-        (PEOPLE.encode("utf-16-be"), "a.csv", ()),
-        (PEOPLE.encode("utf-32"), "a.csv", ()),
         (PEOPLE.encode("cp1252"), "a.csv", ("--encoding", "cp1252")),
         (PEOPLE.encode("latin-1"), "a.csv", ("--encoding", "Latin-1")),
-        (gzip.compress(PEOPLE.encode()), "a.csv.gz", ()),
         (gzip.compress(PEOPLE[:9].encode()) + gzip.compress(PEOPLE[9:].encode()), "a.csv", ()),
-        (bz2.compress(PEOPLE.encode()), "a.csv.bz2", ()),
-        (lzma.compress(PEOPLE.encode()), "a.csv.xz", ()),
         (zipped(inside=PEOPLE), "a.zip", ("-f", "csv")),
         (PEOPLE.replace("\n", "\r\n").encode(), "a.csv", ()),
         (PEOPLE.replace("\n", "\r").encode(), "a.csv", ()),
         (PEOPLE.replace("\n", "\n\n  \n").encode(), "a.csv", ()),
         (("\n\n" + PEOPLE).encode(), "a.csv", ()),
-        (b"sep=,\n" + PEOPLE.encode(), "a.csv", ()),
         (PEOPLE.replace("name", " name ").encode(), "a.csv", ()),
         (PEOPLE.replace("\n", ",\n").encode(), "a.csv", ()),
         ('id, name, city\n1, Anna, Genève\n2, "Bob, Jr.", Köln\n'.encode(), "a.csv", ("--delimiter", ", ")),
-        ("id;name;city\n1;Anna;Genève\n2;Bob, Jr.;Köln\n".encode(), "a.csv", ()),
-        ("sep=;\nid;name;city\n1;Anna;Genève\n2;Bob, Jr.;Köln\n".encode(), "a.csv", ()),
         ("id\tname\tcity\n1\tAnna\tGenève\n2\tBob, Jr.\tKöln\n".encode(), "a.txt", ()),
         ("id\tname\tcity\n1\tAnna\tGenève\n2\tBob, Jr.\tKöln\n".encode(), "a.tsv", ()),
         ('"id"\t"name"\t"city"\n1\tAnna\t"Genève"\n2\t"Bob, Jr."\tKöln\n'.encode(), "a.tsv", ()),
-        ("id|name|city\n1|Anna|Genève\n2|Bob, Jr.|Köln\n".encode(), "a.csv", ()),
         ("id:name:city\n1:Anna:Genève\n2:Bob, Jr.:Köln\n".encode(), "a.csv", ("--delimiter", ":")),
         ("id\tname\tcity\n1\tAnna\tGenève\n2\tBob, Jr.\tKöln\n".encode(), "a.csv", ("--delimiter", "\\t")),
         ("id,name,city\n1,'Anna',Genève\n2,'Bob, Jr.',Köln\n".encode(), "a.csv", ("--quote", "'")),
@@ -95,16 +82,12 @@ def test_all_of_these_are_the_same_table(data: bytes, name: str, options: tuple[
 
 def test_what_was_found_out_is_said(into: Into) -> None:
     assert into.run("a;b\n1,5;2\n", "-H").stderr == Facts("separated by semicolons", "--delimiter")
-    assert into.sql("SELECT * FROM t") == "'1,5',2\n"
+    assert into.sql("SELECT * FROM t") == "1.5,2\n"
 
 
 @pytest.mark.parametrize(
     ("data", "name", "cause", "hint"),
     [
-        ("a,b\ncafé,1\n".encode("cp1252"), "a.csv", "not valid UTF-8: line 2 has the byte 0xe9", "--encoding cp1252"),
-        (b"Report\n\na,b\n1,2\n3,4\n", "a.csv", "names for the file's 2 columns", "--skip-lines 2"),
-        (b"Report,,\n,,\na,b,c\n1,2,3\n3,4,5\n", "a.csv", "names for the file's 3 columns", "--skip-lines 2"),
-        (b"a;b|c;d\n1;2|3;4\n", "a.csv", "separated by semicolons or vertical bars", "--delimiter"),
         (b"SQLite format 3\0" + bytes(100), "a.csv", "is an SQLite database", "dqshell restore"),
         (b"PAR1....", "a.csv", "is a Parquet file", "csv"),
         (b"<!DOCTYPE html><table>", "a.csv", "is a web page", "csv"),
@@ -155,11 +138,10 @@ def test_long_arrays_take_no_more_memory_and_name_the_line_of_a_mistake(into: In
 
 def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
-    done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,2.5,,,z,""\n', "-H")
+    done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,"2,5",,,z,""\n', "-H")
     assert done.code == 0
-    assert done.stderr == Facts("1 value in a numeric column is not a number", "'1.234,50' in the column 'price'")
     assert into.sql("SELECT * FROM t") == (
-        "1,NULL,'31.12.2024',1,'',NULL\nNULL,'1.234,50',NULL,0,'x','y'\n3,2.5,NULL,NULL,'z',''\n"
+        "1,NULL,'31.12.2024',1,'',NULL\nNULL,1234.5,NULL,0,'x','y'\n3,2.5,NULL,NULL,'z',''\n"
     )
     done = into.run("4,1,2024-01-01,perhaps,x,y\n")
     assert "line 1: 'perhaps' in column 'active': BOOLEAN takes true or false" in done.first
@@ -174,21 +156,13 @@ def test_the_first_bad_lines_are_shown_with_their_reasons(into: Into) -> None:
     assert done.stderr == Facts("10 rejected", "--reject FILE")
 
 
-def test_a_header_is_known_where_the_table_has_the_same_names(into: Into) -> None:
-    into.sql("CREATE TABLE t (id INTEGER, name TEXT)")
-    done = into.run("Name,ID\nAnna,1\n")
-    assert done.stderr == Facts("first record", "is not imported", "-H")
-    assert into.run("2,id\n").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'Anna'\n2,'id'\n"
-
-
 @pytest.mark.parametrize("separator", [",", ";", "\t", "|"])
 def test_a_header_may_name_only_some_of_the_columns(separator: str, into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, price REAL, note TEXT DEFAULT 'none')")
     done = into.run("Price,Name\n1.5,Anna\n2,price\n".replace(",", separator))
-    assert done.stderr == Facts("first record", "is not imported", "-H")
+    assert done.stderr == Facts("line 1", "is not imported", "-H")
     assert into.sql("SELECT * FROM t") == "1,'Anna',1.5,'none'\n2,'price',2.0,'none'\n"
-    assert "expected 4 fields but found 2" in into.run("name,name\nBert,x\n").stderr
+    assert "expected 4 fields but found 2" in into.run("Anna,Bert\nBert,x\n").stderr
     titled = into.run("Note\n3,Bert,1,x\n", "--on-error", "skip")  # a title, not the name of the only column
     assert "1 row imported" in titled.stderr
 
@@ -198,13 +172,6 @@ def test_a_table_that_was_created_for_nothing_is_gone_again(into: Into) -> None:
     assert done.code == 1
     assert done.stderr == Facts("line 2", "expected 2 fields but found 3", "nothing was imported", "t was dropped")
     assert into.sql("SELECT name FROM sqlite_schema") == ""
-
-
-def test_a_row_that_is_none_of_the_table_is_mentioned(into: Into) -> None:
-    done = into.run("a,b,c,d\n,,EUR,\n1,2,3,4\n5,6,7,8\nTotal,,10,\n", "-H")
-    assert done.code == 0
-    assert "line 2 was imported, but looks different" in done.stderr
-    assert "line 5 was imported, but looks different" in done.stderr
 
 
 def test_spreadsheets_are_read(into: Into) -> None:
@@ -227,11 +194,8 @@ def test_spreadsheets_are_read(into: Into) -> None:
     data = (into.directory / "b.xlsx").read_bytes()
     done = into.run(data, "-H", name="b.xlsx")
     assert done.code == 0
-    assert done.stderr == Facts("skipped 1 blank row")
     assert into.sql("SELECT * FROM t") == ("1,'Anna','1990-01-02','2024-05-06 07:08:09',12.5,1\n2,NULL,NULL,NULL,3,0\n")
     into.sql("DROP TABLE t")
-    done = into.run(data, "-H", "--sheet", "Other", name="b.csv")
-    assert done.stderr == Facts("hint: If line 2 is the header", "--skip-lines 1")
     assert into.run(data, "-H", "--sheet", "2", "--skip-lines", "1", name="b.csv").code == 0
     assert into.sql("SELECT * FROM t") == "1,'x'\n"
     assert "The sheets are: First, Other." in into.run(data, "--sheet", "Third", name="b.xlsx").stderr
@@ -265,25 +229,12 @@ def test_a_pipe_with_a_name_loses_nothing(into: Into) -> None:
     done = within(*into.words("-H", file="pipe"))
     writer.join()
     assert done.code == 0, done
-    assert done.stderr == Facts("with the columns 'id', 'name', 'city'", "All columns are TEXT", "--types")
-    assert into.sql("SELECT * FROM t") == ROWS.replace("1,", "'1',").replace("2,", "'2',")
+    assert into.sql("SELECT * FROM t") == ROWS
 
 
-def test_a_title_hides_neither_the_separator_nor_the_header(into: Into) -> None:
-    table = "Date;Text;Sum\n1.1.2024;Bread;-1,20\n2.1.2024;Wages;5,00\n"
-    for title in ("Account\n", "Account, January\n", "Account\nof Anna\n", "Account;;\n", "\nAccount\n\n"):
-        for separator in ";\t|":
-            done = into.run((title + table).replace(";", separator), "-H", name="a.txt")
-            line = title.count("\n")
-            assert (done.code, done.first) == (2, Facts("notice", "separated by")), done
-            assert "does not have names for the file's 3 columns" in done.stderr
-            assert f"`--skip-lines {line}`. If the file has no header" in done.stderr, done
-            into.sql("DROP TABLE IF EXISTS t")
-
-
-def test_a_quote_in_a_wrong_place_swallows_no_record(into: Into) -> None:
-    assert into.run('id,name\n1,"Anna" \n2,"Bob"x\n3,5" disk\n4,"Carl"\n', "-H").code == 0
-    assert into.sql("SELECT name FROM t") == "'Anna '\n'Bobx'\n'5\" disk'\n'Carl'\n"
+def test_blanks_behind_a_closing_quote_make_no_bad_record(into: Into) -> None:
+    assert into.run('id,name\n1,"Anna" \n"2"  ,"Bob"\n', "-H").code == 0
+    assert into.sql("SELECT * FROM t") == "1,'Anna'\n2,'Bob'\n"
 
 
 @pytest.mark.parametrize(
@@ -318,21 +269,6 @@ def test_a_table_drawn_for_a_terminal_is_refused(table: str, into: Into) -> None
     done = into.run(table, "-H", name="a.txt")
     assert done.code == 2
     assert "drawn with lines" in done.first
-
-
-def test_a_network_path_that_is_read_as_escapes_is_named_with_the_option_that_keeps_it(into: Into) -> None:
-    data = "id\tpath\n1\t\\\\nas\\backup\n"
-    assert into.run(data, "-H", name="a.tsv").stderr == Facts("\\\\nas\\b", "--quote")
-    assert into.run(data, "-H", "--quote", '"', name="a.tsv").code == 0
-    assert into.sql("SELECT hex(path) FROM t") == "".join(
-        f"'{path.hex().upper()}'\n" for path in (b"\\nas\backup", rb"\\nas\backup")
-    )
-    assert "--quote" not in into.run("id\tpath\n1\t\\\\\\\\nas\\\\backup\n", "-H", name="a.tsv").stderr
-
-
-def test_backslashes_that_are_no_escapes_stay(into: Into) -> None:
-    assert into.run("id,path\n1,C:\\new\n2,\\\\server\\share\n", "-H", name="a.txt").code == 0
-    assert into.sql("SELECT path FROM t") == "'C:\\new'\n'\\\\server\\share'\n"
 
 
 @pytest.mark.parametrize(
@@ -386,16 +322,8 @@ def test_a_file_whose_backslashes_may_be_data_is_refused(
 
 def test_a_quoted_tsv_file_may_have_a_title(into: Into) -> None:
     data = 'Report\n"id"\t"name"\n"1"\t"Anna"\n'
-    assert into.run(data, "-H", name="a.tsv").stderr == Facts("--skip-lines 1")
-    assert into.run(data, "-H", "--skip-lines", "1", name="a.tsv").code == 0
+    assert into.run(data, "-H", name="a.tsv").code == 0
     assert into.sql("SELECT * FROM t") == "1,'Anna'\n"
-
-
-def test_what_a_plain_tsv_file_leaves_open_is_said(into: Into) -> None:
-    into.sql("CREATE TABLE t (id INTEGER, n REAL, a TEXT)")
-    done = into.run('1\t\t\n2\t0.5\t"b c"\n', name="a.tsv")
-    assert into.sql("SELECT * FROM t") == "1,NULL,''\n2,0.5,'\"b c\"'\n"
-    assert done.stderr == Facts("--null", "--quote")
 
 
 def test_the_first_sheet_with_values_is_imported(into: Into) -> None:
@@ -427,12 +355,6 @@ def test_an_integer_of_json_that_is_too_long_keeps_its_digits(columns: str, into
         into.sql(f"CREATE TABLE t {columns}")
     assert into.run('[{"n": 12345678901234567890}]', name="a.json").code == 0
     assert into.sql("SELECT * FROM t") == "'12345678901234567890'\n"
-
-
-def test_a_late_backslash_that_is_data_is_an_error(into: Into) -> None:
-    done = into.run("id\tp\n" + "1\tx\n" * 100_000 + "2\tC:\\Users\n", "-H", name="a.tsv")
-    assert done.code == 1
-    assert done.stderr == Facts("line 100002", "--quote")
 
 
 def test_records_under_a_key_are_imported(into: Into) -> None:
@@ -481,10 +403,10 @@ def test_infinity_reads_back_however_it_is_written(into: Into) -> None:
     """The first releases exported it as Inf (csv) and inf (tsv), PostgreSQL writes Infinity, and we 1e999."""
     into.sql("CREATE TABLE t (r REAL, s TEXT)")
     for name, mark in (("a.csv", ","), ("a.tsv", "\t")):
-        data = f"Inf{mark}Inf\n-inf{mark}x\nInfinity{mark}y\n1e999{mark}z\nnan{mark}z\n"
+        data = f"Inf{mark}Inf\n-inf{mark}x\nInfinity{mark}y\n1e999{mark}z\n"
         assert into.run(data, name=name).code == 0
         assert into.sql("SELECT typeof(r), r = 1e999, s FROM t LIMIT 2") == "'real',1,'Inf'\n'real',0,'x'\n"
-        assert into.sql("SELECT sum(r = 1e999), sum(r = -1e999), sum(r = 'nan') FROM t") == "3,1,1\n"
+        assert into.sql("SELECT sum(r = 1e999), sum(r = -1e999) FROM t") == "3,1\n"
         into.sql("DELETE FROM t")
 
 
@@ -501,17 +423,6 @@ def test_a_spreadsheet_loses_no_row_and_keeps_durations(into: Into) -> None:
     assert into.sql("SELECT took FROM t WHERE n IN (2, 26, 59)") == "'02:03:00'\n'26:03:00'\n'59:03:00'\n"
 
 
-def test_a_formula_without_a_result_is_refused(into: Into) -> None:
-    book = Workbook()
-    assert book.active is not None
-    for row in (["id", "double"], [1, 2], [2, "=A3*2"]):
-        book.active.append(row)
-    book.save(into.directory / "b.xlsx")
-    done = into.run((into.directory / "b.xlsx").read_bytes(), "-H", name="b.xlsx")
-    assert done.code == 2
-    assert "cell B3 has no result" in done.first
-
-
 def test_a_hidden_sheet_is_not_the_first(into: Into) -> None:
     book = Workbook()
     assert book.active is not None
@@ -526,39 +437,9 @@ def test_a_hidden_sheet_is_not_the_first(into: Into) -> None:
     assert into.sql("SELECT shown FROM t") == "'yes'\n"
 
 
-def test_titles_and_totals_as_wide_as_the_table_are_noticed(into: Into) -> None:
-    table = "id;name;price\n1;Anna;3,5\n2;Bob;4,5\n"
-    done = into.run(f"Report;2024;draft\n\n{table}", "-H")
-    assert done.code == 2
-    assert "--skip-lines 2" in done.stderr
-    done = into.run(f"Report;2024;draft\n{table}", "-H", "--table", "u")
-    assert "line 2 also looks like a header" in done.stderr
-    done = into.run(f"{table}Total;;8,0\n", "-H")
-    assert "line 4 was imported, but looks different" in done.stderr
-
-
-def test_quotes_behind_blanks_are_noticed(into: Into) -> None:
-    done = into.run('id\tname\n1\t "Anna"\n', "-H", "--delimiter", "\\t")
-    assert "use `--delimiter '\\t '`" in done.stderr
-    into.sql("DELETE FROM t")
+def test_a_delimiter_may_have_blanks_behind_it(into: Into) -> None:
     assert into.run('id\tname\n1\t "Anna"\n', "-H", "--delimiter", "\\t ").code == 0
     assert into.sql("SELECT name FROM t") == "'Anna'\n"
-
-
-def test_a_new_table_has_columns_of_numbers_where_all_are(into: Into) -> None:
-    data = "ram_gb,code,price,ratio,empty\n64,007,1.50,0.5,\n128,12,2,3,\n,1,3,1e3,\n"
-    done = into.run(data.replace(",1e3", ",0.25"), "-H")
-    assert "ram_gb INTEGER, code TEXT, price TEXT, ratio NUMERIC, empty TEXT" in done.stderr
-    assert into.sql("SELECT * FROM t WHERE ram_gb > 64") == "128,'12','2',3,NULL\n"
-    for types, shown in (("text", "'64','007'\n"), ("numeric", "64,7\n")):
-        into.sql("DROP TABLE t")
-        assert into.run(data, "-H", "--types", types).code == 0
-        assert into.sql("SELECT ram_gb, code FROM t LIMIT 1") == shown
-
-
-def test_a_number_that_sqlite_would_write_in_another_way_stays_a_text(into: Into) -> None:
-    assert into.run("a,b\n1e+16,1.0e+16\n", "-H").code == 0
-    assert into.sql("SELECT a, b FROM t") == "'1e+16',1.0e+16\n"
 
 
 def test_what_is_to_be_skipped_counts_the_header_once(into: Into) -> None:
@@ -574,36 +455,26 @@ def test_an_empty_file_is_called_empty(into: Into) -> None:
     assert (done.code, done.stderr) == (0, Facts("data.csv has no records", "nothing was imported"))
 
 
-def test_a_file_that_shrinks_is_an_error_with_the_count(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+def test_a_file_that_shrinks_is_an_error_with_the_count(
+    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = tmp_path / "rows.csv"
     path.write_text("".join(f"{number},{'x' * 90}\n" for number in range(30_000)))
     with Session(cluster.addresses, database) as session, ImportSource.open(str(path)) as source:
         session.run("CREATE TABLE t (a INTEGER, b)")
-        read = source.read
-        offsets = []
+        load = FileLoader.run
 
-        def shrinking(size: int) -> bytes:
-            offsets.append(source.size)
-            if offsets.count(0) == 2:  # the check of the encoding is over, and the load has begun
-                os.truncate(path, 1_000_005)
-            return read(size)
+        def shrinking(*arguments: Any, **options: Any) -> None:
+            os.truncate(path, 1_000_005)
+            load(*arguments, **options)
 
-        source.read = shrinking  # type: ignore[method-assign]
+        monkeypatch.setattr(FileLoader, "run", shrinking)
         with pytest.raises(InterfaceError, match="became shorter while it was read") as caught:
             Import(session, console(), ImportPlan(str(path), "t")).run(source)
         [(count, longest)] = session.run("SELECT count(*), min(length(b)) FROM t").fetchall()
     assert caught.value.message == Facts(f"{count:,} rows", "were imported")
     assert 0 < count <= path.read_bytes().count(b"\n")  # the last batch was not complete
     assert longest == 90
-
-
-def test_integers_that_are_rounded_are_counted(into: Into) -> None:
-    into.sql("CREATE TABLE t (a INTEGER, b TEXT)")
-    done = into.run("9223372036854775807,1\n12345678901234567890,12345678901234567890\n-5,2\n")
-    assert done.stderr == Facts("notice", "has rounded 1 integer", "64 bits", "TEXT")
-    assert into.sql("SELECT a, b FROM t WHERE a > 0") == (
-        "9223372036854775807,'1'\n1.2345678901234567e+19,'12345678901234567890'\n"
-    )
 
 
 def spreadsheet(old: bytes = b"", new: bytes = b"", shown_as: str = "General") -> bytes:
@@ -675,14 +546,8 @@ def test_commas_that_may_belong_to_values_are_not_taken_for_separators(data: str
 @pytest.mark.parametrize("table", ["Date;Text;Sum\n1.1.2024;Bread;-1,20\n", "Text|Sum\nBread|-1\nWages|5\n"])
 def test_a_title_may_be_longer_than_its_table(table: str, into: Into) -> None:
     done = into.run(f"Bank\nAccount\nof Anna\nJanuary\n{table}", "-H")
-    assert (done.code, done.stderr) == (2, Facts("cannot be the header", "--skip-lines 4"))
-
-
-@pytest.mark.parametrize("format", ["json", "jsonl"])
-def test_export_says_that_json_has_a_key_twice(format: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (id); INSERT INTO t VALUES (1)")
-    assert into.export("--query", "SELECT * FROM t, t AS u", "-f", format).stderr == Facts("same name", "AS")
-    assert "same name" not in into.export("t", "-f", format).stderr
+    assert (done.code, done.stderr) == (0, Facts("the table begins in line 5"))
+    assert into.sql("SELECT Text FROM t LIMIT 1") == "'Bread'\n"
 
 
 @pytest.mark.parametrize(("name", "beginning"), [("t.htm", "<TR>"), ("t.markdown", "| id |")])

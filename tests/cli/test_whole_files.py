@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import sqlite3
 import subprocess
@@ -15,7 +14,6 @@ import pytest
 from dqshell.driver import Session
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.sqlite_file import SqliteFile
-from dqshell.tools.import_export.importing.first_record import header_warning
 from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 
@@ -31,81 +29,6 @@ def skip_without_attributes(tmp_path) -> None:
         os.setxattr(tmp_path, "user.test", b"1")
     except (AttributeError, OSError):
         pytest.skip("this file system has no extended attributes")
-
-
-def records(text: str) -> list:
-    return list(enumerate([line.split(",") for line in text.split("/ ")], 1))
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "1,Solaris/ 2,Eden",
-        "1,Solaris",
-        "Solaris,Lem/ Eden,Lem",
-        "Solaris,1961/ Eden,1959",
-        "NULL,1.5/ 3,2.5",
-        "2024-01-31,rain/ 2024-02-01,sun",
-        "Ann,ann@example.invalid/ Bob,bob@example.invalid",
-        "Ada,2000/ Bob,1500",
-    ],
-)
-def test_a_first_record_that_looks_like_a_row_is_noticed(text: str) -> None:
-    assert "looks like a row" in header_warning(records(text))
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "id,title/ 1,Solaris",
-        "id,title",
-        "Nummer,Buch/ 1,Solaris",
-        "Name,City/ Ada,London",
-        "First Name,Surname/ Ada,King",
-        "buch,autorin/ Solaris,Lem",
-        "a,b/ x,y",
-        "kraj,2019,2020/ PL,1.5,2.5",
-        ",wert/ 0,1.5",
-        "wann,was/ 2024-01-31,regen",
-        "first_one,second_one/ left,right",
-        "Q9,Q10/ yes,no",
-        "haus_nr,Notiz/ Ost,Alt",
-        "Prénom,Ville/ Jean,Paris",
-        "Имя,Город/ Иван,Москва",
-        "名前,都市/ 太郎,東京",
-        "Straße,PLZ/ Weg 2,D-1234",
-        "FIRSTNAME,SURNAME/ Ada,King",
-        "Province,1/22/20,1/23/20/ Hubei,4,5",
-        "kraj,2020-01,2020-02/ PL,1.5,2.5",
-    ],
-)
-def test_names_are_recognized(text: str) -> None:
-    assert header_warning(records(text)) == ""
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "namespace,pod,node/ default,web,worker/ monitoring,graphs,master",
-        "Bundesland;Hauptstadt/ Hessen;Wiesbaden/ Sachsen;Dresden",
-        "Name,Request Count,50%,95%/ login,100,4,9/ search,50,9,14",
-        ",0,1/ 0,0.5,0.7/ 1,0.4,0.6",
-    ],
-)
-def test_any_header_is_imported_without_an_option(text, run, database, tmp_path) -> None:
-    (tmp_path / "t.csv").write_text(text.replace("/ ", "\n"))
-    assert run("import", database, "t.csv", "--table", "t").code == 0
-    assert run(database, "SELECT count(*) FROM t").stdout == "2\n"
-
-
-def test_a_row_that_names_the_columns_gives_a_warning_whose_advice_works(run, database) -> None:
-    load = partial(run, "-q", "import", database, "-", "--table", "t", stdin="1,Solaris\n2,Eden\n")
-    done = load()
-    assert (done.code, done.stderr) == (0, Facts("warning", "line 1", "Solaris", "--columns", "-H")), done
-    run(database, "DROP TABLE t")
-    assert load("--columns", "id,title").stderr == ""
-    assert run(database, "SELECT count(*) FROM t; DROP TABLE t").stdout == "2\n"
-    assert load("-H").stderr == ""
 
 
 @pytest.mark.parametrize("ending", ["csv", "tsv", "xlsx", "csv.gz"])
@@ -140,42 +63,23 @@ def test_an_exported_row_that_looks_like_names_stays_a_row(run, database, tmp_pa
     assert run(database, "SELECT count(name) FROM new").stdout == "2\n"
 
 
-def test_an_export_is_private_on_request(run, database) -> None:
+def test_a_replaced_export_is_private_on_request(run, database) -> None:
     run(database, "CREATE TABLE t (a)")
-    before = os.umask(0o022)
-    try:
-        modes = []
-        for more in [], ["--private"], []:
-            assert run("export", database, "t", "-o", "t.csv", *more).code == 0
-            modes.append(os.stat("t.csv").st_mode & 0o777)
-    finally:
-        os.umask(before)
+    open("t.csv", "w").close()
+    os.chmod("t.csv", 0o644)
+    modes = []
+    for more in [], ["--private"], []:
+        assert run("export", database, "t", "-o", "t.csv", *more).code == 0
+        modes.append(os.stat("t.csv").st_mode & 0o777)
     assert modes == [0o644, 0o600, 0o600]
 
 
-@pytest.mark.parametrize("how", ["lines", "pipe", "array"])
-def test_a_key_that_comes_late_gets_a_column(how, run, database, tmp_path) -> None:
-    objects = [{"id": number} for number in range(12_000)]
-    objects[1500]["Remark"] = objects[1501]["remark"] = "rare"
-    objects[7000]["b"] = objects[-1]["c"] = 1
-    text = json.dumps(objects) if how == "array" else "".join(f"{json.dumps(one)}\n" for one in objects)
-    (tmp_path / "t.json").write_text(text)
-    source = ["-", "-f", "jsonl"] if how == "pipe" else ["t.json"]
-    done = run("import", database, *source, "--table", "t", "--batch", "5000", stdin=text)
-    assert (done.code, done.stderr) == (0, Facts("Remark was added", "12,000 rows")), done
-    found = run(database, "SELECT count(*), sum(id = rowid - 1), count(remark), sum(b * id), sum(c * id) FROM t")
-    assert found.stdout == "12000|12000|2|7000|11999\n"
-
-
-def test_the_users_own_table_gets_no_column_but_the_advice_works(run, database, tmp_path) -> None:
+def test_the_users_own_table_gets_no_column_for_a_key(run, database, tmp_path) -> None:
     run(database, "CREATE TABLE t (id)")
     (tmp_path / "t.jsonl").write_text('{"id": 1}\n{"id": 2, "a c": 3}\n')
     done = run("import", database, "t.jsonl", "--table", "t")
-    assert (done.code, done.stderr) == (1, Facts("line 2", "--skip 1")), done
-    [sql] = [line for line in done.stderr.splitlines() if line.startswith("  ALTER TABLE")]
-    assert run(database, sql).code == 0
-    assert run("import", database, "t.jsonl", "--table", "t", "--skip", "1").code == 0
-    assert run(database, "SELECT * FROM t").stdout == "1|\n2|3\n"
+    assert (done.code, done.stderr) == (1, Facts("line 2", "'a c'", "--skip 1")), done
+    assert run(database, "SELECT * FROM t").stdout == "1\n"
 
 
 def test_blank_columns_left_of_a_table_in_a_sheet_are_not_part_of_it(run, database) -> None:
@@ -183,7 +87,7 @@ def test_blank_columns_left_of_a_table_in_a_sheet_are_not_part_of_it(run, databa
     for row in [None, None, "id", "title"], [None, None, 1, "Solaris"], [None, None, None, "Eden"]:
         book.active.append(row)
     book.save("t.xlsx")
-    assert run("import", database, "t.xlsx", "--table", "t").stderr == Facts("column C")
+    assert run("import", database, "t.xlsx", "--table", "t").stderr == Facts("column 3")
     assert run("import", database, "t.xlsx", "--table", "t").code == 0
     assert run("-H", database, "SELECT * FROM t").stdout == "id|title\n" + "1|Solaris\n|Eden\n" * 2
     book.active["B40"] = "late"
@@ -197,8 +101,8 @@ def test_the_same_holds_for_a_sheet_that_was_saved_as_csv(run, database, tmp_pat
     assert run("import", database, "t.csv", "--table", "t").code == 0
     assert run("import", database, "t.csv", "--table", "t", "-H").code == 0
     assert run("-H", database, "SELECT id + 1 AS n, * FROM t").stdout == "n|id|title\n" + "2|1|Solaris\n||Eden\n" * 2
-    done = run("import", database, "-", "--table", "u", stdin=",id,title\n" + ",1,a\n" * 300 + "late,2,b\n")
-    assert (done.code, done.stderr) == (1, Facts("line 302", "no name in the header"))
+    done = run("import", database, "-", "--table", "u", stdin=",id,title\n" + ",1,a\n" * 1300 + "late,2,b\n")
+    assert (done.code, done.stderr) == (1, Facts("line 1302", "no name in the header"))
 
 
 @pytest.mark.parametrize("schema", ["CREATE TABLE book (w REFERENCES writer)", "CREATE TABLE book (w)"])

@@ -10,9 +10,11 @@ import pytest
 
 from dqshell.errors import Error, InterfaceError
 from dqshell.tools.import_export.importing.delimited import CSV, DelimitedRecords
+from dqshell.tools.import_export.importing.form import FileForm
 from dqshell.tools.import_export.importing.loading import ReadAhead
 from dqshell.tools.import_export.importing.rows import Chunk, RowMaker
 from dqshell.tools.import_export.importing.source import ImportSource
+from dqshell.tools.import_export.importing.table import Column
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -32,7 +34,7 @@ def opened(tmp_path: Path) -> Iterator[Callable[[str], ImportSource]]:
 
 def ahead(source: ImportSource, some: int = 100, batch: int = 10_000) -> ReadAhead:
     records = DelimitedRecords(source, CSV)
-    return ReadAhead(RowMaker(records, [("a", "")], "csv", None).take, some, batch, source)
+    return ReadAhead(RowMaker(records, [Column("a", "")], FileForm("csv")).take, some, batch, source)
 
 
 def rows(chunks: ReadAhead) -> list[object]:

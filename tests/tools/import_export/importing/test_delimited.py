@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 from unittest.mock import Mock
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
-from dqshell.errors import InterfaceError
+from dqshell.errors import DataError, InterfaceError
 from dqshell.tools.import_export.importing import records as reader
 from dqshell.tools.import_export.importing.delimited import ASCII, CSV, DelimitedRecords, Separators
 from dqshell.tools.import_export.importing.table import column_names, create_table
@@ -93,14 +93,22 @@ PIECES = ["a", '"', ",", "\n", "\r", "\r\n", "b c", '""', '","', '"\n"', "\u00e9
 
 @given(st.lists(st.sampled_from(PIECES), max_size=30).map("".join), st.integers(1, 40))
 @settings(max_examples=6 * settings().max_examples)
-def test_whatever_is_malformed_is_read_as_by_python(text: str, at_once: int) -> None:
-    expected = [fields for fields in csv.reader(TextIOWrapper(BytesIO(text.encode()), "utf-8", newline="")) if fields]
+def test_a_text_is_read_as_by_python_or_has_a_bad_record(text: str, at_once: int) -> None:
+    assume('" ' not in text)  # we drop blanks behind a closing quote, where Python fails
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(reader, "_READ_BYTES", at_once)
         records = DelimitedRecords(BytesIO(text.encode()), CSV)
         records.keeps_empty = True
-        found = [fields for _, fields in records if fields != [""]]
-    assert [list(fields) for fields in found] == [fields for fields in expected if fields != [""]]
+        found = list(records)
+    try:
+        expected = list(csv.reader(TextIOWrapper(BytesIO(text.encode()), "utf-8", newline=""), strict=True))
+    except csv.Error:
+        with pytest.raises(DataError):
+            list(map(records.fields, found))
+    else:
+        assert [one for one in map(records.fields, found) if one != [""]] == [
+            one for one in expected if one not in ([], [""])
+        ]
 
 
 def quoted(field: str | None) -> str:

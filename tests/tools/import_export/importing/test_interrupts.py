@@ -16,10 +16,10 @@ from dqshell.errors import Error
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import ExitCode
 from dqshell.system import interrupts
-from dqshell.tools.import_export.importing.dialect import FileForm
+from dqshell.tools.import_export.importing.form import FileForm
 from dqshell.tools.import_export.importing.plan import ImportPlan
-from dqshell.tools.import_export.importing.reading import open_records
 from dqshell.tools.import_export.importing.run import Import
+from dqshell.tools.import_export.importing.sheet import SheetRecords
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.interrupt import Interrupt
@@ -156,4 +156,4 @@ def test_an_interrupt_ends_the_loading_of_a_spreadsheet(tmp_path: Path) -> None:
     book.save(tmp_path / "b.xlsx")
     interrupts.note()
     with ImportSource.open(str(tmp_path / "b.xlsx")) as source, pytest.raises(Cancelled):
-        open_records(source, FileForm("xlsx"), 1, False, Listener())
+        SheetRecords(source, FileForm("xlsx"), 1, Listener())

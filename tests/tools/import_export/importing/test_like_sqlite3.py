@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 FILES = {
     "people.csv": b'id,name,note\r\n1,Ada,"a ""quoted"" one"\r\n2,"two\r\nlines",\r\n3,,\r\n',
-    "awkward.csv": b'1,2,3,4\n\n1\n1,2,3,\na"b,"c",3\n5,6,7,"open\n',
+    "awkward.csv": b'1,2,3\n\n1\n1,2,3,\na"b,"c",3\n',
     "twice.csv": b"1,a\n2,b\n1,c\n3,d\n2,e\n",
     "tabs.tsv": b'1\tx y\t"q"\n2\t\t\\N\n',
     "list.txt": b"1|x|y\n2|z\n",
@@ -57,7 +57,7 @@ SCRIPTS = [
     "CREATE TABLE t (a, b);\nCREATE VIEW v AS SELECT a, b FROM t;\nCREATE TRIGGER i INSTEAD OF INSERT ON v BEGIN "
     "INSERT INTO t VALUES (new.a, new.b); END;\n.import --csv twice.csv v\nSELECT * FROM t;\n",
     "CREATE TABLE t (a, b);\nBEGIN;\n.import --csv twice.csv t\nROLLBACK;\nSELECT count(*) FROM t;\n",
-    ".separator ; \\n\n.import people.csv t\n.schema\n",
+    ".separator ; \\n\n.import list.txt t\n.schema\n",
     "CREATE TABLE t (a, b DEFAULT 7, c AS (a || b));\n.import --csv twice.csv t\nSELECT * FROM t;\n",
 ]
 
@@ -95,6 +95,13 @@ def test_rows_that_are_left_out_are_counted_and_fail_the_command(shell: Shell, h
         "error: line 2: 2 rows of twice.csv could not be inserted, as the warnings above explain. "
         "The import inserted 3 rows\n"
     )
+
+
+def test_a_record_that_would_lose_something_is_left_out(shell: Shell, here: Path) -> None:
+    (here / "lossy.csv").write_text('1,a\n2,b,extra\n3,"c"d\n4,e\n5,"open\n')
+    shell.run("CREATE TABLE t (a, b);\n.import --csv lossy.csv t\n")
+    assert shell.errors == Facts("lossy.csv:2", "lossy.csv:3", "lossy.csv:5", "error", "3 rows")
+    assert shell.run("SELECT * FROM t;\n") == "1|a\n4|e\n"
 
 
 @pytest.mark.parametrize(
@@ -189,4 +196,4 @@ def test_the_prompt_detects_what_a_file_is(shell: Shell, here: Path) -> None:
         *("m2", "m2", "machines")
     ]
     shell.run(".import machines.csv script\n")  # as in sqlite3: the separator of the mode
-    assert shell.run("SELECT * FROM script;\n") == 'm1;64\nm2;"128"\n'
+    assert shell.errors == Facts("error", "a single column", ".import -H")

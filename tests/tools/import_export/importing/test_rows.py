@@ -10,14 +10,15 @@ from hypothesis import strategies as st
 
 from dqshell.render.values import real_text
 from dqshell.tools.import_export.importing.delimited import CSV, DelimitedRecords
+from dqshell.tools.import_export.importing.form import FileForm
 from dqshell.tools.import_export.importing.rows import RowMaker
-from dqshell.tools.import_export.importing.table import column_types
+from dqshell.tools.import_export.importing.table import Column
 from dqshell.wire.values import decode_params
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-COLUMNS = [("i", "INTEGER"), ("r", "REAL"), ("t", "TEXT")]
+COLUMNS = [Column("i", "INTEGER"), Column("r", "REAL"), Column("t", "TEXT")]
 INTEGERS = st.integers(-(1 << 63), (1 << 63) - 1)
 REALS = st.floats(allow_nan=False, allow_infinity=False)
 TEXTS = st.text(st.sampled_from('a", \n;\x1f\x7fé'), max_size=8) | st.just("\x7f" * 7)
@@ -48,7 +49,7 @@ def cell(value: object, quotes: bool) -> str:
 )
 @settings(max_examples=6 * settings().max_examples)
 def test_values_are_sent_exactly_as_they_are(rows: list[tuple[Any, ...]], most: int, quotes: bool) -> None:
-    source = RowMaker(records(rows, quotes), COLUMNS, "csv", None)
+    source = RowMaker(records(rows, quotes), COLUMNS, FileForm("csv"))
     found: list[tuple[Any, ...]] = []
     while chunk := source.take(most, may_wait=True):
         assert chunk.pack is not None
@@ -57,44 +58,3 @@ def test_values_are_sent_exactly_as_they_are(rows: list[tuple[Any, ...]], most: 
         assert list(values) == list(chunk.pack.values)
         found += zip(*[iter(values)] * 3, strict=True)
     assert [(None if i is None else int(i), r, t) for i, r, t in found] == rows
-
-
-@given(
-    st.lists(st.tuples(INTEGERS | st.none(), REALS, TEXTS, INTEGERS | st.sampled_from([0.5, 2.25])), max_size=12),
-)
-def test_numbers_are_known_in_a_whole_file(rows: list[tuple[Any, ...]]) -> None:
-    types = column_types(records(rows, quotes=False), 4, None, lambda _: None).types
-    assert types[0] == ("INTEGER" if any(row[0] is not None for row in rows) else "TEXT")
-    assert types[1] == ("REAL" if rows and all(repr(row[1]) != "-0.0" for row in rows) else "TEXT")
-    kinds = {type(row[3]) for row in rows}
-    assert types[3] == {0: "TEXT", 1: "INTEGER" if int in kinds else "REAL", 2: "NUMERIC"}[len(kinds)]
-
-
-def test_what_would_not_read_back_is_text() -> None:
-    for text in (
-        "007",
-        "1.50",
-        "+1",
-        "1_000",
-        "1e5",
-        " 1",
-        "1,5",
-        "٣",
-        "0x10",
-        "9223372036854775808",
-        "-0",
-        "nan",
-        "9" * 5000,
-    ):
-        for others in ([], ["1"], ["0.5"]):
-            column = [[value] for value in [*others, text]]
-            assert column_types(records(column, quotes=False), 1, None, lambda _: None).types == ["TEXT"], column
-    assert column_types(records([["1"], ["1.0"]], quotes=False), 1, None, lambda _: None).types == ["TEXT"]
-
-
-def test_a_text_among_numbers_changes_no_other_column() -> None:
-    file = BytesIO(b"1.5,1\n2.5,none\n")
-    chunk = RowMaker(DelimitedRecords(file, CSV), [("r", "REAL"), ("i", "INTEGER")], "csv", None).take(2, may_wait=True)
-    assert chunk is not None
-    assert chunk.pack is not None
-    assert list(chunk.pack.values) == [1.5, "1", 2.5, "none"]

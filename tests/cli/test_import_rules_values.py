@@ -1,0 +1,258 @@
+"""Rules 7 to 16 of docs/reference/import.md: the types of new columns, and what the fields become."""
+
+import csv
+import io
+import json
+import zipfile
+from decimal import Decimal
+
+import pytest
+from openpyxl import Workbook
+
+from tests.cli.import_tables import (
+    AWKWARD,
+    as_copy,
+    as_csv,
+    as_lines,
+    as_xlsx,
+    chance,
+    named_options,
+    save,
+    table,
+)
+
+__all__ = ["chance", "table"]
+
+CODES = ["007", "+4930123", "12E3", "12345678901234567890", "0.12345678901234567891", "9" * 5000]
+NO_NUMBERS = ["n/a", "12 kg", "1_000", "0x10", "٣", "1.2.3", "nan", "-"]
+NUMERIC_TYPES = ["INT", "BIGINT", "REAL", "FLOAT", "DOUBLE PRECISION", "DECIMAL(9,2)", "NUMERIC"]
+
+file_or_pipe = pytest.mark.parametrize("file", ["t.csv", "-"])
+
+
+def amounts(chance, count=12):
+    """Prices with two digits behind the point. One ends with a zero, and one has thousands."""
+    cents = [12050, 123456789, *(chance.randrange(-(10**size), 10**size) or 1 for size in range(1, count - 1))]
+    return [Decimal(amount).scaleb(-2) for amount in chance.sample(cents, count)]
+
+
+def with_comma(text):
+    return text.translate(str.maketrans(",.", ".,"))
+
+
+def columns(*values):
+    """The rows for these columns, below a header."""
+    return [[f"c{place}" for place in range(len(values))], *zip(*values, strict=True)]
+
+
+@file_or_pipe
+def test_7_a_column_of_numbers_is_numeric(table, chance, file):
+    integers = [0, -(1 << 63), (1 << 63) - 1, *(chance.randrange(-(10**size), 10**size) for size in range(9))]
+    floats = [chance.uniform(-1, 1) * 10.0 ** chance.randint(-30, 30) for _ in integers]
+    mixed = [7, 0.5, *chance.choices([3, -12, 2.25, 0.125, None], k=10)]
+    prices = amounts(chance)
+    t = table().load(as_csv(columns(integers, floats, mixed, prices), chance.choice(",;\t")), file=file)
+    assert list(t.columns.values()) == ["INTEGER", "REAL", "NUMERIC", "REAL"]
+    assert t == zip(integers, floats, mixed, map(float, prices), strict=True)
+
+
+@file_or_pipe
+@pytest.mark.parametrize("count", [5, 2500])
+def test_7_one_code_or_word_makes_a_column_text(table, chance, file, count):
+    values = []
+    for obstacle in [*CODES, *NO_NUMBERS, "9223372036854775808", " 1"][:: 1 if count == 5 else 4]:
+        numbers = chance.choice([["17", "120", "9223372036854775807"], ["1.5", "2.25"]])
+        values.append(chance.choices(numbers, k=count))
+        values[-1].insert(count - chance.randrange(5), obstacle)
+    header, *rows = columns(*values)
+    assert table().load(as_csv([header, *rows]), file=file) == rows
+
+
+@pytest.mark.parametrize("definition", ["", "(c0 TEXT, c1 REAL)"])
+@file_or_pipe
+def test_8_a_column_has_either_notation(table, chance, definition, file):
+    for pattern in "{:.2f}", "{:,.2f}":
+        for notation in str, with_comma:
+            prices = amounts(chance)
+            rows = columns(["tea"] * len(prices), [notation(pattern.format(price)) for price in prices])
+            t = table(definition).load(as_csv(rows, chance.choice(",;\t")), "-H", file=file)
+            assert t == [["tea", float(price)] for price in prices]
+
+
+@pytest.mark.parametrize("definition", ["", "(c0 TEXT, c1 NUMERIC)"])
+def test_8_a_column_that_fits_both_notations_is_refused(table, chance, definition):
+    numbers = [1234, *(chance.randrange(100, 99_999) * 10 + 1 for _ in range(9))]
+    text = as_csv(columns(["tea"] * 10, [f"{number:,}" for number in numbers]), chance.choice(",;\t"))
+    point, comma = table(definition).refusal(text, "-H", file=chance.choice(["t.csv", "-"]))
+    assert table(definition).load(text, "-H", *point) == [["tea", number] for number in numbers]
+    assert table(definition).load(text, "-H", *comma) == [["tea", number / 1000] for number in numbers]
+
+
+@file_or_pipe
+def test_8_fractions_that_may_be_versions_are_refused(table, chance, file):
+    versions = chance.sample(["1.9", "1.10", "2.1", "3.25"], 4)
+    text = as_csv(columns(["007"] * 4, versions))
+    numeric, as_text = table().refusal(text, file=file)
+    assert table().load(text, *numeric, file=file) == [["007", float(version)] for version in versions]
+    assert table().load(text, *as_text, file=file) == [["007", version] for version in versions]
+
+
+@pytest.mark.parametrize("format", ["json", "jsonl", "xlsx"])
+def test_9_values_that_have_a_type_keep_it(table, chance, format):
+    values = [1, -7, 2.5, 1e-9, "7", "2.50", "007", "1,5", "word", None]
+    header, *rows = columns(["a"] * 10, chance.sample(values, 10), chance.sample(values, 10))
+    t = table().load(save([header, *rows], format), "-H")
+    assert (t, t.columns) == (rows, dict.fromkeys(header, ""))
+
+
+@pytest.mark.parametrize("file", ["t.json", "-"])
+def test_9_every_key_gets_a_column(table, chance, file):
+    records = [{"id": number} for number in range(1500)]
+    records[chance.randrange(999)]["early"] = records[chance.randrange(1001, 1500)]["late"] = "x"
+    t = table().load("\n".join(map(json.dumps, records)), file=file)
+    assert t == [[record.get(key) for key in ("id", "early", "late")] for record in records]
+
+
+def test_types_decides_for_all_columns_or_for_single_ones(table):
+    text = 'price;zip;n\n1,234;01067;007\n"2.000,5";80331;1.50\n'
+    assert table().load(text, "--types", "text") == [["1,234", "01067", "007"], ["2.000,5", "80331", "1.50"]]
+    t = table().load(text, "--types", "decimal-point,price=decimal-comma", "--types", "ZIP=text")
+    assert t == [[1.234, "01067", 7], [2000.5, "80331", 1.5]]
+    for wrong in "nope=text", "n=money", "n", "n=money,zip=text":
+        table().refusal(text, "--types", wrong)
+
+
+@pytest.mark.parametrize("kind", ["TEXT", "VARCHAR(9)", "CLOB"])
+def test_10_a_text_column_keeps_each_field_but_for_the_mark_of_a_formula(table, chance, kind):
+    fields = [*AWKWARD, *CODES, "120.50", "1.234,50", "1e3", "true", "NULL", "=1+1", "'Heroes'", "'-3", "'"]
+    rows = [[field, field] for field in chance.sample(fields, len(fields))]
+    text, definition = as_csv([*rows, ["'=1+1", "''@home"]]), f"(a {kind}, b {kind})"
+    assert table(definition).load(text) == [*rows, ["=1+1", "'@home"]]
+    assert table(definition).load(text, file="-") == [*rows, ["'=1+1", "''@home"]]
+    assert table().load(f"a,b\r\n{text}", file="-") == [*rows, ["'=1+1", "''@home"]]
+
+
+@pytest.mark.parametrize("format", ["csv", "tsv", "jsonl", "xlsx"])
+def test_11_a_text_or_a_rounded_integer_is_bad_where_the_type_names_a_number(table, chance, format):
+    for kind in chance.sample(NUMERIC_TYPES, 3):
+        is_real = kind[0] in "RF" or kind.startswith("DOUBLE")
+        bad = [*NO_NUMBERS, "12345678901234567891", *["9007199254740993"] * is_real]
+        fields = chance.sample([*bad, "7", "-12", "007", "2.5", "1e3"], len(bad) + 5)
+        t = table(f"(c0 TEXT, c1 {kind})")
+        data = save(columns(["a"] * len(fields), fields), format).read_bytes()
+        lines = t.rejected(data, "-H", file=f"t.{format}")
+        assert [fields[line - 1 - (format != "jsonl")] for line in lines] == [one for one in fields if one in bad]
+        assert t.sql("SELECT c1 FROM {t}") == [(float(one),) for one in fields if one not in bad]
+
+
+def test_11_other_types_and_a_column_that_has_the_text_take_it(table):
+    rows = [["550e8400-e29b", '{"a": 1}', "31.12.2024", "n/a"]]
+    assert table("(a UUID, b JSON, c DATE, d INT)", rows).load(as_csv(rows)) == rows * 2
+
+
+@pytest.mark.parametrize(("field", "value"), [("n/a", "n/a"), ("1.234,50", 1234.5), ("1,234.50", 1234.5)])
+def test_11_the_option_in_the_hint_lets_the_record_in(table, field, value):
+    """Of a pipe for an existing table, only the beginning decides the notation."""
+    rows = [["x" * 1000, 7]] * 300
+    text, t = as_csv([*rows, ["last", field]], ";"), table("(name TEXT, [unit price] NUMERIC)")
+    done = t.run(text, file="-")
+    assert (done.code, t) == (1, rows)
+    resume, _, types = named_options(done)
+    assert t.load(text, *resume, *types, file="-") == [*rows, ["last", value]]
+
+
+@pytest.mark.parametrize("format", ["csv", "tsv", "json", "xlsx"])
+def test_11_an_export_with_texts_among_numbers_goes_back_in(table, chance, format):
+    rows = [[1, value] for value in chance.sample([*NO_NUMBERS, "1,5", "1,234", "Inf", 7, 2.5, None], 14)]
+    t = table("(a INT, b NUMERIC)", rows)
+    file = t.export(f"t.{format}", "-H")
+    t.sql("DELETE FROM {t}")
+    assert t.load(file, "-H") == rows
+
+
+@pytest.mark.parametrize("definition", ["(c0, c1)", "(c0 ANY, c1 ANY) STRICT"])
+@file_or_pipe
+def test_12_a_column_without_a_type_gets_numbers_if_it_holds_some(table, chance, definition, file):
+    values = {"8": 8, "-3": -3, "2.50": 2.5, "1E-2": 0.01, "9007199254740993": (1 << 53) + 1}
+    fields = chance.sample([*values, *CODES, *NO_NUMBERS], 19)
+    t = table(definition, [[1, "one"]]).load(as_csv(columns(fields, fields)), file=file)
+    assert t == [[1, "one"], *([values.get(field, field), field] for field in fields)]
+
+
+def test_13_an_empty_field_is_null_or_an_empty_text(table, chance):
+    definition = "(id INT, a TEXT, b TEXT NOT NULL, n REAL)"
+    rows = [
+        [id, chance.choice([None, "", "x"]), chance.choice(["", "y"]), chance.choice([None, 1.5])] for id in range(20)
+    ]
+    rows.append([20, None, "", None])
+    fields = [[id, {None: "", "": '""'}.get(a, a), b, n or chance.choice(["", '""'])] for id, a, b, n in rows]
+    assert table(definition).load(as_lines(fields, chance.choice(",;"))) == rows
+    fields = [[id, a, b, n or chance.choice(["", None])] for id, a, b, n in rows]
+    assert table(definition).load(as_copy(fields), file="t.tsv") == rows
+    fields = [["NA" if value is None else value for value in row] for row in rows]
+    for file, separator in ("t.csv", ","), ("t.tsv", "\t"):
+        assert table(definition).load(as_csv(fields, separator), "--null", "NA", file=file) == rows
+
+
+def test_13_a_program_that_quotes_everything_leaves_gaps_among_numbers(table):
+    rows = [["a", 1], ["b", None]]
+    assert table().load(as_csv([["name", "n"], *rows], quoting=csv.QUOTE_ALL)) == rows
+
+
+@pytest.mark.parametrize("format", ["csv", "tsv", "json"])
+def test_14_hex_digits_are_a_blob_where_the_type_says_so(table, chance, format):
+    blobs = [b"", *(chance.randbytes(size) for size in (1, 2, 16))]
+    fields = [rf"\x{blob.hex()}" for blob in blobs]
+    t = table("(c0 BLOB, c1 BINARY(16), c2 BYTEA, c3, c4 TEXT)").load(save(columns(*[fields] * 5), format), "-H")
+    assert t == zip(blobs, blobs, blobs, blobs if format == "json" else fields, fields, strict=True)
+
+
+@pytest.mark.parametrize("file", ["t.json", "t.jsonl"])
+def test_15_values_of_json(table, chance, file):
+    pairs = [(True, 1), (False, 0), (None, None), (float("nan"), None), (float("inf"), float("inf")), ("NaN", "NaN")]
+    pairs += [([1, {"a": None}], '[1,{"a":null}]'), ({}, "{}")]
+    chance.shuffle(pairs)
+    records = [json.dumps({"id": 1, "v": value}) for value, _ in pairs] + ['{"id": 2}']
+    twice = chance.randrange(len(records))
+    records.insert(twice, '{"id": 3, "v": 1, "v": 2}')
+    text = "[" + ",\n".join(records) + "]" if file == "t.json" else "\n".join(records)
+    t = table("(id INT, v DEFAULT 'none')")
+    assert t.rejected(text, file=file) == [twice + 1]
+    assert t == [*([1, stored] for _, stored in pairs), [2, "none"]]
+
+
+def test_16_the_first_visible_sheet_is_read_without_its_blank_rows(table, chance):
+    book, file = Workbook(), io.BytesIO()
+    book.active.sheet_state = "hidden"
+    rows = [[number, f"row {number}"] for number in range(10)]
+    for sheet, content in (
+        (book.active, [[0, "hidden"]]),
+        (book.create_sheet(), rows),
+        (book.create_sheet("B"), rows[:1]),
+    ):
+        for row in ["id", "name"], *content:
+            sheet.append(row)
+            for _ in range(chance.choice([0, 0, 2])):
+                sheet.append([])
+    book.active = 1
+    book.save(file)
+    assert table().load(file.getvalue(), file="t.xlsx") == rows
+    assert table().load(file.getvalue(), "--sheet", "B", file="t.xlsx") == rows[:1]
+
+
+def with_result(result, is_calculated):
+    """A workbook of openpyxl, whose formula gets the stored result that another program would have written."""
+    data, file = as_xlsx([["id", "double"], [2, "=A2*2"]]), io.BytesIO()
+    with zipfile.ZipFile(io.BytesIO(data)) as source, zipfile.ZipFile(file, "w") as target:
+        for name in source.namelist():
+            part = source.read(name).decode().replace("<v />", "<v></v>").replace("<v/>", "<v></v>")
+            part = part.replace("</f><v></v>", f"</f><v>{result}</v>")
+            target.writestr(name, part.replace('fullCalcOnLoad="1"', "") if is_calculated else part)
+    return file.getvalue()
+
+
+def test_16_a_formula_gives_its_result_if_it_was_calculated(table):
+    for result in 4, 0:
+        assert table().load(with_result(result, is_calculated=True), file="t.xlsx") == [[2, result]]
+    for result in "", 0:  # as openpyxl and XlsxWriter write it
+        table().refusal(with_result(result, is_calculated=False), file="t.xlsx")
