@@ -130,7 +130,8 @@ def _copy_to(shell: Shell, source: str, file: str) -> None:
     check_query(shell.session, sql)
     console = shell.console
     path = "" if file.lower() in _STREAMS else _path(file)
-    with nullcontext() if file.lower() in _RESULTS else console.diverted(OutputFile(path) if path else None):
+    output = OutputFile(path) if path else None
+    with nullcontext() if file.lower() in _RESULTS else console.diverted(output):
         if is_regular_file(console.output_file or console.environment.stdout):
             console.settings.mark_formulas()
         shell.execute(sql)
