@@ -193,7 +193,7 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     Unlike `dqshell import`, this does not detect the format. Unlike `.import` in a script, it reads an empty field as
     NULL, and stops at a bad record.
     """
-    columns = table.described() or []
+    columns = table.described(has_mark(source.path, EXACT)) or []
     records = DelimitedRecords(Text(source, "", console).whole(), Separators(console.settings.separator))
     records.has_nulls = True
     for column in columns:

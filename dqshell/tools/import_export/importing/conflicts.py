@@ -31,10 +31,11 @@ from ....render.literals import identifier
 from ....sqltext.quoting import fold, quoted, text_literal
 from ....sqltext.schema import SchemaReader
 from ....sqltext.tokens import tokens
+from ..lossy_values import named_columns
 from .keys import TableKeys, UniqueKey
 from .lookalikes import are_same, is_garbled_to
 from .plan import ImportPlan
-from .table import MAX_COLUMNS, TargetTable, ask, named_columns
+from .table import MAX_COLUMNS, TargetTable, ask
 
 _MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its lookalikes
 _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out

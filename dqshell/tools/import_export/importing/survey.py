@@ -74,7 +74,8 @@ class Survey:
         self._table = table
         self._source = source
         self._console = console
-        self._known = table.described()  # its columns; None if it is missing
+        self._form.is_export = has_mark(source.path, EXACT)
+        self._known = table.described(self._form.is_export)  # its columns; None if it is missing
         self._names = [column.name for column in self._known or ()]
         self._needs_header = plan.header or (self._known is None and not plan.columns)
         self._width = 0 if self._needs_header else len(plan.columns or self._names)  # of a record, if that is known
@@ -82,7 +83,6 @@ class Survey:
 
     def run(self) -> Layout:
         form, source = self._form, self._source
-        form.is_export = has_mark(source.path, EXACT)
         if self._needs_header and self._is_headerless:
             raise InterfaceError(
                 f"{source.name} was exported without a header, so line 1 is a row and cannot name the columns",

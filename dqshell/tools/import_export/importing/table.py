@@ -17,14 +17,12 @@ from ....sqltext.chains import joined
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ....wire.values import Value
-from ....wording import listed, plural
 from ..column_kinds import STRICT_ANY, converts_nothing, names_a_number
 from .numbers import PLAIN, Style
 
 MAX_COLUMNS = 2000  # of a table in SQLite
 _MAX_LEADING_ZEROS = 10  # in the number that is appended to a repeated name of a column
 _COLUMNS_PER_LINE = 4  # columns of a CREATE TABLE
-_MAX_NAMED_COLUMNS = 5
 _SAMPLE_VALUES = 100_000  # of a table, among which numbers are looked for
 
 
@@ -53,12 +51,6 @@ def check_column_count(columns: int) -> None:
             f"{columns:,} columns are too many: a table of SQLite can have {MAX_COLUMNS:,}",
             advice="Divide the columns among several files, and import each into a table of its own.",
         )
-
-
-def named_columns(names: Collection[str]) -> str:
-    """Some columns in a message: columns 'a' and 'b'."""
-    shown = listed([repr(name) for name in sorted(names)], _MAX_NAMED_COLUMNS)
-    return f"{plural(len(names), 'column', 'columns')} {shown}"
 
 
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:
@@ -122,12 +114,15 @@ class TargetTable:
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
-    def described(self) -> list[Column] | None:
-        """The columns that are not generated; None if the table or its database does not exist."""
+    def described(self, is_export: bool = False) -> list[Column] | None:
+        """The columns that are not generated; None if the table or its database does not exist.
+
+        If the file `is_export`, the columns of an empty table count as holding numbers, or those would become texts.
+        """
         columns = None if self.session.is_missing() else self.ordinary_columns()
         if columns is None:
             return None
-        numbers = self._untyped_with_numbers(columns)
+        numbers = self._untyped_with_numbers(columns, is_export)
         return [
             Column(name, kind, name in self.required, place in numbers) for place, (name, kind) in enumerate(columns)
         ]
@@ -139,7 +134,7 @@ class TargetTable:
         sql = f"SELECT DISTINCT {text} FROM {self.sql} WHERE typeof({value}) IN ('text', 'blob') LIMIT {_SAMPLE_VALUES}"
         return {str(found) for (found,) in ask(self.session, sql)}
 
-    def _untyped_with_numbers(self, columns: Sequence[tuple[str, str]]) -> list[int]:
+    def _untyped_with_numbers(self, columns: Sequence[tuple[str, str]], if_empty: bool) -> list[int]:
         """The positions of the `columns` that store a text as it is, but have a number in one of the first rows.
 
         The query returns one text with a digit for each such column, as in "010", where 1 means that it has a number.
@@ -148,7 +143,8 @@ class TargetTable:
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table") if untyped else None
         if entry is None or not entry.is_stored_table:
             return []
-        flags = joined(" || ", [f"ifnull(max(typeof({name}) IN ('integer', 'real')), 0)" for name in untyped.values()])
+        tests = [f"ifnull(max(typeof({name}) IN ('integer', 'real')), {int(if_empty)})" for name in untyped.values()]
+        flags = joined(" || ", tests)
         sample = f"SELECT {', '.join(untyped.values())} FROM {self.sql} LIMIT {_SAMPLE_VALUES // len(untyped)}"
         [(found,)] = ask(self.session, f"SELECT {flags} FROM ({sample})")
         return [place for place, flag in zip(untyped, str(found), strict=True) if flag == "1"]
