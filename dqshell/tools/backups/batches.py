@@ -56,7 +56,8 @@ class BatchedRestore:
         self._force = force
         self._empties = empties
         self._saved = saved
-        self._early = early_indexes(self._source)  # the others are created after the rows
+        self._most_pages = self._session.load.most_commit_pages
+        self._early = early_indexes(self._source, self._most_pages)  # the others are created after the rows
 
     def run(self, old_size: int, made_tokens: bool) -> None:
         """Load the staged tables, and swap them. Raises Error, whose outcome is that of the swap.
@@ -109,7 +110,7 @@ class BatchedRestore:
         shared = SharedBatch(self._session)
         sizes = {}
         for table in self._source.stored_tables:
-            order = row_order(self._source, table, self._early, self._session.load.most_commit_pages)
+            order = row_order(self._source, table, self._early, self._most_pages)
             sizes[fold(table.name)] = self._loading.filling.stage(table, self._staging.prefix, shared, order)
         for index in self._source.indexes:
             if index.name not in self._early:

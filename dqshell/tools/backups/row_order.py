@@ -23,6 +23,7 @@ from ...sqltext.quoting import quoted
 from .sqlite_file import FileTable, RowOrder, SqliteFile
 
 _MAX_LATE_INDEX_ROWS = 1_000_000  # rows of a table whose index is created quickly enough not to cost the leadership
+_MIN_ROWS = 1000  # smaller tables are not measured, because a file may have thousands of them
 _MIN_INDEX_PAGES = 256  # smaller indexes add little to an ordinary batch
 _BATCH_PAGES = 1000  # of the table, in one batch; more would keep other writers waiting for too long
 
@@ -30,20 +31,20 @@ MAX_SORTED_BATCH_BYTES = 2 * _BATCH_PAGES * PAGE_BYTES
 """The limit of a batch whose rows are much larger than the table's average."""
 
 
-def early_indexes(source: SqliteFile) -> set[str]:
+def early_indexes(source: SqliteFile, most_pages: int) -> set[str]:
     """The names of the indexes that must exist before the rows are inserted. The others are created afterwards.
 
     Those of constraints come with their table. CREATE INDEX is one statement and one commit, so it takes too long for a
-    very large table. If it would be a dangerous commit, the index comes early, too, unless the order of the rows must
-    already suit another index.
+    very large table. An index of more than `most_pages` would be a dangerous commit. So it comes early, too, unless the
+    order of the rows must already suit another index.
     """
     early = {index.name for index in source.indexes if source.count(index.table) > _MAX_LATE_INDEX_ROWS}
     for table in source.stored_tables:
-        if table.count > _MIN_INDEX_PAGES:  # this saves time in a file with thousands of small tables
+        if table.count >= _MIN_ROWS:
             indexes = source.schema.indexes(table.name)
             pages = {index.name: size for index in indexes if (size := _pages(source, index.name))}
             early.update(index.name for index in indexes if index.origin != "c")
-            if early.isdisjoint(pages) and max(pages.values(), default=0) > SAFE_COMMIT_PAGES:
+            if early.isdisjoint(pages) and max(pages.values(), default=0) > most_pages:
                 early.add(max(pages, key=pages.__getitem__))
     return early
 
@@ -54,7 +55,7 @@ def row_order(source: SqliteFile, table: FileTable, early: Collection[str], most
     Each batch may also change all pages of the other early indexes. So those leave less room in a commit, which should
     not exceed `most_pages`.
     """
-    if table.count <= _MIN_INDEX_PAGES:
+    if table.count < _MIN_ROWS:
         return None
     key, key_pages, all_pages = "", 0, 0
     for index in source.schema.indexes(table.name):

@@ -27,6 +27,7 @@ RESTORED = {
 def test_a_restore_keeps_the_rowids_and_rewrites_no_whole_index(fresh_cluster, tmp_path, monkeypatch, shape):
     monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", 0)
     monkeypatch.setattr(row_order, "SAFE_COMMIT_PAGES", SAFE_PAGES)
+    monkeypatch.setattr(large_loads.Load, "most_commit_pages", SAFE_PAGES)
     file = make_files(tmp_path, RESTORED[shape], 12_000, LONG_KEY)
     with closing(sqlite3.connect(file)) as database:
         database.executescript("""DELETE FROM orders WHERE amount % 7 = 0;
@@ -58,4 +59,5 @@ def test_an_import_makes_no_commit_as_large_as_a_large_index(fresh_cluster, tmp_
     monkeypatch.setattr(large_loads.Load, "most_commit_pages", 1000)
     file, node = make_files(tmp_path, SHAPES["key"], 30_000, LONG_KEY), fresh_cluster(nodes=1)
     import_into(node, SHAPES["key"], file)
-    assert max(commits(node)) < (1000 + 2 * 300) * 4096  # a megabyte of new rows goes into the table and its index
+    # A batch also adds a megabyte to both the table and its index. In the end, the index alone has 1,800 pages.
+    assert max(commits(node)) < (1000 + 2 * 350) * 4096

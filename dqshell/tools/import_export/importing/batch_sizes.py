@@ -42,7 +42,7 @@ class BatchSizes:
         self._table = table
         self._most = most
         self._updates = updates
-        self._trees: Trees | None = None
+        self._trees: ChangedTrees | None = None
         self._settled = self._applied = 0  # the counters of Bulk when the limits were last set
         self._seconds, self._since = 0.0, clock.monotonic()  # its seconds then, and the time
         self._unchanged = 0  # the pages of the trees that the present batch has not been charged for
@@ -54,7 +54,7 @@ class BatchSizes:
         session = self._table.session
         if self._trees is None or bulk.settled - self._settled >= _MIN_ROWS:
             with session.own_reads():
-                self._trees = self._trees or Trees(self._table, self._updates)
+                self._trees = self._trees or ChangedTrees(self._table, self._updates)
                 self._trees.measure(bulk.applied - self._applied)
             self._set_limits(bulk, self._trees)
             self._settled, self._applied = bulk.settled, bulk.applied
@@ -64,7 +64,7 @@ class BatchSizes:
             self._unchanged -= changed
             session.load.add(changed * CHANGED_PAGE_BYTES)
 
-    def _set_limits(self, bulk: Bulk, trees: Trees) -> None:
+    def _set_limits(self, bulk: Bulk, trees: ChangedTrees) -> None:
         if trees.refers_to_itself:  # a row may need a later one of its batch, so the size must be predictable
             return
         bulk.most_rows, bulk.most_bytes = self._most or MAX_BATCH_ROWS, MAX_BATCH_BYTES
@@ -84,7 +84,7 @@ class BatchSizes:
         return int((bulk.settled - self._settled) / max(inserting, waiting, 0.001))
 
 
-class Trees:
+class ChangedTrees:
     """The B-trees that a batch may change anywhere: a table's indexes, and the table unless the rows go to its end.
 
     `measure` sets `rows`, and counts their `pages` up to `most_pages`, the limit of a commit. Methods raise Error.
