@@ -223,11 +223,12 @@ class DelimitedRecords(RecordsInLines):
         if self.has_nulls and "" in fields:
             fields = self._with_nulls(fields, text_of(self._column.join(self._lines.peek(reader.line_num))))
         first = self._lines.skip(reader.line_num)
+        spans_lines = reader.line_num > len(rows)
 
         def record(place: int) -> Record:
             begin = place * width
             # Only now is the line worked out: each line end inside an earlier field has moved the record down.
-            line = first + place + sum([field.count("\n") for field in fields[:begin] if field])
+            line = first + place + ("".join(filter(None, fields[:begin])).count("\n") if spans_lines else 0)
             return line, fields[begin : begin + width]
 
         return Pack(fields, width, record)

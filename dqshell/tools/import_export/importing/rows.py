@@ -238,7 +238,7 @@ def _number(value: Value, column: Column) -> Value:
 
     A REAL is read here, because SQLite may store a neighbour of the nearest number.
     """
-    if not isinstance(value, (str, int)):
+    if not (isinstance(value, str) or (isinstance(value, int) and abs(value) >= 10**_SAFE_DIGITS)):
         return value
     text = str(value)
     plain = column.style.plain(text)
@@ -259,8 +259,8 @@ def _no_number(text: str, column: Column) -> Value:
     """The value of a text that does not look like a number, for a column with numeric affinity. Raises NoNumber."""
     if not text.strip() and not column.takes_texts:  # even if the column is required, because '' is no number
         return None
-    if not names_a_number(column.kind):
-        return text
+    if not names_a_number(column.kind):  # BINARY and BYTEA have numeric affinity, too
+        return _blob_or_text(text) if takes_blobs(column.kind, is_json=False) else text
     if text.lower().lstrip("+-") in _INFINITIES and not column.takes_texts:
         return float(text)
     if column.takes_texts or text in (column.own_texts or ()):
