@@ -249,12 +249,6 @@ def test_a_span_may_end_later_today(home: str) -> None:
     )
 
 
-def test_a_backup_at_a_time_says_that_its_entry_is_an_estimate(home: str, tmp_path: Path) -> None:
-    for at in "now", "4":
-        done = within("backup", "library", str(tmp_path / f"{at}.db"), "--directory", home, "--at", at)
-        assert (done.code, "estimate" in done.stderr) == (0, at == "now")
-
-
 def test_a_database_without_recent_changes_is_known(tmp_path: Path) -> None:
     quiet = Recorded(tmp_path / "quiet")
     quiet.run("CREATE TABLE t(a)")

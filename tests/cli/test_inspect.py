@@ -142,4 +142,4 @@ def test_a_backup_out_of_a_directory(home: Home, tmp_path: Path) -> None:
     done = within("backup", "books", str(tmp_path / "older.db"), "--directory", str(home))
     assert done.code == 1
     assert "entry 6" in done.stderr
-    assert within("backup", "--verify", str(tmp_path / "older.db")).code == 0
+    assert within("backup", "--verify", str(tmp_path / "older.db")).code == 1

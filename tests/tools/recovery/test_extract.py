@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from contextlib import closing
+from contextlib import closing, nullcontext
 from typing import TYPE_CHECKING
 
 import pytest
@@ -29,7 +29,8 @@ def take(home: Home, path: Path, database: str = "library") -> str:
     """What is lost."""
     place = DataPlace(str(home), "home")
     _, found = extract(place, database, str(path), progress=lambda _: None)
-    verify(str(path), lambda _: None)
+    with pytest.raises(Error, match="is incomplete") if found.lost else nullcontext():
+        verify(str(path), lambda _: None)
     return found.lost.described(database) if found.lost else ""
 
 

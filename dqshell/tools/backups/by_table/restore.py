@@ -15,7 +15,6 @@ that would cost.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 
 from ....driver import Session
 from ....errors import Error, Refused
@@ -154,13 +153,11 @@ class TableRestore(restore.Restore):
             f"rows of {the_table(self._spelled(key.child))} would belong to the wrong one"
             for key, id in reused.items()
         )
-        advice = (
-            "If it is another row, give it a new id. If it is the same row, give it its old values. Then run the "
-            "restore again."
-        )
-        with suppress(Refused):
-            advice += f"\n{self._how_to_add(self._with_needed([], list(reused)))}"
-        return refusal(problem, advice)
+        try:
+            other_way = self._how_to_add(self._with_needed([], list(reused)))
+        except Refused as error:
+            other_way = f"{error.message}. {WHOLE_INSTEAD}"
+        return refusal(problem, f"If it is still the same row, give it its old values, and try again. {other_way}")
 
     def _how_to_mend(self, dangling: Sequence[FoldedReference]) -> str:
         """The advice for these broken keys: restore the related tables too if possible, or else change the rows."""
