@@ -39,7 +39,7 @@ _NULL = rb"\\(?<![^~\n]\\)N>"
 _OF_COPY = rb"\\(?<![^~\n]\\)(?:\\x[0-9a-f]*>|\.\r?$)"  # a blob, or the line behind the last record
 _PATH = rb'<"?[A-Za-z]:\\[^\\]'
 # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
-_OF_MYSQL = rb"(?<!\\)(?:\\\\)*\\(?:~|\r?$|0[0-7]?[^0-7])"
+_OF_MYSQL = rb"(?<!\\)(?:\\\\)*\\(?:~|\r?$|0[0-7]?(?![0-7]))"
 # The escapes that programs write, outside and inside quotes.
 _ESCAPES = rb'\\(?:[\\0\r\n,;|~bfnrtv]|\Z)|<\\(?:"|\xef\xbb\xbf|[N.]>)'
 _ESCAPES_IN_QUOTES = rb'\\(?:[\\0\r\n,;|~"\x27]|\Z)|<\\N>'
@@ -103,7 +103,7 @@ def choose_reader(text: Text, form: FileForm, separators: Separators, signs: Sig
         if _has_escapes(form, signs, is_like_tsv):
             form.format = "tsv"
             return partial(EscapedRecords, column=separators.column, is_mysql=_OF_MYSQL in signs or not is_like_tsv)
-        if is_like_tsv and not _has_quotes(text, form, separators, signs):
+        if is_like_tsv and not separators.has_blanks and not _has_quotes(text, form, separators, signs):
             _refuse_doubtful_backslashes(form, signs)
             return partial(_delimited, replace(separators, quote=""), form.format == "csv" and form.has_nulls, b"")
     form.format = "csv"
@@ -112,8 +112,9 @@ def choose_reader(text: Text, form: FileForm, separators: Separators, signs: Sig
 
 
 def _has_quoted_names(head: bytes, form: FileForm, is_like_tsv: bool) -> bool:
-    """Whether each field of the first line of tsv is in quotes. `export` never writes that."""
-    first_line = head.lstrip().split(b"\n", form.skip_lines + 1)[: form.skip_lines + 1][-1]
+    """Whether each field of the first line of tsv, below any title, is in quotes. `export` never writes that."""
+    lines = head.lstrip().split(b"\n")[form.skip_lines :] or [b""]
+    first_line = next((line for line in lines if b"\t" in line), lines[0])
     names = first_line.rstrip(b"\r").split(b"\t")
     return is_like_tsv and all(len(name) > 1 and name[:1] == name[-1:] == b'"' for name in names)
 

@@ -270,6 +270,8 @@ def _no_number(text: str, column: Column) -> Value:
 
 def _number_or_text(value: Value, column: Column) -> Value:
     """The value for a column that converts nothing, and holds numbers. A code such as 007 stays a text."""
+    if value in ("1e999", "-1e999"):  # as an export writes infinity
+        return float(value)
     plain = column.style.quantity(value) if isinstance(value, str) else None
     if plain is None:
         return _blob_or_text(value) if takes_blobs(column.kind, is_json=False) else value

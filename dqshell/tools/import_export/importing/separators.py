@@ -42,7 +42,7 @@ def find_separators(head: bytes, form: FileForm, width: int, listener: Listener)
     if named := re.fullmatch(r'(?i)"?sep=(.)"?', lines[0] if lines else ""):  # Excel's way to name the separator
         delimiter = delimiter or named[1]
         form.skip_lines += 1
-    lines = ([line for line in lines if not line.startswith("#")] or lines)[:_SAMPLE_LINES]
+    lines = ([line for line in lines if line and not line.startswith("#")] or lines)[:_SAMPLE_LINES]
     quote = '"' if form.quote is None else form.quote
     if form.format == "tsv":
         if _is_tsv(lines, form, width):
