@@ -14,6 +14,7 @@ from dqshell.commands.data.exporting import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.tools.import_export.exporting import TableExport, export_to_file
+from dqshell.tools.import_export.importing.form import form_of
 from dqshell.tools.import_export.importing.plan import ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
@@ -181,7 +182,8 @@ def test_files(name: str, has_header: bool, databases: Databases, database: str,
             work = TableExport(session, console(), table, settings).run
             export_to_file(console(), work, settings, path, lambda: None)
             other.run(f"CREATE TABLE {table} ({columns})")
-            plan = ImportPlan(path, table, header=has_header and "json" not in name)
+            form = form_of(path, "tsv" if "tsv" in name else "")  # this file lacks the marks that the command sets
+            plan = ImportPlan(path, table, form=form, header=has_header and "json" not in name)
             with ImportSource.open(path) as source:
                 code = Import(other, said_by, plan).run(source)
             assert code == 0, said(said_by.environment.stderr)

@@ -58,7 +58,7 @@ def run(servers: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Run:
 
 
 def hinted_options(done: Finished) -> list[str]:
-    return shlex.split(re.findall("`(--encoding .*)`", done.stderr)[0])
+    return shlex.split(" ".join(re.findall("`(--.*?)`", done.stderr)))
 
 
 @pytest.mark.parametrize("name", FILES)
@@ -115,16 +115,10 @@ def test_a_pipe_is_resumed_without_duplicates(run: Run, database: str, options: 
     done = run(*words, stdin=data)
     assert (done.code != 0, done.stderr, "Correct" in done.stderr) == (True, REFUSAL, False)
     stay = int(run(database, "SELECT count(*) FROM t").stdout or 0)
-    assert (f"{stay:,} rows were imported" if stay else "nothing was imported") in done.stderr
+    assert f"{stay:,} rows were imported" in done.stderr
     assert done.code == 1 or not stay
     assert run(*words, *hinted_options(done), stdin=data).code == 0
     assert run(database, SUMMARY).stdout == EACH_ROW_ONCE
-
-
-def test_rows_that_a_pipe_gave_in_a_named_encoding_are_in_doubt(run: Run, database: str) -> None:
-    run(database, "CREATE TABLE t (a, b)")
-    done = run("import", database, "-", "t", "--encoding", "cp1252", stdin=CSV + b"1,\x81\n")
-    assert (done.code, done.stderr) == (1, Facts("Check the imported rows", "--encoding NAME --skip"))
 
 
 @pytest.mark.parametrize("has_table", [False, True])
@@ -144,13 +138,14 @@ def test_a_dot_command_that_reads_a_pipe_is_resumed_without_duplicates(run: Run,
     done = run(database, "CREATE TABLE t (a, b)", line)
     stay = int(run(database, "SELECT count(*) FROM t").stdout)
     assert (done.stderr, f"{stay:,} rows were imported" in done.stderr) == (REFUSAL, True)
-    assert run("import", database, "-", "t", "-H", *hinted_options(done), stdin=CSV).code == 0
+    header = ["-H"] if "-H" in line else []  # for \copy, the number to skip includes the header
+    assert run("import", database, "-", "t", *header, *hinted_options(done), stdin=CSV).code == 0
     assert run(database, SUMMARY).stdout == EACH_ROW_ONCE
 
 
-def test_rows_from_a_pipe_in_a_transaction_must_be_rolled_back(run: Run, database: str) -> None:
+def test_a_pipe_in_a_transaction_is_not_to_be_resumed(run: Run, database: str) -> None:
     done = run(database, "CREATE TABLE t (a, b)", "BEGIN", ".import -H '|cat a.csv' t")
-    assert (done.stderr, "Do not commit" in done.stderr, "--skip" in done.stderr) == (REFUSAL, True, False)
+    assert (done.stderr, "uncommitted" in done.stderr, "--skip" in done.stderr) == (REFUSAL, True, False)
 
 
 def test_copy_does_not_take_compression_for_an_encoding(run: Run, database: str) -> None:

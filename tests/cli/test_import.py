@@ -182,7 +182,7 @@ def test_a_file_that_ends_inside_quotes_has_a_bad_record(into: Into, tmp_path: P
     assert into.sql("SELECT * FROM t") == "'1','x'\n'2','y'\n"
     assert into.run(data, "--skip", "2", "--reject", str(tmp_path / "bad")).code == 1
     assert json.loads((tmp_path / "bad").read_text())["record"] == '3,"open\n4,z'
-    assert into.run('"a,b\n1,2\n', "-H").code == 1
+    assert into.run('"a,b\n1,2\n', "-H").code == 2
     assert into.sql("SELECT count(*) FROM t") == "2\n"
 
 
@@ -199,7 +199,7 @@ def test_what_cannot_be_meant_is_refused_before_anything_is_done(into: Into) -> 
         done = into.run(data, "-H", name=name)
         assert (done.code, done.first) == (2, Facts("2,001 columns", "too many", "2,000"))
     assert into.sql("SELECT name FROM sqlite_schema") == ""
-    assert into.run(f"{many}\n{many}\n".replace(",c2000", "")).stderr == Facts("2000 columns", "1 row imported")
+    assert into.run(f"{many}\n{many}\n".replace(",c2000", ""), "-H").stderr == Facts("2,000 columns", "1 row imported")
 
 
 def test_a_file_in_another_format_is_not_taken_for_csv(into: Into) -> None:

@@ -60,12 +60,9 @@ def test_the_header_of_a_spreadsheet_swaps_no_fields_in_an_update(run):
     assert run("'CREATE TABLE staff(email PRIMARY KEY, first_name, last_name)'").code == 0
     line = "import - staff --on-conflict update"
     assert run(line, stdin="a@x,Ann,Lee\n").code == 0
-    for header in "Email,Surname,Given name", "E-mail,Last Name,First Name":
-        records = f"{header}\na@x,Lee,Anna\n"
-        done = run(line, stdin=records)
-        assert (done.code, run("export staff").stdout) == (2, "a@x,Ann,Lee\n")
-    assert run(f"{line} {done.stderr.splitlines()[-1]}", stdin=records).code == 0
-    assert run("export staff").stdout == "a@x,Anna,Lee\n"
+    for header, code, name in ("Email,Surname,Given name", 2, "Ann"), ("E-mail,Last Name,First Name", 0, "Anna"):
+        done = run(line, stdin=f"{header}\na@x,Lee,Anna\n")
+        assert (done.code, run("export staff").stdout) == (code, f"a@x,{name},Lee\n")
 
 
 def test_the_hint_does_not_choose_between_two_similar_columns(run):

@@ -65,9 +65,9 @@ def test_18_a_record_with_null_in_its_key_is_bad(table, chance, format, action):
 
 @each_format
 def test_18_an_empty_integer_primary_key_inserts_a_row(table, format):
-    t = table("(id INTEGER PRIMARY KEY, mail TEXT UNIQUE)", [[1, None]])
-    records = [["id", "mail"], [None, None], [7, None], [None, "a"]]
-    assert t.load(save(records, format), *UPDATE) == [[1, None], [2, None], [7, None], [8, "a"]]
+    t = table("(id INTEGER PRIMARY KEY, mail TEXT UNIQUE, n INT)", [[1, None, 0]])
+    records = [["id", "mail", "n"], [None, None, 1], [7, None, 2], [None, "a", 3]]
+    assert t.load(save(records, format), *UPDATE) == [[1, None, 0], [2, None, 1], [7, None, 2], [8, "a", 3]]
 
 
 def test_18_a_key_that_is_left_out_or_empty_among_numbers_is_null(table):

@@ -79,6 +79,11 @@ def test_8_a_column_has_either_notation(table, chance, definition, file):
             assert t == [["tea", float(price)] for price in prices]
 
 
+def test_8_beside_decimal_commas_a_point_or_a_blank_may_separate_thousands(table):
+    text, t = "a;b;c\n1,5;1.500;1 500\n2,25;7;7\n", table()
+    assert t.load(text, *t.refusal(text)[1]) == [[1.5, 1500, 1500], [2.25, 7, 7]]
+
+
 @pytest.mark.parametrize("definition", ["", "(c0 TEXT, c1 NUMERIC)"])
 def test_8_a_column_that_fits_both_notations_is_refused(table, chance, definition):
     numbers = [1234, *(chance.randrange(100, 99_999) * 10 + 1 for _ in range(9))]
@@ -177,6 +182,14 @@ def test_12_a_column_without_a_type_gets_numbers_if_it_holds_some(table, chance,
     fields = chance.sample([*values, *CODES, *NO_NUMBERS], 19)
     t = table(definition, [[1, "one"]]).load(as_csv(columns(fields, fields)), file=file)
     assert t == [[1, "one"], *([values.get(field, field), field] for field in fields)]
+
+
+@pytest.mark.parametrize("format", ["csv", "tsv"])
+def test_12_an_empty_table_gets_numbers_only_from_an_export(table, format):
+    rows = [[7, "007"], [2.5, "word"]]
+    file = table("(a, b)", rows).export(f"t.{format}", "-H")
+    assert table("(a, b)").load(file, "-H") == rows
+    assert table("(a, b)").load(file.read_bytes(), "-H", file=file.name) == [["7", "007"], ["2.5", "word"]]
 
 
 def test_13_an_empty_field_is_null_or_an_empty_text(table, chance):

@@ -332,6 +332,8 @@ def test_an_interrupt_ends_a_script_that_keeps_going_though_something_is_unknown
 
 def test_an_import_says_where_to_go_on_when_it_is_ended(cluster: Sandbox, database: str) -> None:
     options = ("--table", "t", "-H", "--batch", "1000")
+    with Session(cluster.addresses, database) as session:
+        session.run("CREATE TABLE t (a, b)")  # a pipe for a new table is read to its end first
     with Running("import", "-s", cluster.addresses[0], *options, database, "-") as running:
         running.say("a,b\n" + "1,2\n" * 50_000)
         with Session(cluster.addresses, database) as session:

@@ -170,12 +170,12 @@ def test_each_backup_into_a_folder_gets_its_own_name(run, database):
 
 
 def test_import_adds_only_to_a_table_that_is_named(run):
-    Path("People.csv.gz").write_bytes(gzip.compress(b"2;Bob\n"))
+    Path("People.csv.gz").write_bytes(gzip.compress(b"Bob;2\n"))
     assert "the table people was created" in run("import people.csv").stderr
     [line] = suggested(run("import People.csv.gz --columns name,id"))
     assert run("export people").stdout == "1,Ada\n"
     assert run(line).code == 0
-    assert run("export people").stdout == "1,Ada\nBob,2\n"
+    assert run("export people").stdout == "1,Ada\n2,Bob\n"
     assert run("import people.csv People.csv.gz").first == "error: only one file can be imported at a time"
     assert run("import -", stdin="a\n1\n").first.startswith("error: name the table with --table")
 
@@ -257,9 +257,9 @@ def test_dump_points_to_the_other_copies(words, run, database):
 
 
 @pytest.mark.parametrize("file", ["out.json", "out.jsonl", "out.csv", "out.tsv", "out.csv.gz"])
-def test_a_script_is_warned_of_a_file_that_it_misreads(file, run):
+def test_a_script_refuses_a_file_that_it_would_misread(file, run):
     assert run(f"export books -H -o {file}").code == 0
-    assert run(f"'.import {file} raw'").first.startswith(f"warning: {file} ")
+    assert run(f"'.import {file} raw'").first.startswith(f"error: {file} ")
     assert run(f"'.import -H {file} copy' 'SELECT id, title FROM copy'").stdout == "1|Emma\n"
 
 

@@ -102,7 +102,7 @@ def test_the_same_holds_for_a_sheet_that_was_saved_as_csv(run, database, tmp_pat
     assert run("import", database, "t.csv", "--table", "t", "-H").code == 0
     assert run("-H", database, "SELECT id + 1 AS n, * FROM t").stdout == "n|id|title\n" + "2|1|Solaris\n||Eden\n" * 2
     done = run("import", database, "-", "--table", "u", stdin=",id,title\n" + ",1,a\n" * 1300 + "late,2,b\n")
-    assert (done.code, done.stderr) == (1, Facts("line 1302", "no name in the header"))
+    assert (done.code, done.stderr) == (1, Facts("line 1302", "left of the table"))
 
 
 @pytest.mark.parametrize("schema", ["CREATE TABLE book (w REFERENCES writer)", "CREATE TABLE book (w)"])

@@ -119,7 +119,7 @@ def test_an_interrupt_that_comes_too_late_makes_no_success_of_an_import_that_lef
         monkeypatch.setattr(ProgressLine, "finish", Mock(side_effect=Cancelled("interrupted")))
         shell.run(f".import {tmp_path}/f t\n")
         assert shell.interpreter.finish() == ExitCode.INTERRUPTED
-    assert shell.errors == Facts("interrupted", "2 rows inserted", f"not done: 1 rejected row of {tmp_path}/f")
+    assert shell.errors == Facts("f:2: INSERT failed", "interrupted", "2 rows were imported", "--skip 3")
 
 
 @pytest.mark.parametrize(

@@ -156,4 +156,4 @@ def test_an_interrupt_ends_the_loading_of_a_spreadsheet(tmp_path: Path) -> None:
     book.save(tmp_path / "b.xlsx")
     interrupts.note()
     with ImportSource.open(str(tmp_path / "b.xlsx")) as source, pytest.raises(Cancelled):
-        SheetRecords(source, FileForm("xlsx"), 1, Listener())
+        SheetRecords(source, FileForm("xlsx"), Listener())
