@@ -24,7 +24,7 @@ from ....wording import listed
 from .numbers import COMMA, PLAIN, POINT, ColumnNumbers
 from .plan import DETECTED, ImportPlan
 from .records import Records, fields_in_bulk
-from .table import Column
+from .table import TargetColumn, TargetTable
 
 Surveyed = Callable[[], AbstractContextManager[Records]]  # opens the records, as far as they can be read in advance
 
@@ -33,20 +33,22 @@ _MAX_NAMED_COLUMNS = 5
 
 
 def choose_types(
-    columns: Sequence[Column], plan: ImportPlan, is_new: bool, surveyed: Surveyed | None, console: Console
+    columns: Sequence[TargetColumn],
+    plan: ImportPlan,
+    table: TargetTable | None,
+    surveyed: Surveyed | None,
+    console: Console,
 ) -> None:
-    """Complete the columns. Without `surveyed`, no value is looked at. Raises InterfaceError.
+    """Complete the columns of a `table`, which is None if it is new. Raises InterfaceError.
 
-    The columns of a new table for JSON or a spreadsheet get no type, so that each value keeps its own.
+    Without `surveyed`, no value is looked at. So the columns of a new table for JSON or a spreadsheet get no type, and
+    each value keeps its own.
     """
+    is_new = table is None
     wanted = _wanted_types(columns, plan)
     undecided = {}
     for place, (column, kind) in enumerate(zip(columns, wanted, strict=True)):
-        column.style = _STYLES.get(kind, PLAIN)
-        column.is_as_written = kind == "text"
-        column.takes_texts = column.is_as_written or plan.form.is_export
-        if is_new and kind != DETECTED:
-            column.kind = "TEXT" if kind == "text" else "NUMERIC"
+        _obey(column, kind, is_new, plan.form.is_export)
         if kind in (DETECTED, "numeric") and (is_new or column.reads_numbers):
             undecided[place] = ColumnNumbers()
     if surveyed is None or not undecided:
@@ -54,6 +56,10 @@ def choose_types(
     detected = [place for place in undecided if is_new and wanted[place] == DETECTED]
     with surveyed() as records:
         has_nulls = _look_at_values(records, plan, len(columns), undecided, detected)
+    if table is not None:
+        undecided = {
+            place: found for place, found in undecided.items() if not _has_commas(table, columns[place], found)
+        }
     # An empty text is a missing number, unless the file has another way to write that.
     has_gaps = plan.form.has_gaps and plan.null is None and not (has_nulls or plan.form.is_export)
     beside_commas = any(
@@ -67,7 +73,22 @@ def choose_types(
     choice.conclude(console)
 
 
-def _wanted_types(columns: Sequence[Column], plan: ImportPlan) -> list[str]:
+def _obey(column: TargetColumn, wanted: str, is_new: bool, is_export: bool) -> None:
+    column.style = _STYLES.get(wanted, PLAIN)
+    column.is_as_written = wanted == "text"
+    column.takes_texts = column.is_as_written or is_export
+    if is_new and wanted != DETECTED:
+        column.kind = "TEXT" if wanted == "text" else "NUMERIC"
+
+
+def _has_commas(table: TargetTable, column: TargetColumn, numbers: ColumnNumbers) -> bool:
+    """Whether a field such as 1,5 is a text that the column has, as in an edited export. It then shows no style."""
+    if numbers.with_comma:
+        column.own_texts = table.texts_in(column.name)
+    return numbers.with_comma in (column.own_texts or ())
+
+
+def _wanted_types(columns: Sequence[TargetColumn], plan: ImportPlan) -> list[str]:
     names = [column.name for column in columns]
     named = {fold(name): kind for name, kind in plan.named_types.items()}
     for name in plan.named_types:
@@ -110,7 +131,7 @@ class _Choice:
         self._doubts: list[str] = []
         self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
 
-    def new_column(self, column: Column, numbers: ColumnNumbers) -> None:
+    def new_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         styles = numbers.styles(self._beside_decimal_commas)
         reading = numbers.reading(styles[0] if styles else POINT)
         column.kind = "TEXT"
@@ -130,7 +151,7 @@ class _Choice:
             if reading.has_fractions and reading.has_integers:
                 column.kind = "NUMERIC"
 
-    def numeric_column(self, column: Column, numbers: ColumnNumbers) -> None:
+    def numeric_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         """Choose only the style. A column without a type may mix styles, because it also takes texts."""
         styles = numbers.styles(self._beside_decimal_commas)
         if len(styles) == 1:
@@ -138,11 +159,11 @@ class _Choice:
         elif styles or not column.holds_numbers:
             self._doubt_style(column, numbers)
 
-    def _doubt_style(self, column: Column, numbers: ColumnNumbers) -> None:
+    def _doubt_style(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         doubt = f"{numbers.with_comma or numbers.with_point} in {column.name!r} has a decimal point or a decimal comma"
         self._doubt(column, doubt, *_STYLES)
 
-    def _doubt(self, column: Column, doubt: str, *kinds: str) -> None:
+    def _doubt(self, column: TargetColumn, doubt: str, *kinds: str) -> None:
         self._doubts.append(doubt)
         for way, kind in zip(self._ways, kinds, strict=True):
             way[column.name] = kind

@@ -59,7 +59,7 @@ ASCII = Separators("\x1f", "\x1e", quote="")
 
 
 class Misquoted(list["Field"]):
-    """The fields of a bad record, with its `text` as it is in the file, and the `problem` with its quotes."""
+    """The fields of a bad record, with its `text` as it is in the file, and the `problem` with its quoting."""
 
     def __init__(self, fields: list[Field], text: str, problem: str) -> None:
         super().__init__(fields)
@@ -122,6 +122,9 @@ class DelimitedRecords(RecordsInLines):
             opened = line + "".join(map(str, fields[:-1])).count("\n")
             problem = f"the file ends inside quotes that begin in line {opened}"
             return line, Misquoted(fields, text, f"{problem}, so this record includes the rest of the file")
+        if self.doubts_backslashes and "\\" in text:
+            problem = "the first backslash comes too late in the pipe to tell whether it is an escape"
+            return line, Misquoted(fields, text, f"{problem} (if so, give `-f tsv`, and otherwise `--quote none`)")
         if self._quote and self._separators.quote in text and not self._well_quoted(text):
             return line, self._with_stray_quote(line, fields, text)
         return line, self._with_nulls(fields or [""], text)
@@ -179,12 +182,9 @@ class DelimitedRecords(RecordsInLines):
         a position in the pack, if one is needed later.
         """
         lines = self._lines.peek(most)
-        if not lines or self._parts or self._separators.has_blanks:
-            return None
-        blank = self._column * (width - 1)
-        if self.skips_separators and (blank in lines or blank + b"\r" in lines):
-            return None
         joined = self._column.join(lines)
+        if not lines or self._parts or self._separators.has_blanks or self._has_exceptions(lines, joined, width):
+            return None
         if self._quote and self._quote in joined:
             return self._take_quoted(most, width)
         if b"\r" in joined and not self._is_ascii:
@@ -208,6 +208,11 @@ class DelimitedRecords(RecordsInLines):
             return first + place, list(fields)
 
         return JoinedPack(joined, self._column, width, len(lines), record, has_nulls)
+
+    def _has_exceptions(self, lines: list[bytes], joined: bytes, width: int) -> bool:
+        blank = self._column * (width - 1)
+        has_blank_row = self.skips_separators and (blank in lines or blank + b"\r" in lines)
+        return has_blank_row or (self.doubts_backslashes and b"\\" in joined)
 
     def _take_quoted(self, most: int, width: int) -> Pack | None:
         """Do what `take` does, for lines with quotes, where a record may span several of them."""

@@ -23,7 +23,7 @@ from typing import NamedTuple
 from ....errors import InterfaceError
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold
-from .separators import Shape
+from .separators import Widths
 
 _COMPARED_ROWS = 200
 _WORDS, _YEAR, _DATE, _NUMBER = "words", "year", "date", "number"
@@ -82,6 +82,8 @@ def count_above_table(sample: Sequence[Sampled], columns: Sequence[str], has_hea
     below = sample[filled[0] :]
     if columns_named(below[0].names, columns) or (has_header and _look_of(below) is _Look.NAMES):
         return filled[0]
+    if has_header and sample[first].fields[0].startswith("# ") and _look_of(below) is _Look.EITHER:
+        raise _not_the_header(sample[first], below[0], "because it looks like a comment")
     if has_header and not _names_most(sample[first].fields, width):
         raise _not_the_header(sample[first], below[0], f"because it does not have names for the file's {width} columns")
     return first
@@ -101,7 +103,7 @@ def _last_line(record: Sampled) -> int:
 
 def _usual_width(records: Sequence[Sampled]) -> int:
     widths = [len(record.fields) for record in records]
-    shape = Shape(widths)
+    shape = Widths(widths)
     return shape.width if shape.is_table else Counter(widths[1:] or widths).most_common(1)[0][0]
 
 

@@ -36,7 +36,7 @@ from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
 from .survey import JSON_RECORDS
-from .table import Column, TargetTable, check_column_count, column_names, create_table
+from .table import TargetColumn, TargetTable, check_column_count, column_names, create_table
 
 
 def end_rows_with_newline(settings: Settings) -> None:
@@ -122,7 +122,9 @@ class DotImport:
         if columns:
             kinds = dict(self._table.ordinary_columns() or ())
             # sqlite3 inserts texts into every column. So do we, unless the declared type would make servers crash.
-            as_texts = [Column(name, kinds[name] if needs_fitting(kinds.get(name, "")) else "TEXT") for name in columns]
+            as_texts = [
+                TargetColumn(name, kinds[name] if needs_fitting(kinds.get(name, "")) else "TEXT") for name in columns
+            ]
             self._load(_TextRowMaker(records, as_texts, source.has_marks, self._warn), source)
 
     def _check_format(self, head: bytes, columns: list[str] | None) -> None:
@@ -233,7 +235,7 @@ class _TextRowMaker(RowMaker):
     """Makes rows as sqlite3 does: records are padded to the table's width, and texts end at a NUL."""
 
     def __init__(
-        self, records: Records, columns: Sequence[Column], has_marks: bool, warn: Callable[[int, str], object]
+        self, records: Records, columns: Sequence[TargetColumn], has_marks: bool, warn: Callable[[int, str], object]
     ) -> None:
         super().__init__(records, columns, FileForm("csv"), has_marks=has_marks)
         self._warn = warn

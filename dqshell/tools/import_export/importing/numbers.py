@@ -21,7 +21,7 @@ from math import isfinite
 _EXACT_DIGITS = 15  # a float keeps any number of so many digits
 _EXPONENT = r"(?:[eE][-+]?[0-9]+)?"
 # A leading zero (01234), a plus sign (+4930123), blanks, a point at the end, or letters among digits (12E3).
-_CODE = re.compile(r"-?0[0-9]|\+[0-9]+$|\s|.*[\s.]$|[0-9]+[eE][0-9]").match
+_CODE = re.compile(r"-?0[0-9]|\+[0-9]+$|\s|.*[\s.]$|[0-9]+E[0-9]").match
 _TO_SHAPE = str.maketrans("023456789Z", "1111111110")
 
 

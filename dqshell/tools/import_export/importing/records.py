@@ -38,6 +38,7 @@ class Records:
     """Iterates over the records of a file. Skips blank lines, unless it `keeps_empty`."""
 
     keeps_empty = False
+    doubts_backslashes = False  # a record with a backslash is bad, because that may be an escape
     skips_separators = False  # a line of nothing but separators is blank, too, as when a spreadsheet has saved it
 
     def __iter__(self) -> Iterator[Record]:

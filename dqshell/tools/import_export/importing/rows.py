@@ -36,7 +36,7 @@ from .json_records import ObjectConverter
 from .lookalikes import Lookalikes
 from .numbers import COMMA, fits_64_bits, is_integer
 from .records import Record, Records
-from .table import Column
+from .table import TargetColumn
 
 Convert = Callable[[Value], Value]
 
@@ -57,7 +57,7 @@ class Chunk:
 class NoNumber(DataError):
     """A `text` for a `column` whose type names a number."""
 
-    def __init__(self, text: str, column: Column) -> None:
+    def __init__(self, text: str, column: TargetColumn) -> None:
         super().__init__(f"{reprlib.repr(text)} in the column {column.name!r} is not a number")
         self.text, self.column = text, column
 
@@ -78,7 +78,7 @@ class RowMaker:
     def __init__(
         self,
         records: Records,
-        columns: Sequence[Column],
+        columns: Sequence[TargetColumn],
         form: FileForm,
         null: str | None = None,
         *,
@@ -95,7 +95,9 @@ class RowMaker:
         self._objects = ObjectConverter(self.names, defaults) if form.is_json else None
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
-        self._numbers: dict[int, Column] = {}  # the columns of csv and tsv that have numeric affinity, by position
+        self._numbers: dict[
+            int, TargetColumn
+        ] = {}  # the columns of csv and tsv that have numeric affinity, by position
         self._required: list[int] = []  # the positions of the columns in which NULL becomes an empty text
         self._converters: dict[int, Convert] = {}  # by position, for the columns that need one
         for place, column in enumerate(columns):
@@ -213,7 +215,7 @@ class RowMaker:
         return values
 
 
-def _converter(column: Column, form: FileForm) -> Convert | None:
+def _converter(column: TargetColumn, form: FileForm) -> Convert | None:
     """The function that converts the values for a column, if they need one.
 
     A column "needs fitting" if some values in it would crash a server, as for BOOLEAN (see typed_values.py).
@@ -233,7 +235,7 @@ def _unless_default(convert: Convert) -> Convert:
     return lambda value: value if value is DEFAULT else convert(value)
 
 
-def _number(value: Value, column: Column) -> Value:
+def _number(value: Value, column: TargetColumn) -> Value:
     """The value for a column with numeric affinity. Raises DataError for one that is no number, or would be rounded.
 
     A REAL is read here, because SQLite may store a neighbour of the nearest number.
@@ -255,7 +257,7 @@ def _number(value: Value, column: Column) -> Value:
     return plain if isinstance(value, str) else value
 
 
-def _no_number(text: str, column: Column) -> Value:
+def _no_number(text: str, column: TargetColumn) -> Value:
     """The value of a text that does not look like a number, for a column with numeric affinity. Raises NoNumber."""
     if not text.strip() and not column.takes_texts:  # even if the column is required, because '' is no number
         return None
@@ -268,7 +270,7 @@ def _no_number(text: str, column: Column) -> Value:
     raise NoNumber(text, column)
 
 
-def _number_or_text(value: Value, column: Column) -> Value:
+def _number_or_text(value: Value, column: TargetColumn) -> Value:
     """The value for a column that converts nothing, and holds numbers. A code such as 007 stays a text."""
     if value in ("1e999", "-1e999"):  # as an export writes infinity
         return float(value)
@@ -292,7 +294,7 @@ def _join_again(pack: Pack) -> JoinedPack | None:
     return JoinedPack(data, b"\x1f", pack.width, pack.count, pack.origin, has_nulls)
 
 
-def _are_integers(fields: Sequence[Any], column: Column) -> bool:
+def _are_integers(fields: Sequence[Any], column: TargetColumn) -> bool:
     """Whether all of these are integers that SQLite reads from text, and stores exactly in this column."""
     most = _SAFE_DIGITS if is_for_floats(column.kind) else 18  # so many digits always fit into 64 bits
     try:

@@ -106,7 +106,7 @@ def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str
 
     If even the best characters leave records of another width, the one that makes the most columns wins.
     """
-    shapes = {char: Shape(_widths(lines, Separators(char, quote=quote, has_blanks=True))) for char in _NAMES}
+    shapes = {char: Widths(_widths(lines, Separators(char, quote=quote, has_blanks=True))) for char in _NAMES}
     likely = [char for char in _NAMES if shapes[char].is_table]
     likely = [char for char in likely if shapes[char].width == width] or likely
     fewest_others = min((shapes[char].others for char in likely), default=0)
@@ -127,7 +127,7 @@ def _widths(lines: Sequence[str], separators: Separators) -> list[int]:
     return widths
 
 
-class Shape:
+class Widths:
     """Judges by their `widths` whether records are lines of text, or a table with perhaps a title above."""
 
     def __init__(self, widths: Sequence[int]) -> None:

@@ -40,7 +40,7 @@ from .records import BehindMargin, Readable, Records
 from .separators import find_separators
 from .sheet import SheetRecords, is_sheet
 from .source import ImportSource
-from .table import Column, TargetTable, check_column_count, column_names
+from .table import TargetColumn, TargetTable, check_column_count, column_names
 from .text import Text
 
 JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # the beginning of an object, or of an array of objects
@@ -59,7 +59,7 @@ class Layout:
     """
 
     records: Records
-    columns: list[Column]
+    columns: list[TargetColumn]
     is_new: bool
     found_header: bool = False
     keys: Sequence[str] = ()
@@ -76,6 +76,7 @@ class Survey:
         self._console = console
         self._form.is_export = has_mark(source.path, EXACT)
         self._known = table.described(self._form.is_export)  # its columns; None if it is missing
+        self._existing = None if self._known is None else table
         self._names = [column.name for column in self._known or ()]
         self._needs_header = plan.header or (self._known is None and not plan.columns)
         self._width = 0 if self._needs_header else len(plan.columns or self._names)  # of a record, if that is known
@@ -107,7 +108,7 @@ class Survey:
         if sample:
             records.drop_above(sample[0].line + has_header)
         columns = self._columns(names) if sample or not self._needs_header else []
-        choose_types(columns, self._plan, self._known is None, None, self._console)
+        choose_types(columns, self._plan, self._existing, None, self._console)
         found_header = has_header and not self._plan.header
         return Layout(BehindMargin(records, margin) if margin else records, columns, self._known is None, found_header)
 
@@ -128,12 +129,13 @@ class Survey:
 
         # In an export, in a pipe from a program, and with --null, such a line is a row without values.
         skips = ONLY_SEPARATORS in signs and self._source.has_marks and form.has_nulls and not form.is_export
+        doubts = separators.column == "\t" and form.quote is None and not signs.has_backslash  # in the rest of a pipe
         if skips and sample:
             self._console.caveat("lines that have only separators are left out, like blank lines")
 
         def open_records(file: Readable) -> Records:
             records = reader(file)
-            records.skips_separators = skips
+            records.skips_separators, records.doubts_backslashes = skips, doubts
             records.skip_lines(form.skip_lines)
             if has_header:
                 next(records, None)
@@ -146,7 +148,7 @@ class Survey:
                 yield open_records(file)
 
         looks_ahead = self._known is None or (signs.has_comma_number and not form.is_export)
-        choose_types(columns, plan, self._known is None, surveyed if looks_ahead else None, self._console)
+        choose_types(columns, plan, self._existing, surveyed if looks_ahead else None, self._console)
         found_header = has_header and not plan.header
         return Layout(open_records(text.whole()), columns, self._known is None, found_header=found_header)
 
@@ -172,7 +174,7 @@ class Survey:
                 keys = keys_in(islice(open_records(file, Listener()), _SAMPLE_RECORDS))
         names = keys if self._known is None and not self._plan.columns else self._plan.columns
         columns = [] if names is None else self._columns(names)
-        choose_types(columns, self._plan, self._known is None, None, self._console)
+        choose_types(columns, self._plan, self._existing, None, self._console)
         return Layout(open_records(text.whole(), self._console), columns, self._known is None, keys=keys or ())
 
     def _detect_json(self, head: bytes) -> None:
@@ -243,11 +245,11 @@ class Survey:
         )
         return names, True
 
-    def _columns(self, names: Sequence[str]) -> list[Column]:
+    def _columns(self, names: Sequence[str]) -> list[TargetColumn]:
         """The columns with these names, or all columns if there are no names. Those of a new table get no type yet."""
         if self._known is None:
             check_column_count(len(names))
-            return [Column(name, "") for name in column_names(names)[0]]
+            return [TargetColumn(name, "") for name in column_names(names)[0]]
         if not names:
             return self._known
         meant = header.columns_like(names, self._names)

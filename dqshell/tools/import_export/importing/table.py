@@ -27,7 +27,7 @@ _SAMPLE_VALUES = 100_000  # of a table, among which numbers are looked for
 
 
 @dataclass
-class Column:
+class TargetColumn:
     """The column that a field goes into."""
 
     name: str
@@ -114,7 +114,7 @@ class TargetTable:
         entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
-    def described(self, is_export: bool = False) -> list[Column] | None:
+    def described(self, is_export: bool = False) -> list[TargetColumn] | None:
         """The columns that are not generated; None if the table or its database does not exist.
 
         If the file `is_export`, the columns of an empty table count as holding numbers, or those would become texts.
@@ -124,7 +124,8 @@ class TargetTable:
             return None
         numbers = self._untyped_with_numbers(columns, is_export)
         return [
-            Column(name, kind, name in self.required, place in numbers) for place, (name, kind) in enumerate(columns)
+            TargetColumn(name, kind, name in self.required, place in numbers)
+            for place, (name, kind) in enumerate(columns)
         ]
 
     def texts_in(self, column: str) -> set[str]:

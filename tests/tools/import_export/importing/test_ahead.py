@@ -14,7 +14,7 @@ from dqshell.tools.import_export.importing.form import FileForm
 from dqshell.tools.import_export.importing.loading import ReadAhead
 from dqshell.tools.import_export.importing.rows import Chunk, RowMaker
 from dqshell.tools.import_export.importing.source import ImportSource
-from dqshell.tools.import_export.importing.table import Column
+from dqshell.tools.import_export.importing.table import TargetColumn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -34,7 +34,7 @@ def opened(tmp_path: Path) -> Iterator[Callable[[str], ImportSource]]:
 
 def ahead(source: ImportSource, some: int = 100, batch: int = 10_000) -> ReadAhead:
     records = DelimitedRecords(source, CSV)
-    return ReadAhead(RowMaker(records, [Column("a", "")], FileForm("csv")).take, some, batch, source)
+    return ReadAhead(RowMaker(records, [TargetColumn("a", "")], FileForm("csv")).take, some, batch, source)
 
 
 def rows(chunks: ReadAhead) -> list[object]:

@@ -12,13 +12,13 @@ from dqshell.render.values import real_text
 from dqshell.tools.import_export.importing.delimited import CSV, DelimitedRecords
 from dqshell.tools.import_export.importing.form import FileForm
 from dqshell.tools.import_export.importing.rows import RowMaker
-from dqshell.tools.import_export.importing.table import Column
+from dqshell.tools.import_export.importing.table import TargetColumn
 from dqshell.wire.values import decode_params
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-COLUMNS = [Column("i", "INTEGER"), Column("r", "REAL"), Column("t", "TEXT")]
+COLUMNS = [TargetColumn("i", "INTEGER"), TargetColumn("r", "REAL"), TargetColumn("t", "TEXT")]
 INTEGERS = st.integers(-(1 << 63), (1 << 63) - 1)
 REALS = st.floats(allow_nan=False, allow_infinity=False)
 TEXTS = st.text(st.sampled_from('a", \n;\x1f\x7fé'), max_size=8) | st.just("\x7f" * 7)
