@@ -6,24 +6,49 @@ these checks to judge the risk of a query:
 
     SELECT 1                    is_constant: it ends at once
     SELECT count(*) FROM t      has_small_result: it may take long, but its result fits into one frame
-    WITH ... SELECT ...         may_be_recursive: it may never end
+    WITH n AS (... FROM n) ...  is_recursive: it may never end, unlike any other query
 """
 
 from __future__ import annotations
 
 import re
-from itertools import islice, takewhile
+from collections.abc import Collection, Iterator
+from itertools import dropwhile, islice, takewhile
 
-from .tokens import outside_parentheses, tokens
+from .quoting import folded_name
+from .tokens import Token, outside_parentheses, read_tokens, tokens
 
+_BEFORE_BODY = ("AS", "NOT", "MATERIALIZED")  # between the name of a common table expression and its query
 _MORE_ROWS = frozenset(("GROUP", "UNION", "VALUES"))
 # These match tokens with one blank between them, and without what is in parentheses.
 _NUMBER = r"(AVG|COUNT|SUM|TOTAL) \( \)( AS \w{1,100})?"
 _NUMBERS = re.compile(rf"{_NUMBER}( , {_NUMBER}){{,9}}")
 
 
-def may_be_recursive(sql: str) -> bool:
-    return "with" in sql.lower() and "WITH" in tokens(sql)  # the first test only saves time
+def is_recursive(sql: str) -> bool:
+    """Whether a common table expression has its own name behind a UNION. SQLite does not need the word RECURSIVE."""
+    if "union" not in sql.lower():  # only saves time
+        return False
+    words = read_tokens(sql)
+    names: dict[int, str] = {}  # for each depth of parentheses, the last word that may name such an expression
+    for at, word in enumerate(words):
+        if word == "(" and words[at - 1].upper() in _BEFORE_BODY:
+            if names.get(word.depth, "") in _names_behind_union(words, at):
+                return True
+        elif word.upper() not in (*_BEFORE_BODY, "(", ")"):
+            names[word.depth] = folded_name(word)
+    return False
+
+
+def _names_behind_union(words: list[Token], opening: int) -> Iterator[str]:
+    """The folded words from the first UNION on, within the parenthesis that has this index."""
+    body = takewhile(lambda word: word.depth > words[opening].depth, islice(words, opening + 1, None))
+    return map(folded_name, dropwhile(lambda word: word.upper() != "UNION", body))
+
+
+def names_any(sql: str, names: Collection[str]) -> bool:
+    """Whether a query has one of these folded names."""
+    return bool(names) and any(folded_name(word) in names for word in tokens(sql))
 
 
 def is_constant(sql: str) -> bool:

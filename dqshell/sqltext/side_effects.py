@@ -120,6 +120,10 @@ class SideEffects:
         """The actions after ON CONFLICT in the definition of a table."""
         return self._rules_of(table, ask).conflict_actions
 
+    def is_parent(self, table: str, ask: Ask) -> bool:
+        """Whether a foreign key with an action refers to the table."""
+        return bool(self._references_to(table, ask))
+
     def may_replace(self, change: RowChange, ask: Ask) -> bool:
         """Whether the change may delete other rows of its table, because they have the same key."""
         if change.event == "DELETE":

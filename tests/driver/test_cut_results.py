@@ -5,7 +5,7 @@ from __future__ import annotations
 import gc
 from itertools import chain
 from threading import Thread
-from time import monotonic
+from time import monotonic, sleep
 from typing import TYPE_CHECKING
 
 import pytest
@@ -13,7 +13,7 @@ import pytest
 from dqshell import driver
 from dqshell.driver import Limits, Session
 from dqshell.driver.node.cut_results import _Rest
-from dqshell.errors.classes import Cancelled, Interrupted, TransactionLost
+from dqshell.errors.classes import Cancelled, Interrupted, TimedOut, TransactionLost
 from tests.facts import Facts
 
 from .nodes import Notices
@@ -139,6 +139,40 @@ def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
     monkeypatch.setattr(_Rest, step, interrupt)
     with pytest.raises(kind):
         writer.close()
+
+
+@pytest.mark.servers(since="1.18.2")
+@pytest.mark.parametrize("closed", ["cursor", "connection"])
+def test_a_finite_result_is_read_to_its_end_over_a_slow_line(
+    writer: Connection, closed: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def slow_line(buffer: memoryview, *limits: float) -> int:
+        if monotonic() > slow_until:
+            return receive(buffer, *limits)
+        sleep(0.01)
+        return receive(buffer[:1000], *limits)
+
+    cursor = writer.execute("SELECT zeroblob(500) FROM json_each(?)", [str([0] * 30_000)])
+    connection = writer.session._state.link.connection
+    assert connection is not None
+    receive, slow_until = connection._stream.receive_into, monotonic() + 1.2
+    monkeypatch.setattr(connection._stream, "receive_into", slow_line)
+    monkeypatch.setattr(Limits, "discard", 0.4)
+    (cursor if closed == "cursor" else writer).close()
+    writer.close()
+    assert "cut off" not in caplog.text
+
+
+@pytest.mark.servers(since="1.18.2")
+def test_a_finite_query_that_has_timed_out_is_awaited_beyond_the_wait(
+    writer: Connection, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    slow = "SELECT count(*) FROM json_each(?1), json_each(?1)"
+    monkeypatch.setattr(Limits, "patience", 0.1)
+    writer.session.limits.statement = 0.2
+    with pytest.raises((TimedOut, TransactionLost)):
+        writer.execute(f"SELECT zeroblob(500) FROM json_each(?1) WHERE ({slow})", [str([0] * 4000)])
+    assert "restart" not in caplog.text
 
 
 @pytest.mark.timing

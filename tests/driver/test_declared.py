@@ -476,11 +476,46 @@ WAYS_TO_A_TYPED_COLUMN = {
         ],
         "REPLACE INTO near VALUES (1)",
     ),
+    "the trigger of a grandchild of a dropped table": (
+        [
+            "CREATE TABLE child(id PRIMARY KEY REFERENCES near ON DELETE CASCADE)",
+            "CREATE TABLE grandchild(id REFERENCES child ON DELETE SET NULL)",
+            "INSERT INTO child VALUES (1)",
+            "INSERT INTO grandchild VALUES (1)",
+            "CREATE TRIGGER gone AFTER UPDATE ON grandchild BEGIN UPDATE far SET ok = 'no'; END",
+        ],
+        'DROP TABLE IF EXISTS main."NEAR"',
+    ),
+    "the default of a child of a dropped table": (
+        [
+            "CREATE TABLE child(ok BOOLEAN DEFAULT 'no' REFERENCES near ON DELETE SET DEFAULT)",
+            "INSERT INTO child VALUES (1)",
+        ],
+        "DROP TABLE near",
+    ),
+    "a dropped table that refers to itself": (
+        [
+            "CREATE TABLE tree(id INTEGER PRIMARY KEY, parent REFERENCES tree ON DELETE CASCADE)",
+            "INSERT INTO tree VALUES (1, NULL), (2, 1)",
+            "CREATE TRIGGER gone AFTER DELETE ON tree BEGIN UPDATE far SET ok = 'no'; END",
+        ],
+        "DROP TABLE tree",
+    ),
+    "a dropped temporary table": (
+        [
+            "CREATE TEMP TABLE parent(id PRIMARY KEY)",
+            "CREATE TEMP TABLE child(id REFERENCES parent ON DELETE CASCADE)",
+            "INSERT INTO parent VALUES (1)",
+            "INSERT INTO child VALUES (1)",
+            "CREATE TEMP TRIGGER gone AFTER DELETE ON child BEGIN UPDATE far SET ok = 'no'; END",
+        ],
+        "DROP TABLE parent",
+    ),
 }
 
 
 @pytest.mark.parametrize("way", WAYS_TO_A_TYPED_COLUMN)
-@pytest.mark.parametrize("before", ["nothing", "a new connection", "BEGIN"])
+@pytest.mark.parametrize("before", ["nothing", "a new connection", "BEGIN", "ALTER"])
 def test_a_typed_column_is_guarded_on_each_way_to_it(writer: Session, way: str, before: str) -> None:
     schema, write = WAYS_TO_A_TYPED_COLUMN[way]
     for sql in "CREATE TABLE near(id PRIMARY KEY)", "CREATE TABLE far(ok BOOLEAN)", "INSERT INTO near VALUES (1)":
@@ -491,8 +526,36 @@ def test_a_typed_column_is_guarded_on_each_way_to_it(writer: Session, way: str, 
         writer.reconnect("to lose the triggers")
     elif before == "BEGIN":
         writer.run("BEGIN")
+    elif before == "ALTER":  # it removes the triggers
+        writer.run("BEGIN")
+        writer.run("ALTER TABLE t ADD COLUMN more")
     with pytest.raises(IntegrityError, match="ok is BOOLEAN"):
         writer.run(write)
+    assert writer.run("SELECT id, ok FROM near, far").fetchall() == [(1, 1)]
+
+
+@pytest.mark.parametrize("begin", ["SELECT 1", "BEGIN"])
+def test_a_drop_is_guarded_among_many_tables(writer: Session, begin: str) -> None:
+    """With so many, a change of the schema removes the triggers that check values."""
+    writer.run(begin)
+    for number in range(33):
+        writer.run(f"CREATE TABLE c{number}(ok BOOLEAN DEFAULT 'no' REFERENCES t ON DELETE SET DEFAULT)")
+    writer.run("INSERT INTO c7 VALUES (1)")
+    with pytest.raises(IntegrityError, match=r"c7\.ok is BOOLEAN"):
+        writer.run("DROP TABLE t")
+    writer.run("DELETE FROM c7")
+    writer.run("DROP TABLE t")
+
+
+def test_a_series_of_drops_does_not_read_the_whole_schema(writer: Session, caplog: pytest.LogCaptureFixture) -> None:
+    writer.run("CREATE TABLE child(at DATETIME, t REFERENCES t ON DELETE CASCADE)")
+    writer.run("CREATE TABLE alone(at DATETIME)")
+    caplog.set_level("DEBUG", "dqshell")
+    for table in "alone", "missing", "t", "child":
+        writer.run(f"DROP TABLE IF EXISTS {table}")
+    assert "reading the schema" not in caplog.text
+    writer.run("SELECT 1 FROM sqlite_master")
+    assert "reading the schema" in caplog.text
 
 
 def test_what_the_updates_of_an_import_can_reach_is_guarded(cluster: Sandbox, writer: Session) -> None:

@@ -5,10 +5,13 @@ while a result of more than one frame (one message of the protocol) is being sen
 is restarted, and so does its transaction. So the rest is discarded first. If that fails, the user is told which node to
 restart.
 
-    if                             the rest is read and discarded
-    rows have begun to arrive      for `limits.discard` seconds
-    none has arrived yet           for `limits.patience` seconds; less if the result is certainly too small to be cut
-    the user works at the prompt   in a thread, without a limit. When the prompt is left, the limits above begin
+A result is read to its end, however long that takes. There is a limit only for a recursive query, which may never end,
+and for the silence of a node that does not answer other requests either:
+
+    if                             the limit is
+    rows have begun to arrive      `limits.discard` seconds
+    none has arrived yet           `limits.patience` seconds; less if the result is certainly too small to be cut
+    the user works at the prompt   none, and a thread reads. When the prompt is left, the limits above begin
 
 From 1.18.3 on, a node that loses the leadership ends a query when it next sends rows, and answers nothing until then.
 So a transfer of the leadership is advised as a way to end the query, but only while rows flow. A query that sends no
@@ -18,16 +21,17 @@ rows ends only by itself, or by a restart. A node is "deposed" once another node
 from __future__ import annotations
 
 import logging
+import os
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
 from itertools import takewhile
-from threading import Event, Lock
+from threading import Event, RLock
 
 from ...errors import Error, Interrupted
 from ...errors.classes import Cancelled, ConnectionLost, NoAnswer
-from ...sqltext.result_size import has_small_result, is_constant, may_be_recursive
+from ...sqltext.result_size import has_small_result, is_constant, is_recursive, names_any
 from ...system import clock
 from ...system.interrupts import note
 from ...system.threads import start_thread
@@ -54,11 +58,16 @@ def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence
     """The leading queries of this list that may be sent in advance, because their results can be discarded.
 
     They run even if the statement before them fails. So none is sent inside a transaction, whose lock would be held
-    until they end. Nor is a query that may be recursive, because it may never end.
+    until they end. Nor is a recursive query, because it may never end.
     """
     if in_transaction:
         return ()
-    return list(takewhile(lambda sql: not may_be_recursive(sql), queries))
+    return list(takewhile(lambda sql: not is_recursive(sql), queries))
+
+
+def may_never_end(connection: Connection) -> bool:
+    """Whether one of the unread queries is recursive, itself or through a view. Any other query has an end."""
+    return any(is_recursive(sql) or names_any(sql, connection.recursive_views) for sql in connection.unread_queries)
 
 
 @dataclass(eq=False)
@@ -90,7 +99,9 @@ class Cleanup:
         return _MARKING_STEP_SECONDS
 
     def close(self, connection: Connection, failure: Error | None) -> None:
-        _Rest(self, connection, failure).finish()
+        rest = _Rest(self, connection, failure)
+        with rest.reading:
+            rest.finish()
 
 
 class _Rest:
@@ -109,10 +120,11 @@ class _Rest:
         self._failure = failure
         self._has_lock = cleanup.has_lock()  # now, because the session goes on to other transactions
         self._is_check = connection.is_checking or cleanup.listener.is_checking
-        self._begun = clock.monotonic()
+        self._is_timed = may_never_end(connection) or self._is_small  # whether the limit counts more than silence
+        self._begun = self._seen_alive = clock.monotonic()
         self._is_explained = False  # whether `_show_progress` has given its notice, which it does only once
         self._is_recalled = Event()  # tells the thread to stop
-        self._reading = Lock()  # held by the thread
+        self.reading = RLock()  # held by the thread that discards
         _unfinished.add(self)
 
     def finish(self) -> None:
@@ -159,8 +171,11 @@ class _Rest:
             if self._start_thread():
                 return True
             limit = self._limit()
-            if self._spent >= limit or self._cleanup.overdue == connection.requests:
+            if self._is_timed and (self._spent >= limit or self._cleanup.overdue == connection.requests):
                 self._give_up(f"after {limit:g} s (see --wait)")
+                break
+            if not self._is_timed and self._is_silent_for_good(limit):
+                self._give_up(f"after {self._silence:.0f} s of silence (see --wait)")
                 break
             self._show_progress(limit)
         return False
@@ -168,6 +183,10 @@ class _Rest:
     @property
     def _spent(self) -> float:
         return clock.monotonic() - self._begun
+
+    @property
+    def _silence(self) -> float:
+        return min(self._spent, clock.monotonic() - self._connection.last_used)
 
     @property
     def _is_small(self) -> bool:
@@ -195,9 +214,22 @@ class _Rest:
         limits = self._cleanup.limits
         if not self._connection.is_awaiting:  # only queries sent in advance are left, and nobody has cancelled them
             return max(limits.discard, SILENCE)
-        if self._connection.is_streaming:
+        may_compute_in_silence = self._cleanup.goes_on_when_deposed and not self._is_timed  # it then answers nobody
+        if self._connection.is_streaming or may_compute_in_silence:
             return limits.discard
         return min(limits.patience, _SMALL_RESULT_WAIT_SECONDS) if self._is_small else limits.patience
+
+    def _is_silent_for_good(self, limit: float) -> bool:
+        """Whether to give up a silent node. One that answers on a new connection is probably computing our rows."""
+        if min(self._silence, clock.monotonic() - self._seen_alive) < limit:
+            return False
+        try:
+            with Connection.connect(self._connection.address, self._cleanup.limits.step, self._connection.dial) as new:
+                new.leader()
+        except Error:
+            return True
+        self._seen_alive = clock.monotonic()
+        return self._silence >= SILENCE or self._connection.may_be_incomplete  # half a request has no answer
 
     def _discard_some(self) -> bool:
         """Discard for a moment. Returns whether nothing more will arrive.
@@ -206,7 +238,7 @@ class _Rest:
         which a transfer is being advised (`harmless_end`). That node ends the query when it next sends rows, so the
         wait goes on.
         """
-        is_silent = min(self._spent, clock.monotonic() - self._connection.last_used) >= _NOTICE_AFTER_SECONDS
+        is_silent = self._silence >= _NOTICE_AFTER_SECONDS
         if self._failure is None and is_silent and not self.harmless_end and self._cleanup.is_deposed():
             self._failure = NoAnswer("another node has taken over")
         if self._failure is None:
@@ -243,7 +275,7 @@ class _Rest:
         advice, the user is told after a while to restart the node.
         """
         node = self._connection.address
-        with self._reading:
+        with self.reading:
             way_out = harmless_end()  # the module's function: a transfer must suit all queries in the background
             _tell(self._listener.danger, self._about_the_background(way_out))
             has_advised_restart = False
@@ -288,9 +320,9 @@ class _Rest:
         return f". {KEEP_THE_LEADER}"
 
     def recall(self) -> None:
-        """Take the work back from the thread, and `finish` it."""
+        """Take the work back from our thread, and `finish` it. If a thread of the program has it, wait for that."""
         self._is_recalled.set()
-        with self._reading:
+        with self.reading:
             if self not in _in_background:
                 return
             _in_background.remove(self)
@@ -301,20 +333,22 @@ class _Rest:
 
     def _show_progress(self, limit: float) -> None:
         spent, connection = self._spent, self._connection
+        seconds = f"{spent:.0f} of {limit:g} s" if self._is_timed else f"{spent:.0f} s"
         if not connection.is_streaming:
-            line = f"waiting for the query: {spent:.0f} of {limit:g} s; a second Ctrl-C may cost a node restart"
+            line = f"waiting for the query: {seconds}; a second Ctrl-C may cost a node restart"
             _tell(self._listener.discarding, line)
             return
         if not self._is_explained and spent >= self._cleanup.limits.patience:
             self._is_explained = True
             way_out = self.harmless_end
+            how_long = f", for at most {limit:g} s" if self._is_timed else ""
             _tell(
                 self._listener.urgent_notice,
-                f"dqlite cannot cancel a query, so the rest of its result is being discarded, for at most {limit:g} s. "
+                f"dqlite cannot cancel a query, so the rest of its result is being discarded{how_long}. "
                 "A second Ctrl-C or SIGTERM stops that, but then the leader needs a restart"
                 + (f". To end the query without harm, {way_out} in another terminal" if way_out else ""),
             )
-        progress = f"{readable_size(connection.discarded)}, {spent:.0f} of {limit:g} s"
+        progress = f"{readable_size(connection.discarded)}, {seconds}"
         _tell(self._listener.discarding, f"discarding rows: {progress}; a second Ctrl-C costs a node restart")
 
     def _after_failure(self, failure: Error) -> None:
@@ -383,6 +417,7 @@ class _Rest:
 
 _unfinished: set[_Rest] = set()  # the results that are being discarded in this process
 _in_background: set[_Rest] = set()  # those of them that have a thread
+os.register_at_fork(after_in_child=_unfinished.clear)  # they are the parent's
 
 
 def is_discarding() -> bool:
@@ -399,7 +434,7 @@ def harmless_end() -> str:
 def finish_discarding() -> None:
     """The program ends: wait for the results that threads are discarding, within the usual limits."""
     with ExitStack() as stack:  # so that an interrupt does not skip the others
-        for rest in list(_in_background):
+        for rest in list(_unfinished):
             stack.callback(rest.recall)
 
 

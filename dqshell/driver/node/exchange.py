@@ -20,7 +20,7 @@ from __future__ import annotations
 import logging
 import os
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 from weakref import WeakSet
@@ -131,6 +131,7 @@ class Exchange:
         self.last_used = self.last_sent = clock.monotonic()
         self.requests = self.bytes_sent = self.discarded = 0
         self.cleanup: Cleaner | None = None
+        self.recursive_views: Collection[str] = ()  # for `cleanup`; quirks/declared_types.py sets them
         self.is_streaming = self.was_unacknowledged = False
         self._stream = _traced(stream, address)
         self._step = timeout  # the lasting value of `timeout`, which callers change for single requests
@@ -141,7 +142,7 @@ class Exchange:
         self._greeting = HANDSHAKE  # goes out with the first request
         self._awaiting = False  # whether the last request has no complete answer yet
         self._has_queries = False  # whether what was sent last asks for rows
-        self._may_be_incomplete = False  # whether the node may lack the end of the last request
+        self.may_be_incomplete = False  # whether the node may lack the end of the last request
         self._spool: Spool | None = None  # frames that `read_on` has stored
         self._tail: bytes | None = None  # the last bytes that `discard` has read; None before it begins
         self._heard = False  # whether the node has ever answered
@@ -320,7 +321,7 @@ class Exchange:
             # A signal handler often raises just after a send, so that `sent` misses the bytes of that send. If those
             # may have completed the request, an answer may come, and `cleanup` stays in charge of it.
             if not isinstance(error, Error) and self._stream.has_asked and len(data) - sent <= MAX_SEND_BYTES:
-                self._may_be_incomplete = True
+                self.may_be_incomplete = True
             else:
                 self.cleanup = None  # half a request has no answer
             self.close()
@@ -507,10 +508,10 @@ class Exchange:
         in order. So a DESCRIBE request is sent, and everything has arrived when the data ends with its answer.
         """
         deadline = Deadline(seconds)
-        if self._may_be_incomplete:  # a new request could be read as the rest of the last one, so await an answer
+        if self.may_be_incomplete:  # a new request could be read as the rest of the last one, so await an answer
             if not (data := self._arrived(seconds)):
                 return False
-            self._may_be_incomplete = False
+            self.may_be_incomplete = False
             self._count_discarded(data)
         if self._tail is None:
             self._tail = b""

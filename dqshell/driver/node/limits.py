@@ -43,5 +43,5 @@ class Limits:
 
     @property
     def discard(self) -> float:
-        """The time limit for reading an unwanted result. It is generous, because giving up means a node's restart."""
+        """The limit for an unwanted result that is silent or recursive. It is long: giving up costs a node restart."""
         return 10 * max(self.wait, _MIN_LIMIT_SECONDS)

@@ -13,8 +13,8 @@ sign. So we also check the version of the schema before each statement that has 
 before any other statement if the last check is more than a second old.
 
 After a change, the whole schema is read again when a statement needs it (typed_columns.py). A dump would need that for
-each of its tables, which takes quadratic time. So a write to a table that this session has just created reads only the
-part of the schema that it can reach (sqltext/side_effects.py).
+each of its tables, which takes quadratic time. So a DROP TABLE, and a write to a table that this session has just
+created, read only the part of the schema that they can reach (sqltext/side_effects.py).
 
 A "guarded" table is one whose writes are checked for such values.
 
@@ -36,6 +36,7 @@ from typing import TYPE_CHECKING
 from ...errors.classes import DatabaseError, LocalProtocolError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
 from ...sqltext.quoting import fold
+from ...sqltext.result_size import names_any
 from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
 from ...sqltext.tokens import tokens
 from ...system import clock
@@ -87,7 +88,8 @@ class DeclaredTypes:
         self._reply_timeout = reply_timeout
         self.unguarded = unguarded
         self._triggers: ValueTriggers | None = None  # of this connection
-        self._created: set[str] = set()  # tables that this session has created since the whole schema was read
+        self._defined: set[str] = set()  # tables that we have created or dropped since the whole schema was read
+        self._has_temporary = False  # whether this connection has created a temporary object
         self._may_be_undone = False  # whether the open transaction has changed the schema, which a rollback would undo
         self._was_just_checked = False  # whether no statement has relied on the last check of the version yet
         self._checked_at = 0.0
@@ -113,7 +115,7 @@ class DeclaredTypes:
         Unlike elsewhere in this class, `is_open` means here that the connection has opened a database.
         """
         self._triggers = None
-        self._may_be_undone = self.has_virtual_tables = False
+        self._may_be_undone = self._has_temporary = self.has_virtual_tables = False
         self._forget()
         if is_open:
             try:
@@ -197,6 +199,7 @@ class DeclaredTypes:
         # Queries that are sent along cannot be rewritten, so they end before the first one that needs it.
         if behind:
             behind = list(takewhile(lambda sql: not (long_names(sql) or typed.wide.may_give_long_names(sql)), behind))
+            behind = list(takewhile(lambda sql: not names_any(sql, typed.recursive_views), behind))  # it may never end
         if typed.are_none and not typed.wide.may_give_long_names(sql):  # `are_none`: there is no typed column
             return behind
         if sql not in self._result_names and long_names(sql) is None:
@@ -402,11 +405,27 @@ class DeclaredTypes:
             check_default(statement.sql)
         if self._triggers is not None:
             self._triggers.before_change(connection, statement, is_open, self._reply_timeout())
-        if statement.verb == "CREATE" and statement.target is not None:
-            self._created.add(fold(statement.target.name))
+        target = statement.target
+        if target is not None and statement.verb != "ALTER":
+            self._defined.add(fold(target.name))
+            self._has_temporary |= statement.makes_temporary
             self.has_virtual_tables |= "VIRTUAL" in islice(tokens(statement.sql), 2)
+            if statement.verb == "DROP" and target.kind == "table" and self._may_cascade(connection, target.name):
+                # SQLite deletes the rows before it drops the table, which runs the actions of foreign keys.
+                self._prepare_write(connection, Statement(f"DELETE FROM {target.sql}"), is_open)
         self._forget()
         self._may_be_undone = is_open
+
+    def _may_cascade(self, connection: Connection, table: str) -> bool:
+        """Whether the DROP of this table may need a guard. It takes at most one query, because a dump has many."""
+        if self.unguarded:
+            return False
+        if self._whole is not None:
+            return True  # `_prepare_write` can tell without reading the schema
+        from ...sqltext.side_effects import SideEffects
+
+        keys = SideEffects(["main", "temp"] if self._has_temporary else ["main"], OUR_NAME_PREFIX)
+        return keys.is_parent(fold(table), partial(self._ask, connection))
 
     def rolled_back(self) -> None:
         """The transaction returns to a savepoint, or to its beginning."""
@@ -443,7 +462,7 @@ class DeclaredTypes:
         version = connection.query(SCHEMA_VERSION, reply_timeout=limit).fetchall()
         if version != self._version:
             if self._version is not None:  # another client has changed it, so nothing that we know can be kept
-                self._created.clear()
+                self._defined.clear()
             self._forget()
         self._version = version
         self._was_just_checked = True
@@ -462,14 +481,15 @@ class DeclaredTypes:
         self._whole = typed
         self._written.clear()
         self.has_virtual_tables |= typed.has_virtual_tables
-        self._created.clear()
+        connection.recursive_views = typed.recursive_views
+        self._defined.clear()
         if self._triggers is not None:
             self._triggers.distrust()
         return typed
 
     def _schema_for_write(self, connection: Connection, table: str) -> TypedColumns:
-        """The whole schema, or `_part` if the whole is not read yet and this session has just created the table."""
-        if self._whole is not None or table not in self._created:
+        """The whole schema, or `_part` if the whole is not read yet and the table is among the `_defined` ones."""
+        if self._whole is not None or table not in self._defined:
             return self._whole_schema(connection)
         if self._part is None:
             self._part = TypedColumns(self._schemas(connection))

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import ProgrammingError
 from ...sqltext.quoting import fold, folded_name, quoted, text_literal
+from ...sqltext.result_size import is_recursive
 from ...sqltext.tokens import tokens
 from ...wire.rows import Page
 from .releases import OUR_NAME_PREFIX
@@ -47,12 +48,17 @@ def _columns_query(schema: str, condition: str = "1") -> str:
 
 
 def _features_query(schema: str) -> str:
-    """A query with the row "virtual" if there is such a table, and "effects" if a write may reach other tables."""
+    """A query with the row "virtual" if there is such a table, and "effects" if a write may reach other tables.
+
+    Its other rows have the SQL of the views that may be recursive.
+    """
     objects = f"SELECT 1 FROM {quoted(schema)}.sqlite_master"
     has_action = "instr(upper(sql), 'REFERENCES') AND (instr(upper(sql), 'CASCADE') OR instr(upper(sql), 'SET'))"
     is_trigger = f"type = 'trigger' AND name NOT GLOB '{OUR_NAME_PREFIX}*'"
     return f"""SELECT 'virtual' WHERE EXISTS ({objects} WHERE type = 'table' AND NOT ifnull(rootpage, 0))
-        UNION ALL SELECT 'effects' WHERE EXISTS ({objects} WHERE {is_trigger} OR type = 'table' AND {has_action})"""
+        UNION ALL SELECT 'effects' WHERE EXISTS ({objects} WHERE {is_trigger} OR type = 'table' AND {has_action})
+        UNION ALL SELECT sql FROM {quoted(schema)}.sqlite_master
+        WHERE type = 'view' AND instr(upper(sql), 'WITH') AND instr(upper(sql), 'UNION')"""
 
 
 def queries_for(schema: str) -> tuple[str, str, str]:
@@ -67,13 +73,14 @@ class TypedColumns:
     client can read temporary tables, and virtual ones cannot have triggers.
 
     `read_all` also finds out `has_virtual_tables`, and `has_side_effects`: whether there may be a trigger, or a foreign
-    key with an action.
+    key with an action. `recursive_views` has all views if one is recursive, because each may read that one.
     """
 
     def __init__(self, schemas: Sequence[str]) -> None:
         self.guarded: dict[str, GuardedTable] = {}
         self.schemas = schemas
         self.has_virtual_tables = self.has_side_effects = False
+        self.recursive_views: Collection[str] = ()  # folded names
         self._columns: dict[str, set[str]] = {}  # folded names, by table
         self._tables_read: set[str] = set()  # by `read_tables`
         self.wide = WideTables(schemas)  # the views, and the tables with very wide rows; one query finds both
@@ -93,6 +100,8 @@ class TypedColumns:
             found = ask(features)
             self.has_virtual_tables |= ("virtual",) in found
             self.has_side_effects |= ("effects",) in found
+            if any(is_recursive(str(sql)) for (sql,) in found):
+                self.recursive_views = self.wide.views
             for name, is_view, has_long_names in ask(views):
                 self.wide.add(fold(str(name)), bool(is_view), bool(has_long_names))
             try:

@@ -37,7 +37,7 @@ from ...system.deadline import Deadline
 from ...system.interrupts import note
 from ...system.threads import start_thread
 from ...wire.rows import Page
-from ..node.cut_results import finish_discarding
+from ..node.cut_results import finish_discarding, may_never_end
 
 if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many need no session
     from .idle_timeout import IdleTransaction
@@ -122,16 +122,17 @@ class Keeper:
             self._lock.release()
 
     def _read_to_end(self, pages: Iterator[Page]) -> None:
-        """Discard the pages, for at most `limits.discard` seconds.
+        """Discard the pages. A query that may never end gets `limits.discard` seconds.
 
         If the time runs out, the last request is marked as `overdue`. Then the cleanup of the connection does not wait
         as long again for the same result (see node/cut_results.py).
         """
-        link = self._state.link
-        deadline = Deadline(link.limits.discard)
+        connection = self._state.link.connection
+        is_limited = connection is not None and may_never_end(connection)
+        deadline = Deadline(self._state.link.limits.discard)
         for _ in pages:
-            if deadline.has_passed and link.connection is not None and link.connection.cleanup is not None:
-                link.connection.cleanup.overdue = link.connection.requests
+            if is_limited and deadline.has_passed and connection is not None and connection.cleanup is not None:
+                connection.cleanup.overdue = connection.requests
                 return
 
     def drop(self, pages: Iterator[Page]) -> None:
@@ -264,14 +265,21 @@ class Keeper:
     def finish(self) -> None:
         """The program ends: close a connection that has an unread result, so that its `cleanup` reads the rest.
 
-        If another thread is reading that result, wait for it first.
+        If another thread is reading that result, wait for it first, as long as it gets rows.
         """
-        if self._has_unread_results and self._lock.acquire(timeout=self._state.link.limits.discard):
-            try:
-                if self._has_unread_results:
-                    self._state.drop("the program has ended", quietly=True)
-            finally:
-                self._lock.release()
+        connection = self._state.link.connection
+        if connection is None or not self._has_unread_results:
+            return
+        last_rows = connection.last_used
+        while not self._lock.acquire(timeout=self._state.link.limits.discard):
+            if connection.last_used == last_rows:
+                return
+            last_rows = connection.last_used
+        try:
+            if self._has_unread_results:
+                self._state.drop("the program has ended", quietly=True)
+        finally:
+            self._lock.release()
 
     def leave_to_parent(self) -> None:
         """In a forked child, reset the lock and the state of the parent's threads, which do not exist here."""

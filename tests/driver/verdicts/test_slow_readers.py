@@ -23,7 +23,7 @@ from dqshell.system.backlog import Backlog
 from tests.driver.simulated import END, N1, NEWEST, OLDEST, held_up
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.driver.verdicts.test_interruptions import raising
-from tests.driver.verdicts.test_unwanted_results import CTRL_C
+from tests.driver.verdicts.test_unwanted_results import CTRL_C, FINITE
 from tests.facts import Facts
 
 ALL_ROWS = [(number,) for number in range(1, 701)]
@@ -138,6 +138,12 @@ def test_a_dropped_result_is_waited_for_only_once(sim, session):
     session.run(MANY_ROWS, behind=[Statement(SELECT)])
     session.close()
     assert (sim.clock.elapsed, sim.told.warnings) == (pytest.approx(11.5), [Facts("cut off", "10 s")])
+
+
+def test_a_dropped_finite_result_has_no_time_limit(sim, session):
+    sim.fail(FINITE, held_up(11, pages=1))
+    session.run(FINITE)
+    assert not is_sending(sim)
 
 
 def test_a_finalizer_in_the_middle_of_a_request_does_not_use_the_connection(sim, session):
@@ -316,6 +322,22 @@ def test_the_exit_leaves_the_connection_to_a_thread_that_has_finished_its_result
     has_begun.wait()
     finish_all()
     assert session.node == N1
+
+
+def test_the_exit_waits_for_another_thread_as_long_as_that_gets_rows(sim, session, monkeypatch):
+    def fetch():
+        with session.keeper:
+            has_begun.set()
+            for _ in result.pages:
+                sim.clock.elapsed += 1
+                sleep(0.02)
+
+    monkeypatch.setattr(Limits, "discard", 0.25)
+    result, has_begun = session.run(f"{FINITE} UNION ALL " * 7 + FINITE), Event()
+    Thread(target=fetch).start()
+    has_begun.wait()
+    finish_all()
+    assert not is_sending(sim)
 
 
 def test_other_writers_are_not_watched_for_a_transaction_that_ends_just_then(sim, session, threads, monkeypatch):

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import errno
 from contextlib import suppress
-from threading import current_thread, main_thread
+from threading import Event, Thread, current_thread, main_thread
+from time import sleep
 
 import pytest
 
@@ -23,6 +24,7 @@ from tests.driver.verdicts.test_interruptions import raising
 from tests.facts import Facts
 
 COUNT = "SELECT count(*) FROM t"
+FINITE = f"SELECT key FROM json_each('{[0] * 700}')"  # many rows without recursion
 CTRL_C = Cancelled("interrupted")
 FOR_EVER = 10_000  # seconds
 
@@ -35,7 +37,7 @@ def quick_search(sim, monkeypatch):
 
 @pytest.fixture
 def session(sim, threads):
-    """It waits 3 s for the first row of an unwanted result, and 30 s for the rest."""
+    """It waits 3 s for the first row of a recursive query, such as MANY_ROWS, and 30 s for the rest."""
     sim.kind = NEWEST
     return sim.session(limits=Limits(wait=3, idle=0))
 
@@ -81,7 +83,7 @@ def test_a_result_without_an_end_is_cut_off_and_its_node_is_marked(sim, session,
 @pytest.mark.parametrize(
     ("sql", "seconds", "warnings"),
     [
-        (SELECT, 3, [Facts("stopped waiting for this one")]),
+        (MANY_ROWS, 3, [Facts("stopped waiting for this one")]),
         (COUNT, 2, [Facts(N1, "Until the query ends")]),
         ("SELECT 1", 0, []),
     ],
@@ -101,13 +103,13 @@ def test_a_small_result_may_have_a_large_one_behind_it(sim, session, sql):
     assert (sim.count(SELECT), sim.was_cut) == (1, False)
 
 
-@pytest.mark.parametrize(("first", "seconds"), [(COUNT, 3), ("SELECT zeroblob(5000)", 30)])
-def test_many_rows_that_come_after_the_interrupt_get_the_longer_limit(sim, session, first, seconds):
+@pytest.mark.parametrize(("first", "is_cut"), [(COUNT, False), ("SELECT zeroblob(5000)", True)])
+def test_only_many_rows_that_come_after_the_interrupt_mark_the_node(sim, session, first, is_cut):
     sim.fail(first, held_up(CTRL_C, 1))
     sim.fail(SELECT, held_up(FOR_EVER))
     with pytest.raises(Interrupted):
         session.run(first, behind=[Statement(SELECT)])
-    assert (sim.clock.elapsed, is_marked(sim)) == (seconds, seconds == 30)
+    assert (sim.was_cut, is_marked(sim)) == (True, is_cut)
 
 
 @pytest.mark.parametrize(("script", "sent"), [([], 1), (["BEGIN"], 0)])
@@ -124,16 +126,67 @@ def test_a_write_has_no_result_to_wait_for(sim, session):
     assert (sim.clock.elapsed, sim.told.warnings, sim.is_locked) == (0, [], False)
 
 
-def test_the_limit_also_holds_for_rows_that_keep_coming(sim, session):
-    def more_rows(buffer, *_):
+def test_no_query_of_a_recursive_view_is_sent_along(sim, session):
+    session.run(f"CREATE VIEW v AS {MANY_ROWS}")
+    queries = [SELECT, "SELECT * FROM v"]
+    session.run(COUNT, behind=[*map(Statement, queries)])
+    assert [*map(sim.count, queries)] == [1, 0]
+
+
+@pytest.mark.parametrize(
+    ("views", "sql", "is_cut"),
+    [
+        ([], FINITE, False),
+        ([], f"WITH n AS ({FINITE} UNION ALL {FINITE}) SELECT * FROM n", False),
+        ([f"VIEW v AS WITH n AS ({FINITE} UNION ALL {FINITE}) SELECT * FROM n"], "SELECT * FROM v", False),
+        ([f"VIEW v AS {MANY_ROWS}"], FINITE, False),
+        ([], MANY_ROWS, True),
+        ([f"VIEW v AS {MANY_ROWS}"], "SELECT * FROM V", True),
+        ([f"VIEW v AS {MANY_ROWS}", "TEMP VIEW w AS SELECT * FROM v"], "SELECT * FROM w", True),
+    ],
+)
+def test_rows_that_keep_coming_are_given_up_only_if_the_query_is_recursive(sim, session, views, sql, is_cut):
+    def slow_line(buffer, *rest):
+        if sim.clock.elapsed >= 100:
+            return receive(buffer, *rest)
         sim.clock.sleep(0.25)
         buffer[:64] = bytes(64)
         return 64
 
-    _kept = session.run(MANY_ROWS)
-    sim.streams[0].receive_into = more_rows
+    for view in views:
+        session.run(f"CREATE {view}")
+    _kept = session.run(sql)
+    receive, sim.streams[0].receive_into = sim.streams[0].receive_into, slow_line
     session.close()
-    assert (sim.clock.elapsed, is_marked(sim)) == (30, True)
+    assert (sim.clock.elapsed, sim.was_cut, is_marked(sim)) == (30 if is_cut else 100, is_cut, is_cut)
+
+
+@pytest.mark.parametrize("pages", [0, 1])
+@pytest.mark.parametrize(("silence", "warnings"), [(500, []), (FOR_EVER, [Facts("600 s of silence")])])
+def test_a_finite_query_is_waited_for_while_its_node_answers_others(sim, session, pages, silence, warnings):
+    interrupt(sim, session, FINITE, silence, pages=pages)
+    assert (sim.was_cut, sim.told.warnings) == (bool(warnings), warnings)
+
+
+@pytest.mark.parametrize(("kind", "pages", "seconds"), [(NEWEST, 0, 3), (NEWEST, 1, 30), (V1_18_2, 0, 30)])
+def test_a_node_that_answers_nobody_is_given_up(sim, threads, kind, pages, seconds):
+    sim.kind = kind
+    session = sim.session(SELECT, limits=Limits(wait=3, idle=0))
+    sim.down = {N1}
+    interrupt(sim, session, FINITE, FOR_EVER, pages=pages)
+    assert (sim.clock.elapsed, sim.told.warnings) == (seconds, [Facts(f"{seconds} s of silence", f"restart {N1}")])
+
+
+def test_the_exit_waits_for_a_thread_that_closes_a_connection(sim, session):
+    def take_long(_message):
+        has_begun.set()
+        sleep(0.02)
+
+    has_begun, sim.told.discarding = Event(), take_long
+    Thread(target=close_during_result, args=(sim, session, 2)).start()
+    has_begun.wait()
+    finish_all()
+    assert (is_discarding(), sim.was_cut) == (False, False)
 
 
 def test_a_node_that_has_reset_the_connection_is_not_waited_for(sim, session):
