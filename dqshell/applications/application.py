@@ -256,6 +256,11 @@ class Application:
         """Whether it keeps data in a database of this name."""
         return database == self.database
 
+    @property
+    def lock_effect(self) -> str:
+        """A sentence about what happens to it while somebody else keeps the write lock."""
+        return f"Meanwhile, {self.title} cannot save any change"
+
     def caches(self, table: str) -> bool:
         """Whether it notices a change that others make in this table only when it restarts."""
         return any(fnmatchcase(table, pattern) for pattern in self.cached_tables)

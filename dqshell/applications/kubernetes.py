@@ -40,6 +40,10 @@ class Kubernetes(Application):
     def transport(self) -> str:
         return "tls"
 
+    @property
+    def lock_effect(self) -> str:
+        return "Kubernetes' writes fail after 0.6 s, so it can neither change objects nor renew its leases"
+
     def find_settings(self, directory: str) -> dict[str, Setting]:
         """The settings from the files in the data directory. Nodes and clients share one certificate."""
         nodes, cert, key = (f"{directory}/{name}" for name in ("cluster.yaml", "cluster.crt", "cluster.key"))

@@ -131,6 +131,10 @@ class _Family(Application):
     phases: ClassVar[Mapping[int, MemberPhase]] = _PHASES
 
     @property
+    def lock_effect(self) -> str:
+        return f"{self.title} cannot record its heartbeats, and lists all its members as OFFLINE after about 15 s"
+
+    @property
     def transport(self) -> str:
         return self.name
 

@@ -16,6 +16,7 @@ import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
+from signal import SIGINT
 from typing import IO, TYPE_CHECKING
 
 from ..errors import Error, InterfaceError
@@ -66,11 +67,11 @@ class OutputFile:
         self.settings = settings  # how results look in it, if not as on the console
         self.is_pressed: Callable[[], bool] = bool  # `bool()` returns False
         self.written = 0  # characters
-        self._process: Popen[bytes] | None = None
+        self.process: Popen[bytes] | None = None  # of a command
         self._target: BufferedWriter | None = None  # what a compressed file is written into
         self._failure: OSError | None = None  # of a write, until `flush` reports it
         if path.startswith("|"):
-            self._process, self._writer = start_command(path[1:], is_pressed=self._is_pressed)
+            self.process, self._writer = start_command(path[1:], is_pressed=self._is_pressed)
             file: IO[bytes] = BufferedWriter(self._writer, _BUFFER_BYTES)
         elif kind_of(path)[1] == "xlsx" and settings is None:
             raise InterfaceError(
@@ -98,7 +99,7 @@ class OutputFile:
     @property
     def is_terminal(self) -> bool:
         """Whether results go directly to a terminal, not through a command."""
-        return self._process is None and self._file.isatty()
+        return self.process is None and self._file.isatty()
 
     def write(self, text: str) -> None:
         """Write a text. Raises OSError if that fails; `flush` turns it into one of our errors."""
@@ -141,8 +142,10 @@ class OutputFile:
         finally:
             self._give_up_target()
             code = 0
-            if self._process is not None:
-                code = wait_for_end(self._process, has_terminal=True)
+            if self.process is not None:
+                code = wait_for_end(self.process, has_terminal=True)
+        if code == -SIGINT:
+            raise Error(f"{self.path[1:]} was interrupted, and may not have taken all results")
         if code:
             raise Error(f"{self.path[1:]} ended with {code}")
 

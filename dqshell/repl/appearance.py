@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from ..driver import Session
-from ..driver.sessions.transaction import Transaction, TransactionState
+from ..driver.sessions.transaction import TransactionState
 from ..output.console import safe
 from ..wording import plural
 
@@ -73,15 +73,6 @@ def text_of(parts: StyleAndTextTuples) -> str:
 _BAR = "class:bottom-toolbar"
 _BAD = f"{_BAR}.bad"
 _MIN_CLUSTER_COLUMNS = 30  # the nodes are shown beside a reminder only if more columns are left
-
-
-def transaction_reminder(transaction: Transaction, now: float) -> str:
-    """A reminder of a transaction that has been open for long, if it keeps others from writing; otherwise ""."""
-    minutes = int((now - transaction.began) / 60)
-    if not (transaction.is_open and transaction.blocks_others and minutes):
-        return ""
-    length = f"{minutes} min" if minutes < 120 else f"{minutes // 60} h"
-    return f"transaction open for {length}; others wait"
 
 
 def toolbar(view: View | None, width: int, waiting: str = "", reminder: str = "") -> StyleAndTextTuples:

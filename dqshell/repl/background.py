@@ -48,6 +48,7 @@ class Background:
             lambda: interpreter.session, self.console.announce, lambda: self.console.environment.width
         )
         self.catalog = SchemaNames()
+        self.console.write_lock.tables = lambda: {name for name, _ in self.catalog.relations}
         self.interpreter = interpreter
         self._names_from: object = None  # the session and the node for which the catalog was read; None if outdated
         self._wake = Inbox(most=1)  # a message here ends the pause between two probes

@@ -28,9 +28,11 @@ from ..output.recent import RecentStatement
 from ..output.report import InputPlace
 from ..render.renderer import Renderer
 from ..sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK
+from ..system.interrupts import lend_terminal, times_interrupted
 from ..wording import counted
 from .pager import Pager
 from .paste import has_end
+from .write_lock import WriteLock
 
 if TYPE_CHECKING:
     from ..cluster.status.node import View
@@ -73,10 +75,14 @@ class PromptConsole(Console):
         self._elsewhere = ""  # if a result went to a file: the notice for `done` to show in place of the footer
         self._warnings: list[str] = []  # those that wait for the end of the current result
         self._session: Session | None = None
+        self._open_line = ""  # the last message, if it has no line end, such as a question
+        self._interrupts: int | None = None  # `times_interrupted` when a |COMMAND began to get the current result
+        self.write_lock = WriteLock()
+        self.environment.keyboard.meanwhile = self._warn_of_write_lock
 
     def attend(self, session: Session) -> None:
         super().attend(session)
-        self._session = session
+        self._session = self.write_lock.session = session
 
     def announce(self, text: str) -> None:
         """Show a text above the input line, or as soon as there is one."""
@@ -96,16 +102,24 @@ class PromptConsole(Console):
 
     def write(self, text: str) -> None:
         # While watching, results follow each other by themselves, so no pager may wait for a key.
-        if self._pager is None and self.on_terminal and self.environment.interactive and not self.is_watching:
-            command = self._pager_command()
-            if command:
-                self._pager = Pager(self.environment, command, lambda: self.environment.keyboard.has_pressed(b"q"))
+        if self._pager is None and self.environment.interactive and not self.is_watching:
+            self._begin_result()
         if self._pager is not None:
             self.progress("")
             self._pager.has_table = self._shows_table
             self._pager.write(text)
         else:
             super().write(text)
+
+    def _begin_result(self) -> None:
+        """Prepare the pager. A |COMMAND of `.output` may be one, too, so Ctrl-C belongs to it during a result."""
+        if self.on_terminal and (command := self._pager_command()):
+            self._pager = Pager(self.environment, command, lambda: self.environment.keyboard.has_pressed(b"q"))
+            if self.has_footer and (lock := self.write_lock.text):  # the pager will hide the footer and the toolbar
+                self._pager.heading = f"({lock}; other writers wait while you read)\n"
+        elif self._interrupts is None and self._output_file is not None and self._output_file.process is not None:
+            self._interrupts = times_interrupted()
+            lend_terminal(self._output_file.process)
 
     def _pager_command(self) -> str:
         """The pager to use; "" for none.
@@ -137,9 +151,30 @@ class PromptConsole(Console):
             while self._warnings:
                 super().warning(self._warnings.pop(0))
         elsewhere, self._elsewhere = self._elsewhere, ""
-        super().done()
+        self._finish_output()
         if elsewhere:
             self.notice(elsewhere)
+        self._open_line = ""  # Enter has ended it
+        self._warn_of_write_lock()
+
+    def _finish_output(self) -> None:
+        """Call `Console.done`. A |COMMAND that has got a Ctrl-C gets no further results. Raises Error."""
+        interrupts, self._interrupts = self._interrupts, None
+        try:
+            super().done()
+            if interrupts not in (None, times_interrupted()):
+                self.send_to(None)
+        finally:
+            lend_terminal(None)
+
+    def _warn_of_write_lock(self) -> None:
+        """Show the warning if it is due. A question, or the prompt of a dumb terminal, is repeated below it."""
+        if warning := self.write_lock.take_warning():
+            line = self._open_line
+            if line:
+                self.say("")
+            self.warning(warning)
+            self.say(line, end="")
 
     @property
     def _ways_to_decline(self) -> tuple[str, ...]:
@@ -193,6 +228,7 @@ class PromptConsole(Console):
         """Write a message, after the current result if there is one."""
         self._finish_page()
         super().say(text, end)
+        self._open_line = "" if end else text
 
     def _show_wait(self, message: str, way_out: str) -> None:
         if _in_background():
@@ -227,6 +263,7 @@ class PromptConsole(Console):
             self.on_edited(text)
 
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
+        self.write_lock.follow(done.lasted())
         if self.has_footer:
             self._write_footer(done, in_transaction)
         elif self._output_file is not None and not self.on_terminal:
@@ -241,7 +278,7 @@ class PromptConsole(Console):
         if self.view is not None:
             latency = next((node.latency for node in self.view.nodes if node.address == done.node), None)
         done.ended()
-        text = safe(footer(done, in_transaction, latency, self.environment.width))
+        text = safe(footer(done, in_transaction, latency, self.environment.width, self.write_lock.text))
         if self._pager is None:
             super().write(f"{text}\n")  # a footer alone needs no pager
         else:
@@ -294,10 +331,10 @@ def _in_background() -> bool:
 _MIN_SHOWN_LATENCY_MS = 2.0
 
 
-def footer(done: RecentStatement, in_transaction: bool, latency: float | None, width: int = 80) -> str:
+def footer(done: RecentStatement, in_transaction: bool, latency: float | None, width: int = 80, lock: str = "") -> str:
     """Say what a statement did, how long it took, and where.
 
-    `latency` is the part of that time spent on the network, in milliseconds.
+    `latency` is the part of that time spent on the network, in milliseconds. `lock` is the text of a `WriteLock`.
     """
     milliseconds = done.seconds * 1000
     if milliseconds >= 1000:
@@ -310,8 +347,12 @@ def footer(done: RecentStatement, in_transaction: bool, latency: float | None, w
         time = f"the first after {time}"
     where = f", {done.node}" if done.node else ""  # no node is needed to end a lost transaction
     effect, facts = _effect_in_words(done, in_transaction), f"({time}{where})"
-    is_too_long = bool(_further_rows(done)) and len(f"{effect} {facts}") > width
-    return f"{effect}\n  {facts}" if is_too_long else f"{effect} {facts}"
+    text = f"{effect} {facts}"
+    if _further_rows(done) and len(text) > width:
+        text = f"{effect}\n  {facts}"
+    if not lock:
+        return text
+    return f"{text}; {lock}" if len(f"{text}; {lock}") <= width else f"{text}\n  {lock}"
 
 
 def _further_rows(done: RecentStatement) -> str:

@@ -29,10 +29,9 @@ from prompt_toolkit.output.defaults import create_output
 from ..cluster.status.naming import SELF
 from ..commands.prompt import queries
 from ..errors.classes import Cancelled, ConfigurationError
-from ..system import clock
 from ..system.interrupts import forget, listen, raise_if_interrupted
 from ..system.keyboard import CTRL_C, TYPED_ENCODING, Keyboard
-from .appearance import text_of, toolbar, transaction_reminder
+from .appearance import text_of, toolbar
 from .colours import InputLexer, style, without_colour
 from .continuation import Continuation
 from .history import SuggestFromHistory, open_history
@@ -211,6 +210,8 @@ class Editor:
 
     def _before_keys(self) -> None:
         self._watch_background()
+        if self._console.write_lock.text:
+            self.app.create_background_task(self._watch_write_lock())
         handle_waiting_keys(self.app, self._reader, self._keyboard.waiting)
 
     def _watch_background(self) -> None:
@@ -229,6 +230,15 @@ class Editor:
         loop = asyncio.get_running_loop()
         loop.set_exception_handler(self._ornaments.handle)
         loop.add_reader(self._console.changed, refresh)
+
+    async def _watch_write_lock(self) -> None:
+        """While the user types, let the toolbar count the seconds of the write lock, and show its warning."""
+        lock = self._console.write_lock
+        while (seconds := lock.follow()) is not None:
+            if warning := lock.take_warning():
+                self._console.announce(f"warning: {warning}")
+            await asyncio.sleep(1 - seconds % 1)
+            self.app.invalidate()
 
     def add_to_history(self, text: str) -> None:
         self._history.append_string(text)
@@ -276,8 +286,8 @@ class Editor:
         self._session.bottom_toolbar = shown if has_toolbar else None
 
     def _toolbar(self) -> StyleAndTextTuples:
-        reminder = transaction_reminder(self._interpreter.session.transaction, clock.monotonic())
-        return toolbar(self._console.view, self._columns, self._console.waits, reminder)
+        lock = self._console.write_lock.text
+        return toolbar(self._console.view, self._columns, self._console.waits, lock and f"{lock}; others wait")
 
     # Completion.
 

@@ -92,6 +92,9 @@ def key_bindings(reader: KeyReader, is_command: IsCommand, tell: Callable[[str],
         """Edit the input in $VISUAL or $EDITOR. It can still be changed before it is run."""
         event.current_buffer.open_in_editor()
 
+    # Our own Ctrl-C is a key. As a signal, it was meant for the external editor, and must not discard the edited text.
+    keys.add(Keys.SIGINT)(lambda _: None)
+
     history = _HistoryKeys()
     outside_menu = _TYPING & ~completion_is_selected & ~has_selection
     keys.add("c-p", filter=outside_menu)(history.previous)

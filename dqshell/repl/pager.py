@@ -12,7 +12,7 @@ from ..output.output_file import start_command
 from ..render.values import cell_width
 from ..system import clock, directories
 from ..system.environment import Environment, OutputStream
-from ..system.interrupts import wait_for_end
+from ..system.interrupts import lend_terminal, wait_for_end
 
 if TYPE_CHECKING:
     from subprocess import Popen
@@ -22,7 +22,9 @@ class Pager:
     """The output of one statement or command. After one screenful, or after a moment, it goes to the pager `command`.
 
     A table that is wider than the screen also goes to the pager, where it can be scrolled sideways. The console sets
-    `has_table` if the output is a table. Other long lines are folded.
+    `has_table` if the output is a table. Other long lines are folded. A `heading` is shown only in the pager.
+
+    While the pager runs, Ctrl-C belongs to it. The result ends early only if the pager does.
 
     `is_left()` is called before the pager gets the terminal, and returns whether the user has already typed q to leave
     it. Then no pager is started. Its default, `bool`, always returns False.
@@ -53,6 +55,7 @@ class Pager:
         self._lines = 0
         self._has_long_lines = False
         self.has_table = False
+        self.heading = ""
         self._process: Popen[bytes] | None = None
         self._input: OutputStream | None = None  # of the process
         self._sent = ""  # the first texts that were sent to the process, in case it cannot be run
@@ -106,8 +109,9 @@ class Pager:
         elif self._has_long_lines and self._command == self.USUAL:
             self._command = self._WRAPPING
         self._process, self._input = start_command(self._command, variables, self._environment.is_pressed)
+        lend_terminal(self._process)
         held, self._held = self._held, []
-        self._send(self._input, "".join(held))
+        self._send(self._input, self.heading + "".join(held))
 
     def _send(self, pipe: OutputStream, text: str) -> None:
         if len(self._sent) < self._PIPE_CAPACITY_BYTES:

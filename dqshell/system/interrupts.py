@@ -16,7 +16,7 @@ The effect of an interrupt depends on what the program is doing:
     its rest is being discarded        the first interrupt waits for the end; the second names the node to restart
     a change of the cluster            an error that tells which steps were done
     an error is being reported         nothing: the error and its exit code stay. With --keep-going, the run ends
-    a pager or another program runs    nothing: it got the signal, too. The rest of a paste is not run
+    a pager or another program runs    nothing: Ctrl-C belongs to it (`lend_terminal`). The rest of a paste is not run
     a command repeats until Ctrl-C     it ends. If a script goes on with anything but .quit: Interrupted
     everything is done                 nothing: the exit code stays 0
     the user types at the prompt       prompt_toolkit discards the line
@@ -59,7 +59,8 @@ class _Signals:
     def __init__(self) -> None:
         self.noted = 0.0  # time of the interrupt that is not handled yet; 0.0 for none
         self.pressed = 0.0  # time of the last Ctrl-C
-        self.raised = 0  # how many interrupts have become an error
+        self.raised = 0  # how many interrupts have become an error, or were left to a child process
+        self.owner: Popen[bytes] | None = None  # the child process to which Ctrl-C belongs
         self.thread = -1  # the thread that handles interrupts
         self.woken, self.waker = -1, -1  # the read and the write end of a pipe, to which each signal writes
         self.end: Callable[[], int] = lambda: 130  # reports a forced end, and returns the exit code
@@ -89,10 +90,25 @@ def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
     if now - _signals.pressed < SAME_SIGNAL_SECONDS:
         return
     _signals.pressed = now
-    if _signals.noted:  # the first one is still not handled, so the main thread may be stuck
+    if _signals.owner is not None:
+        _signals.raised += 1
+    elif _signals.noted:  # the first one is still not handled, so the main thread may be stuck
         Thread(target=_end_if_ignored, args=(_signals.noted,), daemon=True).start()
     else:
         note()
+
+
+def lend_terminal(process: Popen[bytes] | None) -> None:
+    """Leave Ctrl-C to a child process that may use the terminal, until it has ended. None takes Ctrl-C back earlier.
+
+    The handler cannot ask whether the process still runs, because the same Ctrl-C may have ended it. So the waits do.
+    """
+    _signals.owner = process
+
+
+def _take_terminal_back() -> None:
+    if _signals.owner is not None and _signals.owner.poll() is not None:
+        _signals.owner = None
 
 
 def note() -> None:
@@ -114,7 +130,7 @@ def raise_if_interrupted() -> None:
 
 
 def times_interrupted() -> int:
-    """How often Cancelled was raised, even if it was caught, as by a command that only Ctrl-C ends."""
+    """How often Ctrl-C was left to a child process, or Cancelled was raised, even if `.watch` has caught it."""
     return _signals.raised
 
 
@@ -129,6 +145,8 @@ def wait(file: int | None, events: int, seconds: float | None = None, moment: fl
     poll = _poll_for(file, events, handles_signals)
     end = None if seconds is None else monotonic() + seconds
     while True:
+        if handles_signals:
+            _take_terminal_back()
         left = _MAX_POLL_SECONDS if end is None else min(end - monotonic(), _MAX_POLL_SECONDS)
         if handles_signals and _signals.noted:
             grace = _signals.noted + moment - monotonic()
@@ -168,6 +186,7 @@ def wait_for_end(process: Popen[bytes], has_terminal: bool = False) -> int:
             if not has_terminal:
                 raise
         pause = min(pause * 2, 0.05)
+    _take_terminal_back()
     return code
 
 

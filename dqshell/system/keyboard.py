@@ -19,7 +19,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from select import POLLIN, poll
 from typing import Any, BinaryIO
@@ -40,6 +40,7 @@ _PATIENT_PAUSE_SECONDS = 0.1
 _PIECE_BYTES = 1000  # so many bytes at once were pasted, not typed
 _MAX_COLLECTED_BYTES = 1 << 27  # in case the input never ends
 _READ_BYTES = 1 << 16
+_MEANWHILE_SECONDS = 0.25
 
 _LINE_END = re.compile(rb"\r\n?|\n|\x04")
 _SEVERAL_LINES = re.compile(rb"[\r\n][^\r\n]")
@@ -54,6 +55,7 @@ class Keyboard:
     is_in_paste   whether more text was waiting behind the last line that was used
     has_cut_line  whether the terminal has dropped a part of a line; whoever reports that resets it
     is_closed     whether nothing more will arrive
+    meanwhile     a function that is called now and then during the wait for a line
     """
 
     def __init__(self, descriptor: int | None, stream: BinaryIO | None = None) -> None:
@@ -64,6 +66,7 @@ class Keyboard:
         self.is_in_paste = False
         self.has_cut_line = False
         self.is_closed = False
+        self.meanwhile: Callable[[], None] = lambda: None
 
     @property
     def has_text(self) -> bool:
@@ -228,7 +231,8 @@ class Keyboard:
             return (self._stream and self._stream.readline()) or CTRL_D
         line = b""
         while b"\n" not in line:  # a program may have switched the editing off, to send long lines
-            wait(self._descriptor, POLLIN)
+            while not wait(self._descriptor, POLLIN, _MEANWHILE_SECONDS):
+                self.meanwhile()
             piece = self._read_now()
             if not piece:
                 return line + CTRL_D

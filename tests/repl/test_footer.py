@@ -55,6 +55,12 @@ def test_where_rows_went_on_coming_the_time_is_that_of_the_first() -> None:
     assert footer(statement, False, None) == "2 rows (the first after 12.3 ms, h.invalid:1)"
 
 
+def test_the_write_lock_follows_on_the_same_line_if_it_fits() -> None:
+    begin, text = done("BEGIN IMMEDIATE"), "transaction open (12.3 ms, h.invalid:1)"
+    assert footer(begin, True, None, 80, "write lock held for 0 s") == f"{text}; write lock held for 0 s"
+    assert footer(begin, True, None, 60, "write lock held for 0 s") == f"{text}\n  write lock held for 0 s"
+
+
 def test_a_long_time_is_in_seconds() -> None:
     assert footer(done("SELECT 1", rows=1, seconds=2.5), False, 8.0) == "1 row (2.50 s, h.invalid:1)"
 

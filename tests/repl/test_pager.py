@@ -13,7 +13,7 @@ from dqshell.output.console import SeenEnough
 from dqshell.repl.pager import Pager
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
-from tests.repl.terminal import CTRL_C, ENTER, Terminal
+from tests.repl.terminal import ENTER, Terminal
 from tests.screen import LINES
 
 if TYPE_CHECKING:
@@ -133,19 +133,6 @@ def test_a_long_result_is_read_in_a_pager_and_left_early(cluster: Sandbox, datab
         terminal.type("q")
         assert terminal.prompt() == prompt
         assert "error" not in terminal.text
-        terminal.type(f"SELECT 'usable';{ENTER}")
-        terminal.expect("| usable ")
-
-
-def test_ctrl_c_in_the_pager_stops_the_result_and_nothing_else(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", ",".join(cluster.addresses), database, home=tmp_path) as terminal:
-        prompt = terminal.prompt()
-        begin_to_read(terminal)
-        terminal.type(CTRL_C)
-        go_to_the_end(terminal)
-        terminal.type("q")
-        terminal.expect("interrupted; the result is incomplete")
-        assert terminal.prompt() == prompt
         terminal.type(f"SELECT 'usable';{ENTER}")
         terminal.expect("| usable ")
 

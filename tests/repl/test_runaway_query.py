@@ -35,9 +35,10 @@ def test_the_message_fits_the_release(fresh_cluster, tmp_path) -> None:
         terminal.type(f"{ENDLESS};{ENTER}")
         terminal.expect("(Ctrl-C stops waiting)")
         terminal.type(CTRL_C)
-        terminal.expect("Wait")
+        advice = "Wait" if server_version() >= (1, 18, 2) else "Do not repeat"
+        terminal.expect(advice)
         terminal.prompt()
-        lines = terminal.text[terminal.text.index("error:") : terminal.text.index("Wait")].splitlines()
+        lines = terminal.text[terminal.text.index("error:") : terminal.text.index(advice)].splitlines()
         message = " ".join(" ".join(lines).split())
         assert (len(lines) <= 4, message, "kill" in terminal.text) == (True, Facts("cannot cancel"), False)
         assert (terminal.text.count("cannot cancel"), "transfer" in terminal.text) == (1, False)

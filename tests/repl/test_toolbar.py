@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-from time import monotonic
-from typing import TYPE_CHECKING
-
 from dqshell.cluster.status.node import Node, View
-from dqshell.driver import Session
 from dqshell.errors import NodeUnreachable
-from dqshell.repl.appearance import toolbar, transaction_reminder
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
+from dqshell.repl.appearance import toolbar
 
 
 def node(address: str, latency: float | None, *, leads: bool = False, role: int | None = 0) -> Node:
@@ -68,31 +61,8 @@ def test_what_is_waited_for_comes_first() -> None:
     assert shown(None) == " looking at the cluster ..."
 
 
-def test_a_forgotten_transaction_that_blocks_others_comes_first(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
-        transaction = session.transaction
-
-        def reminder(minutes: float) -> str:
-            return transaction_reminder(transaction, monotonic() + 60 * minutes)
-
-        session.run("CREATE TABLE t(a)")
-        assert reminder(9) == ""
-        for begin, write in (
-            ("BEGIN", "INSERT INTO t VALUES (1)"),
-            ("BEGIN IMMEDIATE", ""),
-            ("SAVEPOINT a", "DELETE FROM t"),
-        ):
-            session.run(begin)
-            if write:
-                session.run("SELECT * FROM t").fetchall()
-                assert reminder(9) == "", "readers block nobody"
-                session.run(write)
-            assert reminder(0.5) == ""
-            assert reminder(3.2) == "transaction open for 3 min; others wait"
-            assert reminder(150) == "transaction open for 2 h; others wait"
-            session.run("ROLLBACK")
-            assert reminder(9) == ""
-    text = "transaction open for 3 min; others wait"
+def test_a_reminder_comes_first() -> None:
+    text = "write lock held for 3 min; others wait"
     for width in (30, 60, 80, 200):
         parts = toolbar(ALL_WELL, width, "", text)
         assert parts[0] == ("class:bottom-toolbar.bad", f" {text} "[:width])

@@ -16,7 +16,7 @@ from ...sql.script import is_complete
 from ...sql.script_file import open_script
 from ...system import clock
 from ...system.environment import InputFile
-from ...system.interrupts import raise_if_interrupted, wait_for_end
+from ...system.interrupts import lend_terminal, note, raise_if_interrupted, times_interrupted, wait_for_end
 from ...system.keyboard import TYPED_ENCODING
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
@@ -110,9 +110,14 @@ def _shell(shell: Shell, line: str) -> None:
     keyboard = shell.console.environment.keyboard
     if keyboard.is_in_paste:  # read the rest of the paste now, or a command like ssh would swallow it
         keyboard.collect()
+    interrupts = times_interrupted()
     process = subprocess.Popen(line, shell=True)
+    if shell.console.environment.interactive:
+        lend_terminal(process)
     try:
         code = wait_for_end(process)
+        if code and times_interrupted() != interrupts:  # Ctrl-C has ended it, so its work is not done
+            note()
         if code:
             raise_if_interrupted()  # Ctrl-C may have ended the process before the wait noticed the interrupt
     except Cancelled:
@@ -158,7 +163,10 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
             ) from None
         file.flush()
         # `editor` may include options, so a shell runs it. An editor may replace the file, so it is opened again.
-        code = wait_for_end(subprocess.Popen(["/bin/sh", "-c", f'{editor} "$1"', editor, file.name]))
+        # Without the trap, the shell would fail after a Ctrl-C that the editor has survived.
+        process = subprocess.Popen(["/bin/sh", "-c", f'trap : INT; {editor} "$1"', editor, file.name])
+        lend_terminal(process)
+        code = wait_for_end(process)
         with open(file.name, encoding=TYPED_ENCODING, errors="surrogateescape", newline="") as changed:
             edited = changed.read()
     if code:
