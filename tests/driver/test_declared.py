@@ -6,6 +6,7 @@ SQLite is the judge of what a query returns: it gets the same tables and queries
 from __future__ import annotations
 
 import sqlite3
+from contextlib import closing, nullcontext
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -17,6 +18,7 @@ from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
 from dqshell.driver.routing.leader import Search
 from dqshell.errors import Busy, DatabaseError, IntegrityError
+from dqshell.errors.classes import EndangersServer
 from dqshell.sqltext.statement import Statement
 from tests.cli.program import within
 from tests.limits import LIMIT
@@ -238,6 +240,17 @@ def test_a_generated_column_is_looked_at(writer: Session) -> None:
     writer.run("INSERT INTO g VALUES (NULL)")
     with pytest.raises(IntegrityError, match="half"):
         writer.run("UPDATE g SET a = 3")
+
+
+@pytest.mark.parametrize(("kind", "harmful"), [("DATE", ("real", "blob")), ("boolean", ("real", "blob", "text"))])
+def test_a_generated_column_is_added_only_if_its_values_fit(writer: Session, kind: str, harmful: tuple[str]) -> None:
+    for number, value in enumerate(["id", "NULL", "id + 0.5", "id + 1.0", "'1e3'", "'1.5'", "'1 day'", "x'31'", "''"]):
+        alter = f"ALTER TABLE t ADD g{number} {kind} GENERATED ALWAYS AS ({value}) VIRTUAL"
+        with closing(sqlite3.connect(":memory:")) as judge:
+            judge.executescript(f"CREATE TABLE t(id); INSERT INTO t VALUES (1); {alter}")
+            [(stored,)] = judge.execute(f"SELECT typeof(g{number}) FROM t")
+        with pytest.raises(EndangersServer) if stored in harmful else nullcontext():
+            writer.run(alter)
 
 
 def test_the_schema_can_be_changed(writer: Session) -> None:

@@ -400,9 +400,10 @@ class DeclaredTypes:
     def _prepare_change(self, connection: Connection, statement: Statement, is_open: bool) -> None:
         """Prepare for a statement that may change the schema or the connection."""
         if statement.verb == "ALTER" and not self.unguarded:
-            from .typed_values import check_default
+            from .typed_values import check_default, check_generated
 
             check_default(statement.sql)
+            check_generated(statement, partial(self._ask, connection))
         if self._triggers is not None:
             self._triggers.before_change(connection, statement, is_open, self._reply_timeout())
         target = statement.target

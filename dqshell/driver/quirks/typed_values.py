@@ -14,10 +14,12 @@ from __future__ import annotations
 import logging
 import re
 
-from ...errors.classes import DataError, EndangersServer
+from ...errors.classes import DataError, EndangersServer, ProgrammingError
 from ...sqltext.quoting import unquoted
-from ...sqltext.tokens import tokens
+from ...sqltext.statement import Statement
+from ...sqltext.tokens import read_tokens, tokens
 from ...wire.values import Value
+from .typed_columns import Ask
 
 _log = logging.getLogger(__name__)
 
@@ -28,6 +30,10 @@ _BOOLEANS: dict[str, Value] = {
 }
 _NUMBER = r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*"
 _MAX_CACHED_VALUES = 10_000
+_ADVICE = (
+    "A BOOLEAN column takes 1, 0 or NULL. A date or time column takes text, an integer or NULL. "
+    f"{EndangersServer.advice}"
+)
 
 
 class Fitted(dict["Value", "Value"]):
@@ -85,21 +91,47 @@ def check_default(sql: str) -> None:
 
     Raises EndangersServer.
     """
-    words = [*tokens(sql), "", "", ""]  # so that an incomplete statement has enough of them
-    if "ADD" not in words or "DEFAULT" not in words:
+    words, kind = [*tokens(sql), ""], _added_type(sql)
+    if "DEFAULT" not in words:
         return
-    name_at = words.index("ADD") + 1
-    if words[name_at] == "COLUMN":
-        name_at += 1
-    kind = words[name_at + 1]
     default = next(word for word in words[words.index("DEFAULT") + 1 :] if word not in ("(", "+", "-"))
     if needs_fitting(kind) and not _is_safe(_value_of(default), kind):
         _log.info("ALTER TABLE is refused: the default does not fit a %s column", kind)
         raise EndangersServer(
-            f"a {kind} column cannot have this default: servers crash when they send it",
-            advice="A BOOLEAN column takes 1, 0 or NULL. A date or time column takes text, an integer or NULL. "
-            f"{EndangersServer.advice}",
+            f"a {kind} column cannot have this default: servers crash when they send it", advice=_ADVICE
         )
+
+
+def check_generated(alter: Statement, ask: Ask) -> None:
+    """Refuse an ALTER TABLE that adds a generated column of such a type, if some row would get an invalid value.
+
+    Raises EndangersServer, and what `ask` raises.
+    """
+    kind = _added_type(alter.sql)
+    outer = [word for word in read_tokens(alter.sql) if word.depth == 0]
+    parentheses = next((outer[at + 1 : at + 3] for at, word in enumerate(outer) if word.upper() == "AS"), [])
+    if not needs_fitting(kind) or parentheses != ["(", ")"] or alter.target is None:
+        return
+    values = f"SELECT {alter.sql[parentheses[0].begin : parentheses[1].end]} AS v FROM {alter.target.sql}"
+    # A comparison with a number converts a text as the column would.
+    is_safe = "v = CAST(CAST(v AS NUMERIC) AS INTEGER)"
+    if kind != "BOOLEAN":
+        is_safe += " OR typeof(v) = 'text' AND v <> CAST(v AS NUMERIC)"
+    try:
+        harmful = ask(f"SELECT 1 FROM ({values}) WHERE NOT ({is_safe}) LIMIT 1")
+    except ProgrammingError:  # the statement is wrong, and the server will say so
+        return
+    if harmful:
+        raise EndangersServer(f"this {kind} column would get a value that crashes servers when read", advice=_ADVICE)
+
+
+def _added_type(sql: str) -> str:
+    """The first word of the type of the column that an ALTER TABLE adds; "" if it adds none."""
+    words = [*tokens(sql), "ADD", "", "", ""]  # so that any statement has enough of them
+    name_at = words.index("ADD") + 1
+    if words[name_at] == "COLUMN":
+        name_at += 1
+    return words[name_at + 1]
 
 
 def _value_of(literal: str) -> Value:
