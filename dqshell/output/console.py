@@ -90,6 +90,7 @@ class Console(Listener):
         self.settings = settings
         self._assume_yes = assume_yes  # answer all questions with yes
         self._verbosity = verbosity or Verbosity()
+        self.may_create = False  # the settings agree to the creation of a database, as --yes does
         self.usual_database = ""  # the database of the settings, if the user has named another one
         self.cluster = ""  # the name of the cluster, if it was chosen by name
         self.prompt_color = "none"
@@ -629,10 +630,10 @@ class Console(Listener):
 
     def creates_at_risk(self, database: str, risk: str) -> None:
         """Ask before a database is created that may crash a node. Raises Refused."""
-        if not self.can_confirm:
+        if not (self.can_confirm or self.may_create):
             how = "set DQSHELL_CREATE=true" if "yes" in self.lacks else "add --yes"
-            advice = f"{self.other_databases(database)} To create {database!r} all the same, {how}."
-            raise Refused(f"there is no database {database!r}, and it was not created: {risk}", advice=advice)
+            advice = f"{self.other_databases(database)} To create {database!r} all the same, {how}.\n{risk}."
+            raise Refused(f"there is no database {database!r}, and creating it could crash the nodes", advice=advice)
         self.danger(risk)
         self.creates(database, allowed=True)
 

@@ -370,9 +370,10 @@ class Executor:
             return
         price = "the transaction" if session.transaction.is_open else "temporary objects"
         begun, shown = clock.monotonic(), 0
+        is_limited = self._in_script and session.may_never_end  # at the prompt, the user decides with Ctrl-C
         for _ in result.pages:
             seconds = clock.monotonic() - begun
-            if self._in_script and seconds > session.limits.discard:  # at the prompt, the user decides with Ctrl-C
+            if is_limited and seconds > session.limits.discard:
                 self._console.caveat(f"the result did not end within {session.limits.discard:g} s; giving up {price}")
                 return
             if seconds >= shown:

@@ -15,7 +15,7 @@ from itertools import chain
 import click
 
 from ...cluster.status.lookup import connect_to_leader
-from ...driver.sessions.padding import PADDING, pad
+from ...driver.sessions.padding import PADDING
 from ...errors import Error, InterfaceError, ProgrammingError
 from ...errors.facts import ExitCode
 from ...shell_command import shell_command
@@ -198,9 +198,8 @@ def _pad(call: Call, database: str, refusal: NeedsPadding) -> None:
         raise refusal.amended(advice=f"With {options}, dqshell prevents that by adding {PADDING}. No data is changed.")
     console.progress("")
     console.confirm(f"A node of this release can crash when it copies a database that may have shrunk. {question}")
-    with call.target.session(database, console, create=True) as session:  # it exists, so it needs no check
-        if pad(session):
-            console.notice(f"dqshell has added {PADDING} to {database!r}, so that its nodes can copy it safely")
+    if call.target.session(database, console).pad():
+        console.notice(f"dqshell has added {PADDING} to {database!r}, so that its nodes can copy it safely")
 
 
 def _row(result: ComparisonResult) -> tuple[str | int | list[str] | None, ...]:

@@ -218,6 +218,7 @@ def _session(call: Call, database: str) -> Session:
 
     With --servers, the configured name of the database may belong to another cluster, so it is not trusted to exist.
     """
+    call.console.may_create = call.chosen["create"] is True  # with that setting, the session would not look it up
     return call.target.session(
         database,
         call.console,

@@ -38,7 +38,8 @@ class Action(Enum):
 _WRITING = {Action.LOCK, Action.WRITE}
 _CREATING = {*_WRITING, Action.CREATE}
 _HANDING_OVER = {Action.LOCK, Action.LEADERSHIP}  # a handover takes the lock, to wait for a running write
-_CATCHING_UP = {*_WRITING, Action.COPY}  # see cluster/readiness/catch_up.py
+_COPYING = {Action.COPY, Action.ROLL_CALL}  # see tools/backups/followers.py
+_CATCHING_UP = {*_WRITING, *_COPYING}  # see cluster/readiness/catch_up.py
 _DRAINING = {*_HANDING_OVER, Action.ROLE, Action.ROLL_CALL, Action.WEIGHT}
 
 
@@ -162,15 +163,15 @@ _ENTRIES = (
         "sql",
         "sql.run",
         "run SQL: at a prompt, from arguments, from files, or from stdin",
-        may=_CREATING | {Action.COPY},
+        may=_CREATING | _COPYING,
     ),
-    CommandEntry("Data", "backup", "data.copies", "make a backup of a database, or verify one", may={Action.COPY}),
+    CommandEntry("Data", "backup", "data.copies", "make a backup of a database, or verify one", may=_COPYING),
     CommandEntry(
         "Data", "export", "data.tables", "write a table, or the result of a query, to a file", may={Action.COPY}
     ),
     CommandEntry("Data", "import", "data.tables", "load a csv, tsv, JSON or xlsx file into a table", may=_CREATING),
     CommandEntry("Data", "archive", "history.archive", "keep a node's history, for point-in-time recovery"),
-    CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node", may={Action.COPY}),
+    CommandEntry("Data", "dump", "data.copies", "copy a database's files from a node", may=_COPYING),
     CommandEntry(
         "Data",
         "sessions",

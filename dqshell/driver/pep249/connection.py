@@ -69,7 +69,10 @@ def autocommit_flag(autocommit: object) -> bool:
 
 # The verbs of the statements before which no transaction is begun. "" is the verb of an empty statement.
 _BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))
-_IS_TEMPORARY = "SELECT 1 FROM sqlite_temp_master WHERE name = ? COLLATE NOCASE"
+# Returns 1 for a temporary table without triggers, which could write to the database.
+_IS_TEMPORARY = (
+    "SELECT min(type = 'table') FROM sqlite_temp_master WHERE tbl_name = ? COLLATE NOCASE AND type <> 'index'"
+)
 
 
 class Connection:
@@ -126,7 +129,7 @@ class Connection:
 
     @property
     def isolation_level(self) -> str | None:
-        """As in sqlite3: None means `autocommit`. Setting a text chooses sqlite3's manner of beginning transactions."""
+        """As in sqlite3: None means `autocommit`. After setting a text, a query begins no transaction."""
         return None if self._autocommit else self._level
 
     @isolation_level.setter
@@ -134,7 +137,9 @@ class Connection:
         if level is not None:
             if str.upper(level) not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
                 raise ValueError("isolation_level must be None, '', 'DEFERRED', 'IMMEDIATE' or 'EXCLUSIVE'")
-            self._begin, self._level = "sqlite3", level.upper()
+            self._level = level.upper()
+            if self._begin != "optimistic":
+                self._begin = "sqlite3"
         self.autocommit = level is None
 
     @property
@@ -241,7 +246,9 @@ class Connection:
         if self._many is not None:
             self._many.flush()
         transaction = self.session.transaction
-        if ends:
+        if ends or statement.verb == "VACUUM":  # the program expects no transaction after these
+            if statement.control in (COMMIT, ROLLBACK) and self._first_query.version and not transaction.in_progress:
+                self.session.run(BEGIN)  # so that its COMMIT or ROLLBACK finds one
             self._first_query.forget()
         if transaction.is_open:
             if self._first_query.version is not None and self._writes_to_database(statement):
@@ -256,7 +263,7 @@ class Connection:
         session = self.session
         if self._begin == "sqlite3":
             if statement.changes_rows:
-                session.run("BEGIN IMMEDIATE")  # IMMEDIATE waits for other writers now
+                self._first_query.allow_write()
         elif self._begin != "optimistic":
             session.run("BEGIN IMMEDIATE" if self._begin == "immediate" or statement.writes else BEGIN)
             self._is_begun_by_query = statement.reads
@@ -273,12 +280,12 @@ class Connection:
 
     def _writes_to_database(self, statement: Statement) -> bool:
         """Whether the statement may write, and not only to a temporary table."""
-        if not (statement.writes and self.session.temporary.are_there):
+        if not (self.session.temporary.are_there and (statement.changes_rows or statement.verb == "DROP")):
             return statement.writes
         target = statement.target
-        if target is None or target.schema:
-            return target is None or fold(target.schema) != "temp"
-        return not self.session.run(_IS_TEMPORARY, [target.name]).fetchall()
+        if target is None or target.kind != "table" or fold(target.schema) not in ("", "temp"):
+            return True
+        return self.session.run(_IS_TEMPORARY, [target.name]).fetchall() != [(1,)]
 
     def _take_turn(self) -> RLock:
         """Acquire the connection's lock, and return it for the caller to release.

@@ -300,7 +300,7 @@ class _Copies:
 
 
 def apply_log(
-    database: str, connection: Connection, kind: Releases, known: Databases | None, listener: Listener
+    database: str, connection: Connection, kind: Releases, known: Databases | None, listener: Listener, exists: bool
 ) -> bool:
     """Make the leader apply everything that was committed. Returns False if the database does not exist.
 
@@ -308,7 +308,7 @@ def apply_log(
     their copies may lag behind. Raises DatabaseError.
 
     So a query is sent, at first without opening a database. Only if the leader refuses that is the name looked up and
-    opened, and the query sent again.
+    opened, and the query sent again. There is no look-up if the caller knows that the database `exists`.
     """
     query = QuerySql(0, "SELECT 1")  # 0 is the id of the connection's database
     answer = connection.ask(query)
@@ -316,7 +316,9 @@ def apply_log(
         return True
     network = Network(connection.timeout, connection.dial)
     leader, members = connection.address, connection.cluster()
-    if known is None:
+    if exists:
+        name = database
+    elif known is None:
         name = find(database, leader, members, network, kind, preparing=connection.timeout)
     else:
         name = look_up(database, leader, members, network, known, listener, kind, preparing=connection.timeout)

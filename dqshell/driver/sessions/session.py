@@ -33,15 +33,18 @@ from ...system.deadline import Deadline
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
+from ..node.cut_results import may_never_end
 from ..quirks.declared_types import FIRST_LOOK
 from ..quirks.refusals import check_database
-from ..quirks.releases import DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases
+from ..quirks.releases import CRASHES_ON_DUMP, DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases
 from ..routing.cluster_cache import Databases
 from ..routing.known_cluster import KnownCluster
 from ..routing.link import Link
+from ..routing.member_releases import some_member_runs
 from ..routing.network import Limits, Listener, Network
 from ..routing.reply import Result
 from ..routing.stale_reads import ReadCheck
+from . import padding
 from .atomic import Atomic
 from .background import Keeper
 from .bulk_work import BulkWork
@@ -243,10 +246,14 @@ class Session:
         does."""
         return self._like_this(servers or self.cluster, database, exactly_once=self.exactly_once)
 
-    def for_own_writes(self) -> Session:
-        """A session on the same database, which must exist, without commit tokens. It waits longer for the lock."""
+    def pad(self) -> bool:
+        """Add free pages if a copy of the database could crash a node. Returns whether it has. Raises Error.
+
+        A second session keeps the user's settings and counters out of this, and waits longer for the write lock.
+        """
         limits = replace(self.limits, busy=max(self.limits.busy, self.limits.wait), statement=None)
-        return self._like_this(self.cluster, self.database, limits=limits, create=True)
+        with self._like_this(self.cluster, self.database, limits=limits, create=True) as own:
+            return padding.pad(own)
 
     @property
     def known_databases(self) -> list[str]:
@@ -432,10 +439,15 @@ class Session:
         sender.with_version = with_version
         result = self._result_of(sender, params)
         if statement.verb == "VACUUM":
-            from .padding import pad_after_vacuum
-
-            self.was_padded = not self.unsafe and pad_after_vacuum(self)
+            self._pad_after_vacuum()
         return result
+
+    def _pad_after_vacuum(self) -> None:
+        try:
+            has_flaw = not self.unsafe and some_member_runs(CRASHES_ON_DUMP, self.kind, self.members, self.network)
+            self.was_padded = has_flaw and self.pad()
+        except Error as error:
+            raise padding.after_vacuum(error) from error.__cause__
 
     def _result_of(self, sender: Sender, params: Params | Mapping[str, Value] | BulkWork) -> Result:
         self._run = run = Run(self._state, self.keeper, sender)
@@ -470,6 +482,12 @@ class Session:
     def holds_snapshot(self) -> bool:
         """Whether a transaction is open that has only read, on a release that may crash if others write meanwhile."""
         return self.transaction.is_open and self.transaction.only_reads and self.kind.may(DIES_OF_READERS)
+
+    @property
+    def may_never_end(self) -> bool:
+        """Whether the result that is arriving may be endless."""
+        connection = self._state.link.connection
+        return connection is not None and may_never_end(connection)
 
     def in_flight(self) -> Error:
         """The outcome of the running statement if nobody waits for its answer any longer."""

@@ -260,12 +260,14 @@ class _Copy:
         """
         connection = self._connection
         database = self._database
+        options = self._options
+        is_certain = options.cluster is not None and options.cluster.network.has_database_of_application(database)
         releases = identify(connection)
         connection.timeout = self._preparing
         self._progress(f"{connection.address} prepares the files of {database!r}")
         try:
             with _before_the_copy():
-                exists = apply_log(database, connection, releases, self._options.databases, self._options.listener)
+                exists = apply_log(database, connection, releases, options.databases, options.listener, is_certain)
             if not exists:
                 raise no_database(connection, database)
             # A leader refuses DUMP during a checkpoint. A VACUUM may come next, so each attempt chooses the way anew.
