@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.driver import Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.routing.member_releases import USE_ONLY_ONE
@@ -180,9 +181,16 @@ def test_exit_codes_and_formats_are_those_that_there_are() -> None:
     assert f" {len(MODE_NAMES)}, including CSV" in (ROOT / "docs/reference/comparison.md").read_text("utf-8")
 
 
+def create(cluster: Sandbox, database: str) -> None:
+    """The examples use an existing database. On some releases, they would be refused a new one."""
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE earlier(x)")
+
+
 def test_examples_of_the_library_run(cluster: Sandbox, database: str, capsys: pytest.CaptureFixture[str]) -> None:
     page = (ROOT / "docs/reference/library.md").read_text("utf-8").replace('"library"', repr(database))
     page = page.replace("/library?", f"/{database}?")
+    create(cluster, database)
     program = "".join(re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL))
     for told, real in zip(("10.0.0.1:9001", "10.0.0.2:9001"), cluster.addresses, strict=False):
         program = program.replace(told, real)
@@ -195,6 +203,7 @@ def test_examples_of_the_library_run(cluster: Sandbox, database: str, capsys: py
 def test_the_python_of_the_readme_runs(cluster: Sandbox, database: str) -> None:
     [program] = re.findall(r"^```python\n(.*?)^```$", README.read_text("utf-8"), re.MULTILINE | re.DOTALL)
     program = program.replace('"library"', repr(database))
+    create(cluster, database)
     for told, real in zip(("10.0.0.1:9001", "10.0.0.2:9001"), cluster.addresses, strict=False):
         program = program.replace(told, real)
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
