@@ -98,8 +98,9 @@ class Statement:
 
     @property
     def may_shrink(self) -> bool:
-        """Whether it is a VACUUM, or sets auto_vacuum."""
-        return self.verb == "VACUUM" or (self.writes and self.pragma is not None and self.pragma[0] == "auto_vacuum")
+        """Whether it is a VACUUM, or turns auto_vacuum on."""
+        name, value = self.pragma or ("", None)
+        return self.verb == "VACUUM" or (name == "auto_vacuum" and value not in (None, "none", "0"))
 
     def mentions(self, text: str) -> bool:
         """Whether this text, given in small letters, occurs anywhere in the SQL, even in a comment or a value.

@@ -144,7 +144,7 @@ class Interpreter:
         return bool(self._beginning.strip())
 
     def use(self, session: Session) -> None:
-        """Continue with another session, and close the present one.
+        """Continue with another session, and close the present one. Raises Quit if a script has read stale rows.
 
         The user is told if temporary objects end with the old session. `is_attended`: a person types the statements.
         `temporary.lost` names the temporary objects that a closed connection has taken with it.
@@ -157,6 +157,7 @@ class Interpreter:
             self.console.caveat(f"these temporary objects were lost with the last connection: {temporary.lost}")
         session.keeper.idle.is_attended = self.session.keeper.idle.is_attended
         session.transaction.is_scripted = True
+        failures = self.failures.count
         if self._in_script:
             self.check_reads()  # only their own connection can confirm them
         self._has_changed |= self.session.has_committed
@@ -164,6 +165,8 @@ class Interpreter:
         self._executor.session = session
         self.console.environment.choices.opened = session.database
         self.console.attend(session)
+        if self.failures.count > failures:  # even with --keep-going, so that the exit code covers all that was run
+            raise Quit
 
     # Read input.
 
