@@ -43,6 +43,14 @@ class Islands:
         """Nothing that this node says reaches the others any more."""
         self._route("add", address)
 
+    def isolate(self, address: str) -> None:
+        """As `cut`, and nothing that the others say reaches this node any more."""
+        self.cut(address)
+        own = self.addresses.index(address)
+        for name in self.names:
+            if name != self.names[own]:
+                _ip("netns", "exec", name, "ip", "route", "add", "blackhole", f"{self.hosts[own]}/32")
+
     def join(self, address: str) -> None:
         """All is as it was."""
         self._route("del", address)
@@ -68,7 +76,8 @@ def can_be_had() -> bool:
 
 
 @contextmanager
-def running(directory: Path, latency_ms: int) -> Iterator[Islands]:
+def running(directory: Path, *latencies_ms: int) -> Iterator[Islands]:
+    """Give one latency for all nodes, or one for each."""
     islands = Islands()
     bridge = f"dqs{os.getpid()}"
     with ExitStack() as stack:
@@ -87,6 +96,7 @@ def running(directory: Path, latency_ms: int) -> Iterator[Islands]:
                 _ip("netns", "exec", name, "ip", *words.split())
             home = directory / str(number)
             home.mkdir()
+            latency_ms = latencies_ms[number % len(latencies_ms)]
             node = [sys.executable, "-IS", str(_NODE), str(number + 1), f"{host}:9001", str(home), str(latency_ms), "1"]
             process = subprocess.Popen(
                 ["ip", "netns", "exec", name, *node], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True

@@ -84,3 +84,34 @@ def statement(chance: Random, tables: list[str], outer_value: str = "NULL") -> s
             change = chance.choice((f"a = {value()}", f"b = {value()}", "a = a + 1", "id = id + 1"))
             return f"UPDATE{action} {table} SET {change}{where}"
     return f"DELETE FROM {table}{where}"
+
+
+# Each is NULL unless `id_`, which stands for the id of a row, is {bad}. In that row, it fails at run time.
+FAILURES = {
+    "malformed JSON in json_each": "(SELECT value FROM json_each(CASE id_ WHEN {bad} THEN '[' ELSE '[]' END))",
+    "malformed JSON in a function": "json(CASE id_ WHEN {bad} THEN '[' END)",
+    "overflow in sum": "(SELECT sum(x) + NULL FROM (SELECT 9223372036854775807 AS x UNION ALL SELECT id_ = {bad}))",
+    "overflow in abs": "abs(CASE id_ WHEN {bad} THEN -9223372036854775807 - 1 END)",
+    "too big": "CASE id_ WHEN {bad} THEN zeroblob(3000000000) END",
+    "wrong type for LIMIT": "CASE id_ WHEN {bad} THEN (SELECT 1 LIMIT 'x') END",
+}
+
+
+def failing_statement(chance: Random, tables: list[str]) -> str:
+    """A statement for several rows that is likely to fail at one of them, for a reason other than a constraint."""
+    table, source, bad = chance.choice(tables), chance.choice(TABLES), chance.randrange(1, 4)
+    action = sometimes(chance, 0.5, f" OR {chance.choice(ACTIONS)}")
+    failure = chance.choice(list(FAILURES.values())).format(bad=bad)
+    of_source, of_table = (failure.replace("id_", f"{name}.id") for name in ("s", table))
+    wrong_id = f"CASE id WHEN {bad} THEN 'x' ELSE id + 10 END"  # that fails only for a rowid
+    return chance.choice(
+        (
+            f"INSERT{action} INTO {table} SELECT id + 10, a + 10, {of_source} FROM {source} AS s",
+            f"INSERT{action} INTO {table} SELECT {wrong_id}, a + 10, NULL FROM {source}",
+            f"INSERT{action} INTO {table} SELECT s.id + 10, a + 10, NULL FROM {source} AS s, "
+            f"json_each(CASE s.id WHEN {bad} THEN '[' ELSE '[1]' END)",
+            f"UPDATE{action} {table} SET a = a + 10, b = {of_table}",
+            f"UPDATE{action} {table} SET id = {wrong_id}",
+            f"DELETE FROM {table} WHERE {of_table} IS NULL",
+        )
+    )

@@ -10,7 +10,7 @@ import errno
 import re
 import sqlite3
 import struct
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
@@ -349,6 +349,9 @@ class _Stream:
             case _ if self.database is None:
                 return Failure(12, "no database opened")
             case messages.Prepare():
+                assert self.database is not None
+                with suppress(sqlite3.ProgrammingError):  # it is compiled, and only lacks its parameters
+                    self.database.execute(f"EXPLAIN {request.sql.removeprefix('EXPLAIN ')}")
                 self._prepared.append(request.sql)
                 return messages.Stmt(0, len(self._prepared) - 1, request.sql.count("?"))
             case messages.QuerySql():

@@ -55,7 +55,7 @@ def test_a_damaged_file_and_a_full_disk_do_no_harm(tmp_path: Path) -> None:
     assert path.read_bytes() == b"a.invalid:1 1@a.invalid:1,3@c.invalid:1\n"
     for nowhere in ("/dev/full/members", "/dev/null", str(tmp_path)):
         Remembered(nowhere).note(["a.invalid:1"], members("1a", "2b"))
-        assert Remembered(nowhere).others(["a.invalid:1"]) == []
+        assert Remembered(nowhere).others(["a.invalid:1"]) == members("1a", "2b")  # only this process knows them
 
 
 def test_writes_go_on_while_the_only_named_server_is_down(

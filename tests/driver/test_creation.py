@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Listener, Session
-from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import KINDS, MIXES_DATABASES, Releases
 from dqshell.driver.routing import link, member_releases
 from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.sessions import creation
 from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
 from tests.cli.program import within
 from tests.driver.nodes import Notices, leader_of, transfer
-from tests.facts import Facts
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -78,21 +78,15 @@ def test_only_a_create_in_an_empty_database_is_announced(
 
 
 @pytest.mark.parametrize("server", KINDS)
-def test_who_creates_a_database_is_warned_where_servers_may_not_survive_a_second_one(
+def test_a_database_is_created_unasked_only_where_servers_survive_a_second_one(
     server: Releases, cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in link, member_releases:
         monkeypatch.setattr(module, "identify", lambda connection: server)
-    heard = AgreeingNotices()
-    with Session(cluster.addresses, database, listener=heard) as session:
-        session.run("SELECT 1")
-        assert heard.heard == []
+    refusal = pytest.raises(Refused, match="could crash") if server.may(MIXES_DATABASES) else nullcontext()
+    monkeypatch.setattr(creation, "look_up", lambda *_: "")  # the nodes are of another kind, and would answer otherwise
+    with Session(cluster.addresses, database) as session, refusal:
         session.run("CREATE TABLE t (a)")
-        assert heard.heard == ([Facts(SEVERAL_DATABASES, "Use only one")] if server.may(MIXES_DATABASES) else [])
-
-
-class AgreeingNotices(Notices):
-    def creates(self, database: str, allowed: bool) -> None: ...
 
 
 def test_the_first_create_is_announced_once_and_nothing_else_is(cluster: Sandbox, database: str) -> None:

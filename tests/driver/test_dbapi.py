@@ -111,6 +111,7 @@ def test_autocommit_applies_each_statement(connection: Connection) -> None:
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("first", ["SAVEPOINT s", ""])
 def test_returning_waits_for_another_writer(connection: Connection, first: str) -> None:
+    connection = driver.DatabaseConnection(connection.session, begin="deferred")  # so the SAVEPOINT takes no lock
     connection.execute(first)
     with connection.session.elsewhere(connection.session.database) as other:
         other.run("BEGIN IMMEDIATE")

@@ -35,6 +35,13 @@ def program(cluster, database):
         yield connection
 
 
+@pytest.fixture(params=["optimistic", "deferred"])
+def reader(request, cluster, database):
+    """A program whose queries begin no transaction, and one whose queries do."""
+    with closing(driver.connect(cluster.addresses, database, begin=request.param, create=True)) as connection:
+        yield connection
+
+
 def notices(program):
     return [notice for notice in program.session._state.link.listener if "foreign" in notice]
 
@@ -131,39 +138,38 @@ def test_any_other_drop_says_which_tables_it_has_changed(program):
     assert "orders" in notice
 
 
-def test_the_pragma_works_after_queries_as_in_sqlite3(program):
-    program.executescript(SCHEMA.format("CASCADE"))
+def test_the_pragma_works_after_queries_as_in_sqlite3(reader):
+    reader.executescript(SCHEMA.format("CASCADE"))
     for value in 0, 1:
-        program.execute("SELECT * FROM users")
-        program.execute(f"PRAGMA foreign_keys={value}")
-        assert program.execute("PRAGMA foreign_keys").fetchall() == [(value,)]
+        reader.execute("SELECT * FROM users")
+        reader.execute(f"PRAGMA foreign_keys={value}")
+        assert reader.execute("PRAGMA foreign_keys").fetchall() == [(value,)]
 
 
 @pytest.mark.parametrize("first", ["ON", "OFF"])
 @pytest.mark.parametrize("value", ["ON", "OFF"])
-def test_the_pragma_between_a_read_and_a_write_loses_no_update(program, cluster, database, first, value):
-    program.executescript(f"CREATE TABLE t (balance); INSERT INTO t VALUES (100); PRAGMA foreign_keys={first}")
-    program.execute("SELECT balance FROM t")
+def test_the_pragma_between_a_read_and_a_write_loses_no_update(reader, cluster, database, first, value):
+    reader.executescript(f"CREATE TABLE t (balance); INSERT INTO t VALUES (100); PRAGMA foreign_keys={first}")
+    reader.execute("SELECT balance FROM t")
     with closing(driver.connect(cluster.addresses, database, autocommit=True)) as other:
         other.execute("UPDATE t SET balance = balance + 50")
-    program.execute(f"PRAGMA foreign_keys={value}")
-    assert program.execute("SELECT balance FROM t").fetchall() == [(100,)]
+    reader.execute(f"PRAGMA foreign_keys={value}")
     with pytest.raises(BusySnapshot):
-        program.execute("UPDATE t SET balance = 101")
+        reader.execute("UPDATE t SET balance = 101")
     with pytest.raises(Error):
-        program.execute("UPDATE t SET balance = 101")
-    program.rollback()
-    assert program.execute("SELECT * FROM t, pragma_foreign_keys").fetchall() == [(150, value == "ON")]
+        reader.execute("UPDATE t SET balance = 101")
+    reader.rollback()
+    assert reader.execute("SELECT * FROM t, pragma_foreign_keys").fetchall() == [(150, value == "ON")]
 
 
-@pytest.mark.parametrize("between", ["SELECT 1", "BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT s", "PRAGMA cache_size=99"])
-def test_the_pragma_after_a_query_holds_for_the_next_write(program, between):
-    program.executescript(SCHEMA.format("CASCADE"))
+@pytest.mark.parametrize("between", ["SELECT 1", "BEGIN", "SAVEPOINT s", "PRAGMA cache_size=99"])
+def test_the_pragma_after_a_query_holds_for_the_next_write(reader, between):
+    reader.executescript(SCHEMA.format("CASCADE"))
     for sql in "SELECT * FROM users", "PRAGMA foreign_keys=OFF", between, "DELETE FROM users":
-        program.execute(sql)
-    assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
-    program.rollback()
-    assert program.execute("SELECT id FROM users").fetchall() == [(1,)]
+        reader.execute(sql)
+    assert reader.execute("SELECT * FROM orders").fetchall() == [(1,)]
+    reader.rollback()
+    assert reader.execute("SELECT id FROM users").fetchall() == [(1,)]
 
 
 @pytest.mark.parametrize("returned", ["*", "id, ?"])

@@ -160,7 +160,7 @@ def test_a_forgotten_prompt_with_unread_rows_ends_no_node(
 @pytest.mark.servers(since="1.18.2")
 def test_a_report_keeps_its_snapshot_although_a_row_is_added(other: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(idle_timeout, "USUAL_IDLE_SECONDS", 0.1)
-    with closing(driver.connect(other.addresses, other.database)) as report:
+    with closing(driver.connect(other.addresses, other.database, begin="deferred")) as report:
         report.execute("SELECT n FROM t").fetchall()
         wait_until(is_watching, "other writers are not watched")
         other.run("INSERT INTO t VALUES (2)")
@@ -218,7 +218,7 @@ from dqshell.driver import connect
 from dqshell.driver.sessions import idle_timeout
 
 def readers(database):
-    connections = [connect(sys.argv[1], database) for _ in range(5)]
+    connections = [connect(sys.argv[1], database, begin="deferred") for _ in range(5)]
     for connection in connections:
         connection.execute("SELECT * FROM t").fetchall()
     while not all(one.session.keeper.idle._others for one in connections):
@@ -265,7 +265,7 @@ def test_a_reader_begins_again_while_another_has_the_lock(session: Session, othe
 def test_a_dropped_connection_ends_its_transaction_before_any_garbage_collection(other: Session, sql: str) -> None:
     gc.disable()
     try:
-        program = driver.connect(other.addresses, other.database)
+        program = driver.connect(other.addresses, other.database, begin="deferred")
         program.execute(sql)
         assert program.in_transaction
         connection = program.session._state.link.connection

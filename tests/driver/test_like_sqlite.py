@@ -9,17 +9,18 @@ import os
 import re
 import sqlite3
 from collections import Counter
-from contextlib import closing
+from contextlib import closing, nullcontext, suppress
 from random import Random
 
 import pytest
 
 from dqshell.driver import Session
 from dqshell.driver.quirks.releases import LOSES_RETURNING
-from dqshell.errors import IntegrityError, Outcome
+from dqshell.errors import DatabaseError, IntegrityError, Outcome, Refused
 from dqshell.sqltext.side_effects import SideEffects, direct_changes
 from dqshell.sqltext.statement import Statement
 from tests.driver import random_schemas
+from tests.facts import Facts
 
 SEEDS = int(os.environ.get("DQSHELL_TEST_SEEDS", "24"))
 TARGETS = [*random_schemas.TABLES, "v"]
@@ -71,7 +72,8 @@ def compare(session, referee, sql, with_index):
     else:
         result = session.run(sql)
         assert (result.fetchall(), result.rows_affected) == (rows, count)
-        assert session.run("SELECT changes()").fetchall() == [(count,)]
+        with suppress(Refused) if with_index and not in_transaction else nullcontext():  # our COMMIT overwrites it
+            assert session.run("SELECT changes()").fetchall() == [(count,)]
         verdict = "applied"
     assert session.transaction.is_open == referee.in_transaction
     assert contents(session.run, with_index) == after
@@ -105,19 +107,81 @@ def play(session, seed):
                 pytest.fail(f"seed {seed}:\n" + ";\n".join([*schema, sql]) + f"\n{failure}")
 
 
+def clear(cluster, database):
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("PRAGMA foreign_keys = OFF")
+        session.run("DROP VIEW IF EXISTS v")
+        for table in (*random_schemas.TABLES, "log", "words"):
+            session.run(f"DROP TABLE IF EXISTS {table}")
+
+
 def test_outcomes_and_counts_are_those_of_sqlite(cluster, database):
     verdicts = Counter()
     for seed in range(SEEDS):
+        clear(cluster, database)
         with Session(cluster.addresses, database, create=True) as session:
-            session.run("PRAGMA foreign_keys = OFF")
-            session.run("DROP VIEW IF EXISTS v")
-            for table in (*random_schemas.TABLES, "log", "words"):
-                session.run(f"DROP TABLE IF EXISTS {table}")
-        with Session(cluster.addresses, database) as session:
             verdicts.update(play(session, seed))
     print(verdicts)
     assert {"applied", "not applied", "rows stay", "unknown, and something stays"} <= verdicts.keys()
     assert verdicts["unknown, but nothing stays"] < verdicts["not applied"] / 3
+
+
+def compare_error_at_run_time(session, referee, sql, with_index):
+    """Run a statement on both, unless it succeeds or violates a constraint. Returns the verdict.
+
+    What stays depends on the release of SQLite. So the rows of the node judge that, and not those of the referee.
+    """
+    before = contents(session.run, with_index)
+    referee.execute("BEGIN")
+    try:
+        referee.execute(sql)
+    except sqlite3.DatabaseError as error:
+        expected = str(error)
+    else:
+        expected = ""
+    referee.rollback()
+    if not re.search("malformed JSON|overflow|too big|mismatch", expected):
+        return "another end"
+    in_transaction = session.transaction.is_open
+    with pytest.raises(DatabaseError, match=expected) as caught:
+        session.run(sql)
+    assert (caught.value.outcome, session.transaction.is_open) == (Outcome.NOT_APPLIED, in_transaction)
+    stays = contents(session.run, with_index) != before
+    if not caught.value.stays:
+        assert not stays, "it was called not applied"
+        return "not applied"
+    assert in_transaction
+    assert caught.value.message == Facts("may stay")
+    return "rows stay" if stays else "rows may stay, but none does"
+
+
+def play_errors_at_run_time(session, seed):
+    chance = Random(seed)
+    with_index = seed % 3 == 0
+    schema = [*random_schemas.schema(chance, with_index=with_index), "INSERT INTO log SELECT * FROM t0"]
+    for sql in ["BEGIN", *schema, "COMMIT"]:
+        session.run(sql)
+    with closing(sqlite_with(schema)) as referee:
+        for number in range(STATEMENTS_PER_SCHEMA):
+            sql = random_schemas.failing_statement(chance, [*TARGETS, "log", "log", *["words"] * with_index])
+            if number % 5:
+                session.run("BEGIN")
+            try:
+                yield compare_error_at_run_time(session, referee, sql, with_index)
+            except AssertionError as failure:
+                pytest.fail(f"seed {seed}:\n" + ";\n".join([*schema, sql]) + f"\n{failure}")
+            if number % 5:
+                session.run("ROLLBACK")
+
+
+def test_an_error_at_run_time_says_whether_rows_may_stay(cluster, database):
+    verdicts = Counter()
+    for seed in range(SEEDS // 2):
+        clear(cluster, database)
+        with Session(cluster.addresses, database, create=True, exactly_once=seed % 4 == 1) as session:
+            verdicts.update(play_errors_at_run_time(session, seed))
+    print(verdicts)
+    assert {"not applied", "rows stay"} <= verdicts.keys()
 
 
 @pytest.mark.parametrize("reads_all", [False, True])

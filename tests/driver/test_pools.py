@@ -1,10 +1,12 @@
-"""`begin="sqlite3"` keeps a pool of connections from crashing the leader, and so every example has it."""
+"""With default settings, a pool of busy connections leaves the leader alive, and loses no update."""
 
 from __future__ import annotations
 
+import os
 import re
 import textwrap
-from contextlib import ExitStack, closing, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -12,14 +14,16 @@ import sqlalchemy
 
 from dqshell import driver
 from dqshell import sqlalchemy as dialect
-from dqshell.driver.pep249 import connection, overlapping
-from dqshell.errors import OperationalError
+from dqshell.errors import Busy, OperationalError
 from tests.aftermath.check import PAGES, cluster_in_memory, last_words
+from tests.aftermath.client import Client
 
 ROOT = Path(__file__).parents[2]
 ROWS = 500  # of a page each
 FILL = f"""CREATE TABLE t AS WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {ROWS})
     SELECT 2 AS n, zeroblob(4000) AS pad FROM s"""
+THREADS = 20
+INCREMENTS = int(os.environ.get("DQSHELL_TEST_SEEDS", "2"))  # of each thread
 
 
 def serve_requests(address, **settings):
@@ -46,23 +50,69 @@ def serve_requests(address, **settings):
 
 @pytest.mark.slow
 @pytest.mark.servers(since="1.18.2")
-def test_overlapping_requests_crash_the_leader_only_without_the_keyword(launcher, monkeypatch):
-    monkeypatch.setattr(connection, "OVERLAPS", overlapping.Overlaps())  # a process warns only once
+def test_overlapping_requests_crash_the_leader_only_if_queries_begin_transactions(launcher):
     with cluster_in_memory(1, launcher) as cluster:
-        assert serve_requests(cluster.addresses[0], begin="sqlite3") == [(2 + PAGES // ROWS,)]
+        assert serve_requests(cluster.addresses[0]) == [(2 + PAGES // ROWS,)]
     with cluster_in_memory(1, launcher) as cluster:
         with suppress(OperationalError):
-            serve_requests(cluster.addresses[0])
+            serve_requests(cluster.addresses[0], begin="deferred")
         assert "vfsMainFileShmMap" in cluster.nodes[0].log.read_text(), last_words(cluster.nodes[0])
 
 
-@pytest.mark.parametrize(
-    "file", ["README.md", "docs/reference/library.md", "dqshell/driver/__init__.py", "dqshell/sqlalchemy.py"]
-)
-def test_every_example_has_the_keyword(file):
-    examples = re.findall(r"""\bconnect\(["\[][^)]*|dqlite://\w[^"`]*""", (ROOT / file).read_text("utf-8"))
-    assert examples
-    assert [example for example in examples if not re.search('begin="?sqlite3', example)] == []
+def connections(address, stack):
+    """Returns a function that opens a transaction, as a context manager which yields a function to run SQL."""
+
+    @contextmanager
+    def transaction():
+        with closing(driver.connect(address, "shop")) as connection, connection:
+            yield connection.execute
+
+    return transaction
+
+
+def pool(address, stack):
+    """As `connections`, with the default pool of SQLAlchemy."""
+    engine = sqlalchemy.create_engine(f"dqlite://{address}/shop")
+    stack.callback(engine.dispose)
+
+    @contextmanager
+    def transaction():
+        try:
+            with engine.begin() as connection:
+                yield connection.exec_driver_sql
+        except sqlalchemy.exc.DBAPIError as error:
+            raise error.orig from None
+
+    return transaction
+
+
+def increment(transaction):
+    """Read the counter, and write the next number and a share of the pages that would crash the leader."""
+    while True:
+        with suppress(Busy), transaction() as execute:
+            [(n,)] = execute("SELECT n FROM counter")
+            execute("UPDATE counter SET n = ?", (n + 1,))
+            execute("UPDATE t SET n = n + 1 WHERE rowid % 2 = ?", (n % 2,))
+            return
+
+
+@pytest.mark.parametrize("way", [connections, pool])
+def test_busy_threads_leave_the_leader_alive_and_lose_no_update(launcher, way):
+    def work(_):
+        for _ in range(INCREMENTS):
+            increment(transaction)
+
+    assert THREADS * INCREMENTS * ROWS // 2 >= PAGES
+    with cluster_in_memory(1, launcher) as cluster, ExitStack() as stack:
+        [address] = cluster.addresses
+        with Client(cluster, address, "shop") as client:
+            client.execute(f"{FILL}; CREATE TABLE counter AS SELECT 0 AS n")
+        transaction = way(address, stack)
+        with transaction() as execute, ThreadPoolExecutor(THREADS) as threads:
+            execute("SELECT n FROM counter").fetchall()  # a request that takes its time
+            list(threads.map(work, range(THREADS)))
+        with Client(cluster, address, "shop") as client:
+            assert client.query("SELECT n FROM counter") == [(THREADS * INCREMENTS,)]
 
 
 def test_the_examples_in_docstrings_and_sentences_run(cluster, database, tmp_path, monkeypatch):
@@ -79,7 +129,7 @@ def test_the_examples_in_docstrings_and_sentences_run(cluster, database, tmp_pat
     names = {"connect": driver.connect}
 
     [call] = re.findall(r'`(connect\("prod".*?)`', page)
-    with closing(eval(call, names)) as by_name:
+    with closing(eval(call, names)) as by_name, by_name:
         by_name.execute("CREATE TABLE people(id, name)")
 
     exec(on_cluster(textwrap.dedent("".join(re.findall(r"(?m)^    .*\n", driver.__doc__)))), names)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
 from dqshell.driver import Session, connect
 from dqshell.driver.sessions.further_rows import MeasuredDelete
-from dqshell.errors import IntegrityError, Outcome
+from dqshell.errors import IntegrityError, Outcome, Refused
 from tests.cli.program import within
 
 FILL = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50) INSERT INTO note SELECT i, i % 5, i FROM n"
@@ -46,27 +46,86 @@ def test_a_full_text_index_does_not_change_the_count(cluster, session, is_own):
         make(cluster, session.database, *NOTES, *INDEX)
     assert session.run(FILL).rows_affected == 50
     assert session.run("DELETE FROM note WHERE id > ?", [10]).rows_affected == 40
-    for sql, name in ("SELECT changes()", "changes()"), ("select Changes( ) as gone", "gone"):
-        result = session.run(sql)
-        assert (result.columns, result.fetchall()) == ([name], [(40,)])
 
 
-def test_each_use_of_changes_gets_the_count_of_the_write(cluster, database):
-    make(cluster, database, *NOTES, *INDEX, FILL)
-    script = """DELETE FROM note WHERE id > 40;
-        SELECT 1;
-        SELECT 'changes()', 'deleted ' || changes() ORDER BY changes();
-        INSERT INTO log SELECT changes() WHERE changes() > 0;
-        INSERT INTO log VALUES (changes());
-        SELECT * FROM log;"""
-    done = within("-s", cluster.addresses[0], "-H", database, stdin=script)
-    assert done.stdout.splitlines()[2:] == [
-        "'changes()'|'deleted ' || changes()",
-        "changes()|deleted 10",
-        "count",
-        "10",
-        "1",
-    ]
+def fail_at_the_fourth_row(db):
+    with pytest.raises(IntegrityError):
+        db.execute("INSERT OR FAIL INTO note(id, body) VALUES (51, 'a'), (52, 'b'), (53, 'c'), (1, 'd')")
+
+
+def fail_in_executemany(db):
+    with pytest.raises(IntegrityError):
+        db.executemany(ADD_NOTE, [(51,), (52,), (1,)])
+
+
+def then(sql):
+    return lambda db: (db.execute(DELETE_TEN), db.execute(sql))
+
+
+DELETE_TEN = "DELETE FROM note WHERE id > 40"
+ADD_NOTE = "INSERT INTO note(id, body) VALUES (?, 'a')"
+# Each with what changes() must return afterwards, if it is not refused.
+WRITES = {
+    "delete": (lambda db: db.execute(DELETE_TEN), 10),
+    "no row": (lambda db: db.execute("DELETE FROM note WHERE id > 99"), 0),
+    "the index itself": (lambda db: db.execute("INSERT INTO words SELECT body FROM note LIMIT 7"), 7),
+    "or fail": (fail_at_the_fourth_row, 3),
+    "many deletes": (lambda db: db.executemany("DELETE FROM note WHERE author = ?", [(1,), (2,)]), 10),
+    "many inserts": (lambda db: db.executemany(ADD_NOTE, [(id,) for id in range(51, 400)]), 1),
+    "many, and the last is ignored": (
+        lambda db: db.executemany(ADD_NOTE.replace("INSERT", "INSERT OR IGNORE"), [(id,) for id in range(60, 40, -1)]),
+        0,
+    ),
+    "many, and the last fails": (fail_in_executemany, 0),
+    "then a query": (then("SELECT count(*) FROM words"), 10),
+}
+READERS = {
+    "query": ["SELECT changes()"],
+    "view": ["SELECT * FROM counted"],
+    "insert": ["INSERT INTO log VALUES (changes())", "SELECT count FROM log"],
+    "trigger": ["INSERT INTO counted VALUES (NULL)", "SELECT count FROM log"],
+}
+COUNTED = [
+    "CREATE VIEW counted AS SELECT changes()",
+    "CREATE TRIGGER counted INSTEAD OF INSERT ON counted BEGIN INSERT INTO log VALUES (changes()); END",
+]
+
+
+@pytest.mark.parametrize("exactly_once", [False, True], ids=["plain", "exactly_once"])
+@pytest.mark.parametrize(
+    ("reader", "autocommit"),
+    # Inside a transaction, SQLite itself lets the index overwrite the count before a trigger runs.
+    [("query", False), ("view", False), ("insert", False), *((reader, True) for reader in READERS)],
+)
+def test_changes_beside_a_full_text_index_is_right_or_refused(cluster, database, reader, autocommit, exactly_once):
+    make(cluster, database, "BEGIN", *NOTES, *INDEX, *COUNTED, "COMMIT")
+    found, expected = {}, {}
+    for name, (write, count) in WRITES.items():
+        make(cluster, database, "BEGIN", "DELETE FROM note", "DELETE FROM words", "DELETE FROM log", FILL, "COMMIT")
+        with closing(connect(cluster.addresses, database, autocommit=autocommit, exactly_once=exactly_once)) as db:
+            write(db)
+            with suppress(Refused):
+                *_, last = [db.execute(sql) for sql in READERS[reader]]
+                found[name], expected[name] = last.fetchall(), [(count,)]
+    assert found == expected
+    assert autocommit or {"delete", "or fail"} <= found.keys()
+
+
+def test_a_refused_count_is_back_after_the_next_change(cluster, database):
+    make(cluster, database, *NOTES, *INDEX)
+    with closing(connect(cluster.addresses, database)) as db:
+        db.executemany(ADD_NOTE, [(1,), (2,)])
+        with pytest.raises(Refused, match="virtual table"):
+            db.execute("SELECT changes()")
+        db.execute("DELETE FROM note")
+        assert db.execute("SELECT changes()").fetchall() == [(2,)]
+
+
+def test_without_a_virtual_table_executemany_keeps_the_count(cluster, database):
+    make(cluster, database, *NOTES, FILL)
+    with closing(connect(cluster.addresses, database)) as db:
+        db.executemany("DELETE FROM note WHERE author = ?", [(1,), (2,)])
+        assert db.execute("SELECT changes()").fetchall() == [(10,)]
 
 
 def test_the_rows_that_stay_under_fail_are_counted_before_the_commit(cluster, database):

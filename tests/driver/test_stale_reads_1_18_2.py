@@ -10,6 +10,7 @@ import pytest
 from dqshell.driver import Limits, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS
 from dqshell.errors import Outdated
+from dqshell.wire.messages import Server
 from tests.facts import Facts
 
 from .pretender import Pretender, pretending
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 OF_1_18_2 = next(kind for kind in KINDS if kind.may(KEEPS_TRANSACTIONS))
+NOBODY = Server(0, "")
 
 
 @pytest.fixture
@@ -34,7 +36,7 @@ def session(nodes: list[Pretender]) -> Iterator[Session]:
         yield session
 
 
-def follow(voters: list[Pretender], leader: Pretender) -> None:
+def follow(voters: list[Pretender], leader: Pretender | Server) -> None:
     for voter in voters:
         voter.names = leader
 
@@ -45,14 +47,24 @@ def test_what_a_leader_answers_is_confirmed(session: Session) -> None:
         assert session.doubt() == ""
 
 
-def test_an_old_answer_is_in_doubt_though_its_node_leads_again(session: Session, nodes: list[Pretender]) -> None:
+def test_an_unconfirmed_answer_is_in_doubt_though_its_node_leads_again(
+    session: Session, nodes: list[Pretender]
+) -> None:
     session.run("SELECT n FROM t").fetchall()
-    follow(nodes[1:], nodes[1])
-    assert session.run("SELECT n FROM t").fetchall() == [(1,)]  # the other leader has written 2
+    follow(nodes[1:], NOBODY)
+    assert session.run("SELECT n FROM t").fetchall() == [(1,)]
     follow(nodes[1:], nodes[0])
     assert session.doubt() == f"only 1 of 3 voters confirms that {nodes[0].address} is the leader"
     assert session.run("SELECT n FROM t").fetchall() == [(1,)]
     assert session.doubt() == ""
+
+
+def test_a_read_goes_to_the_leader_that_the_voters_name(session: Session, nodes: list[Pretender]) -> None:
+    session.run("SELECT n FROM t").fetchall()
+    follow(nodes[1:], nodes[1])
+    nodes[1].answer_with("n", 2)
+    assert session.run("SELECT n FROM t").fetchall() == [(2,)]
+    assert session.node == nodes[1].address
 
 
 def test_a_transaction_that_may_hide_rows_leaves_them_in_doubt(session: Session, nodes: list[Pretender]) -> None:

@@ -53,7 +53,7 @@ class AllOrNothing(RuleBasedStateMachine):
         self.refusals = 0
 
     @initialize(
-        begin=st.sampled_from(["deferred", "autocommit", "immediate", "sqlite3"]),
+        begin=st.sampled_from(["optimistic", "deferred", "autocommit", "immediate", "sqlite3"]),
         has_idle_limit=st.booleans(),
         exactly_once=st.booleans(),
         unsafe=st.booleans(),
@@ -188,10 +188,12 @@ class AllOrNothing(RuleBasedStateMachine):
         verb = sql.split(maxsplit=1)[0]
         if self.begin == "sqlite3":
             begins = verb in ("INSERT", "DELETE")
+        elif self.begin == "optimistic":
+            begins = verb in ("INSERT", "DELETE", "SAVEPOINT", "SELEC")
         else:
             begins = self.begin != "autocommit" and verb != "PRAGMA" and sql not in (*BEGINS, "COMMIT", "ROLLBACK")
         is_first = not self.referee.in_transaction or self.has_failed
-        is_immediate = begins and is_first and (self.begin == "immediate" or sql in WITHOUT_EFFECT)
+        is_immediate = begins and is_first and (self.begin in ("immediate", "optimistic") or sql in WITHOUT_EFFECT)
         self.may_have_lock |= is_immediate or verb == "INSERT" or sql == "BEGIN IMMEDIATE"
         if begins and not self.referee.in_transaction:
             self.referee.execute("BEGIN")
@@ -217,15 +219,14 @@ class AllOrNothing(RuleBasedStateMachine):
             self._follow_failure(sql, error)
 
     def _ends_mere_queries(self) -> bool:
-        """Whether a BEGIN follows only queries and PRAGMA foreign_keys. See docs/reference/library.md for this rule."""
-        *earlier, running = self.statements
-        return running in BEGINS and set(earlier) - {CACHE_SIZE} == {SELECT, FOREIGN_KEYS}
+        """Whether PRAGMA foreign_keys has ended a transaction that a query has begun, as it may if nothing is lost."""
+        first, running = self.statements[0], self.statements[-1]
+        return (first, running) == (SELECT, FOREIGN_KEYS) and not self.connection.in_transaction
 
     def _follow_success(self, sql: str) -> None:
         if self._ends_mere_queries():
             assert self._seen() == self.committed
             self.referee.commit()
-            self.has_failed = False
         if self.referee.in_transaction and sql in (*BEGINS, self.failed_opener):
             assert self.has_failed, "the user was never told that the last transaction is gone"
             self.referee.rollback()

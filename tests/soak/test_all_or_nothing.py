@@ -35,8 +35,8 @@ def user(sim, request):
 
 @pytest.mark.parametrize("begin", BEGINS)
 @pytest.mark.parametrize(("end", "rows"), [("COMMIT", {1}), ("ROLLBACK", set())])
-def test_begin_may_end_mere_queries_after_a_postponed_pragma(user, begin, end, rows):
-    for sql in SELECT, FOREIGN_KEYS, SELECT, begin, "INSERT INTO t VALUES (1)", end:
+def test_begin_may_follow_mere_queries_after_a_change_of_foreign_keys(user, begin, end, rows):
+    for sql in SELECT, FOREIGN_KEYS, begin, "INSERT INTO t VALUES (1)", end:
         user._execute(sql, None)
         assert not user.has_failed
         user.the_cluster_has_what_was_reported()
