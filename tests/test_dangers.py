@@ -22,6 +22,8 @@ HARMLESS = (
     "Whether the node must be restarted.",  # this and the next are help texts, found by a name with two meanings
     "known to crash a node, which dqshell otherwise refuses",
     "as a crash would",
+    "when it copies a smaller database",  # this and the next give the reason for padding, which ends that danger
+    "when it copies a database that may have shrunk",
     "You still see results, errors, and warnings that data may be lost or that a node may crash",
 )
 
@@ -91,7 +93,7 @@ def test_a_program_hears_of_a_danger_once_with_or_without_a_listener(caplog) -> 
 
 @pytest.mark.servers(since="1.17")
 @pytest.mark.servers(before="1.18.2")
-@pytest.mark.parametrize("options", ["-q --yes", "-q -f json --errors json"])
+@pytest.mark.parametrize("options", ["-q --yes", "-q --yes -f json --errors json"])
 def test_no_option_hides_the_danger_of_a_second_database(cluster, database, options) -> None:
     done = within("-s", cluster.addresses[0], *options.split(), database, "CREATE TABLE t (n)", DQSHELL_CREATE="")
     assert (done.code, done.stderr.count(SEVERAL_DATABASES)) == (0, 1), done

@@ -38,7 +38,7 @@ def sh(fresh_cluster, tmp_path):
 @pytest.mark.parametrize("name", ["history", "nodes"])
 def test_sql_opens_a_database_with_the_name_of_a_command(sh, name):
     script = f"""
-        echo 'CREATE TABLE t(a);' | dqshell sql {name}
+        echo 'CREATE TABLE t(a);' | dqshell sql --yes {name}
         dqshell sql {name} 'INSERT INTO t VALUES (1)'
         dqshell sql {name} .tables 'SELECT a FROM t'
     """

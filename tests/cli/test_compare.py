@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 import threading
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
@@ -12,12 +11,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
-from dqshell.tools.backups import followers
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of, named_leader, wait_until
 from tests.facts import Facts
-from tests.screens.commands import command_in
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.history.altered import alter, alter_snapshots
 
@@ -42,7 +39,7 @@ def writing(cluster: Sandbox, database: str) -> Iterator[None]:
     done = threading.Event()
 
     def write() -> None:
-        with Session(cluster.addresses, database) as session:
+        with Session(cluster.addresses, database, create=True) as session:
             session.run("CREATE TABLE IF NOT EXISTS log(n)")
             while not done.is_set():
                 session.run("UPDATE toggles SET is_on = 1 - is_on")
@@ -254,14 +251,10 @@ def test_a_standby_is_compared_although_it_names_no_leader(fresh_cluster: Cluste
 
 
 @pytest.mark.servers(since="1.18.3")
-def test_a_trigger_that_was_made_anew_is_not_called_a_vacuum(
-    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(followers, "ELECTION_TIMEOUT_SECONDS", 1.0)
+def test_a_trigger_that_was_made_anew_is_not_called_a_vacuum(cluster: Sandbox, database: str) -> None:
     servers = "-s", ",".join(cluster.addresses)
     trigger = "CREATE TRIGGER noted AFTER INSERT ON t BEGIN SELECT 1; END"
     assert within(*servers, "-y", database, f"CREATE TABLE t (a); {trigger}; DROP TRIGGER noted; {trigger}").code == 0
     done = within(*servers, "compare", database)
     assert (done.code, done.first) == (7, Facts("cannot rule out", "VACUUM", "shrunk")), done
-    assert within(*shlex.split(command_in(done.stderr, "dqshell_pad"))[1:]).code == 0
-    assert within(*servers, "compare", database).code == 0
+    assert within(*servers, "compare", "--yes", database).code == 0

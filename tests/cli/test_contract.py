@@ -105,9 +105,9 @@ def fill(cluster: Sandbox) -> None:
     script = """CREATE TABLE t(n); INSERT INTO t VALUES (1);
         CREATE TABLE dqshell_sessions AS SELECT 'a' id, 'c' client, 1 sequence, 1 applied, 0 begun, 0 used;"""
     assert within("-s", cluster.addresses[0], "d", script).code == 0
-    with Session(cluster.addresses, "controller") as session:
+    with Session(cluster.addresses, "controller", create=True) as session:
         session.run("CREATE TABLE model AS SELECT 'd' uuid, 'shop' name, 'admin' qualifier")
-    with Session(cluster.addresses, "k8s") as session:
+    with Session(cluster.addresses, "k8s", create=True) as session:
         table = Running(session)
         for found in (thing("Namespace", "shop"), thing("ConfigMap", "shop/a")):
             table.write(key_of(found), encode(found))

@@ -12,7 +12,7 @@ import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
 from dqshell.cluster.status.probe import probe_nodes
-from dqshell.driver import Connection, Session
+from dqshell.driver import Connection, Listener, Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import MIXES_DATABASES, identify
 from dqshell.driver.routing.cluster_cache import Databases
@@ -20,6 +20,7 @@ from dqshell.driver.routing.member_releases import USE_ONLY_ONE
 from dqshell.errors import NotApplied, ProgrammingError, TransactionLost
 from dqshell.errors.facts import ExitCode
 from tests.cli import program
+from tests.conftest import server_version
 from tests.driver.nodes import leader_of, transfer
 from tests.facts import Facts
 from tests.on_path import with_dqshell
@@ -37,6 +38,12 @@ _names = count(1)
 def within(*arguments: str, stdin: str = "", **variables: str) -> Finished:
     """A run for which nothing is settled beforehand."""
     return program.within(*arguments, stdin=stdin, **{"DQSHELL_CREATE": "", **variables})
+
+
+def creating(*arguments: str, stdin: str = "") -> Finished:
+    """A run that is meant to create a database. Where a second one may crash the nodes, that needs --yes."""
+    consent = ["--yes"] if (1, 12) <= server_version() < (1, 18, 2) else []
+    return within(*consent, *arguments, stdin=stdin)
 
 
 @pytest.fixture
@@ -59,14 +66,14 @@ def warning(cluster: Sandbox) -> str:
 
 
 def test_a_script_that_creates_a_database_is_told_so_once(servers: str, new: str, warning: str) -> None:
-    done = within("-s", servers, new, stdin="CREATE TABLE t (a);\nCREATE TABLE u (a); INSERT INTO u VALUES (7);")
+    done = creating("-s", servers, new, stdin="CREATE TABLE t (a);\nCREATE TABLE u (a); INSERT INTO u VALUES (7);")
     assert (done.code, done.stderr) == (0, f"{warning}notice: the database '{new}' is new\n")
     done = within("-s", servers, new, "CREATE TABLE IF NOT EXISTS t (a)", "SELECT a FROM u")
     assert (done.code, done.stdout, done.stderr) == (0, "7\n", "")
 
 
 def test_a_transaction_that_creates_a_database_is_none_the_worse_for_it(servers: str, new: str, warning: str) -> None:
-    done = within("-s", servers, new, stdin="BEGIN; CREATE TABLE t (a); INSERT INTO t VALUES (1); COMMIT;")
+    done = creating("-s", servers, new, stdin="BEGIN; CREATE TABLE t (a); INSERT INTO t VALUES (1); COMMIT;")
     assert (done.code, done.stderr) == (0, f"{warning}notice: the database '{new}' is new\n")
     assert within("-s", servers, new, "SELECT a FROM t").stdout == "1\n"
 
@@ -132,7 +139,7 @@ def test_an_import_that_fails_creates_nothing(
     file = tmp_path / "t.csv"
     if content is not None:
         file.write_bytes(content)
-    within("-s", servers, *[word.replace("NEW", new).replace("FILE", str(file)) for word in words])
+    creating("-s", servers, *[word.replace("NEW", new).replace("FILE", str(file)) for word in words])
     assert not is_there(cluster, new) or content
 
 
@@ -146,7 +153,7 @@ def test_an_import_that_fails_creates_nothing(
     ],
 )
 def test_whatever_sqlite_accepts_creates_the_database(script: str, servers: str, new: str) -> None:
-    done = within("-s", servers, "--param", "a=7", new, script)
+    done = creating("-s", servers, "--param", "a=7", new, script)
     assert done.code == 0, done.stderr
     assert within("-s", servers, new, "SELECT * FROM t").stdout == "7\n"
 
@@ -158,7 +165,7 @@ def test_the_way_is_named_for_sql_that_only_the_server_may_know(servers: str, ne
 
 
 def test_the_databases_that_are_known_are_named(servers: str, new: str) -> None:
-    within("-s", servers, new, "CREATE TABLE t (a)")
+    creating("-s", servers, new, "CREATE TABLE t (a)")
     done = within("-s", servers, new.replace("libary", "library"), "SELECT 1")
     assert f"hint: Did you mean '{new}'? Databases known here: " in done.stderr
     done = within("-s", servers, f"{new}x", "SELECT 1", DQSHELL_DATABASE="archive")
@@ -173,8 +180,8 @@ def test_commands_that_look_create_nothing_either(cluster: Sandbox, servers: str
 
 def test_a_new_database_is_never_taken_for_another(servers: str, new: str) -> None:
     """Servers before 1.15.0 would write into the one whose name begins alike."""
-    assert within("-s", servers, f"{new}-orders", "CREATE TABLE t (a); INSERT INTO t VALUES (1)").code == 0
-    done = within("-s", servers, new, "CREATE TABLE u (a)")
+    assert creating("-s", servers, f"{new}-orders", "CREATE TABLE t (a); INSERT INTO t VALUES (1)").code == 0
+    done = creating("-s", servers, new, "CREATE TABLE u (a)")
     if done.code:
         assert (done.code, f" with '{new}-orders'" in done.stderr) == (ExitCode.REFUSED, True)
     assert within("-s", servers, f"{new}-orders", ".tables").stdout.split() == ["t"]
@@ -185,13 +192,13 @@ def test_a_script_that_clears_away_and_begins_anew_creates_the_database(servers:
         "PRAGMA foreign_keys = ON; DROP TABLE IF EXISTS t; BEGIN; SAVEPOINT a; CREATE TABLE t (a PRIMARY KEY); "
         "RELEASE a; INSERT INTO t VALUES (7); COMMIT; SELECT a FROM t; PRAGMA foreign_keys;"
     )
-    done = within("-s", servers, new, stdin=script)
+    done = creating("-s", servers, new, stdin=script)
     assert (done.code, done.stdout) == (0, "7\n1\n")
 
 
 def test_a_script_may_look_before_it_creates(servers: str, new: str) -> None:
     script = "SELECT 'creating';\nSELECT count(*) FROM sqlite_schema; CREATE TABLE t (a);\n"
-    done = within("-s", servers, new, stdin=script)
+    done = creating("-s", servers, new, stdin=script)
     assert (done.code, done.stdout) == (0, "creating\n0\n")
 
 
@@ -199,7 +206,7 @@ def test_a_script_may_look_before_it_creates(servers: str, new: str) -> None:
 def test_an_import_creates_the_database(words: list[str], servers: str, new: str, tmp_path: Path) -> None:
     file = tmp_path / "t.csv"
     file.write_text("a,b\n1,2\n")
-    done = within("-s", servers, *[word.replace("NEW", new).replace("FILE", str(file)) for word in words])
+    done = creating("-s", servers, *[word.replace("NEW", new).replace("FILE", str(file)) for word in words])
     assert (done.code, f"notice: the database '{new}' is new\n" in done.stderr) == (0, True)
 
 
@@ -208,7 +215,7 @@ def test_a_database_that_somebody_creates_meanwhile_is_found(cluster: Sandbox, n
         with pytest.raises(ProgrammingError, match="there is no database"):
             session.run("SELECT 1")
         session.run("BEGIN")
-        with Session(cluster.addresses, new) as another:
+        with Session(cluster.addresses, new, create=True) as another:
             another.run("CREATE TABLE t (a)")
         assert session.run("SELECT count(*) FROM t").fetchall() == [(0,)]
         session.run("INSERT INTO t VALUES (1)")
@@ -216,10 +223,16 @@ def test_a_database_that_somebody_creates_meanwhile_is_found(cluster: Sandbox, n
         assert session.run("SELECT count(*) FROM t").fetchall() == [(0,)]
 
 
+class Agreeing(Listener):
+    def creates_at_risk(self, database: str, risk: str) -> None:
+        pass
+
+
 def test_a_transaction_is_lost_with_the_connection_on_which_it_was_to_begin(
     cluster: Sandbox, new: str, tmp_path: Path
 ) -> None:
-    with Session(cluster.addresses, new, databases=Databases(str(tmp_path / "known"))) as session:
+    known = Databases(str(tmp_path / "known"))
+    with Session(cluster.addresses, new, databases=known, listener=Agreeing()) as session:
         session.run("BEGIN")
         leader = leader_of(cluster)
         transfer(cluster, leader, leader % 3 + 1)
@@ -231,12 +244,12 @@ def test_a_transaction_is_lost_with_the_connection_on_which_it_was_to_begin(
 
 
 def test_a_transaction_that_begins_before_its_database_is_rolled_back(servers: str, new: str) -> None:
-    assert within("-s", servers, new, stdin="BEGIN; CREATE TABLE t (a); ROLLBACK; CREATE TABLE u (a);").code == 0
+    assert creating("-s", servers, new, stdin="BEGIN; CREATE TABLE t (a); ROLLBACK; CREATE TABLE u (a);").code == 0
     assert within("-s", servers, new, ".tables").stdout.strip() == "u"
 
 
 def test_a_table_that_is_missing_in_an_empty_database_is_explained(cluster: Sandbox, servers: str, new: str) -> None:
-    with Session(cluster.addresses, new) as session:
+    with Session(cluster.addresses, new, create=True) as session:
         session.run("SELECT 1")  # without a look, this opens the database
         session.run("PRAGMA user_version = 1")  # recent servers cannot tell a database without any write from none
     assert is_there(cluster, new)
@@ -248,7 +261,7 @@ def test_a_table_that_is_missing_in_an_empty_database_is_explained(cluster: Sand
     ]
     done = within("-s", servers, new, ".tables")
     assert (done.stdout, done.stderr) == ("", Facts("notice: Nothing", f"'{new}'"))
-    within("-s", servers, new, "CREATE TABLE t (a); DROP TABLE t")
+    creating("-s", servers, new, "CREATE TABLE t (a); DROP TABLE t")
     assert "hint" not in within("-s", servers, new, "SELECT * FROM books").stderr
 
 
@@ -258,13 +271,13 @@ def test_no_create_runs_nothing_in_a_database_that_does_not_exist(servers: str, 
         assert done.code == ExitCode.REFUSED
         outcome = "" if sql == "SELECT 1" else "; not applied"
         assert done.first == f"error: there is no database '{new}'{outcome}"
-    within("-s", servers, new, "CREATE TABLE t (a)")
+    creating("-s", servers, new, "CREATE TABLE t (a)")
     done = within("-s", servers, "--no-create", new, "CREATE TABLE u (a)", "SELECT count(*) FROM u")
     assert (done.code, done.stdout, done.stderr) == (0, "0\n", "")
 
 
 def test_a_database_survives_that_its_last_table_is_dropped(servers: str, new: str) -> None:
-    within("-s", servers, new, "CREATE TABLE t (a); DROP TABLE t")
+    creating("-s", servers, new, "CREATE TABLE t (a); DROP TABLE t")
     assert within("-s", servers, "--no-create", new, "SELECT 1").stdout == "1\n"
 
 
@@ -307,7 +320,7 @@ def test_at_a_terminal_it_is_asked(answer: str, tables: int, servers: str, new: 
 
 def test_a_prompt_needs_no_database(cluster: Sandbox, servers: str, new: str, tmp_path: Path) -> None:
     variables = with_dqshell(tmp_path, PS1="$ ", DQSHELL_CREATE="", XDG_STATE_HOME=os.environ["XDG_STATE_HOME"])
-    assert within("-s", servers, new, "CREATE TABLE books (a)").code == 0
+    assert creating("-s", servers, new, "CREATE TABLE books (a)").code == 0
     with Screen(["dqshell", "-s", cluster.addresses[0]], variables, tmp_path) as screen:
         screen.wait_for(lambda: screen.before_cursor.endswith("> "), "the prompt")
         assert new in "".join(screen.lines), "it is known here"
@@ -347,7 +360,7 @@ def test_every_command_that_creates_a_database_gives_the_warning_once(
     words: str, servers: str, new: str, warning: str, file: str
 ) -> None:
     words = words.replace("NEW", new).replace("FILE", file).replace("CSV", file.replace("file.db", "rows.csv"))
-    done = within("-s", servers, *words.split("|" if "|" in words else " "))
+    done = creating("-s", servers, *words.split("|" if "|" in words else " "))
     assert (done.code, done.stderr.count(SEVERAL_DATABASES)) == (0, bool(warning)), done
     assert within("-s", servers, new, "SELECT a FROM t").stdout == "1\n"
 
@@ -377,5 +390,5 @@ def test_other_commands_open_no_second_database_where_that_does_harm(
 
 
 def test_restore_warns_also_of_the_name_of_an_application(fresh_cluster, warning: str, file: str) -> None:
-    done = within("-s", fresh_cluster(1).addresses[0], "restore", file, "k8s")
+    done = creating("-s", fresh_cluster(1).addresses[0], "restore", file, "k8s")
     assert (done.code, done.stderr.count(SEVERAL_DATABASES)) == (0, bool(warning)), done

@@ -105,7 +105,7 @@ def test_mistyped_sql_is_no_database(command, text, run):
 
 def test_a_name_with_blanks_stays_a_database(run, tmp_path):
     assert not resembles_sql("my shop")
-    assert run("'imports from erp'", stdin="CREATE TABLE parts (a);").code == 0
+    assert run("--yes 'imports from erp'", stdin="CREATE TABLE parts (a);").code == 0
     (tmp_path / "dqshell/databases").unlink()
     assert run("'imports from erp'").code == 0
     assert run("'imports from erp' .tables").stdout == "parts\n"

@@ -153,7 +153,7 @@ def test_restore_has_the_option_too(cluster: Sandbox, database: str, tmp_path: P
 def test_sessions_are_listed_and_removed(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     servers = ",".join(cluster.addresses)
     assert within("-s", servers, "sessions", database).stdout == ""
-    with Session(cluster.addresses, database, exactly_once=True) as one:
+    with Session(cluster.addresses, database, exactly_once=True, create=True) as one:
         one.run("CREATE TABLE t (n)")
         with Session(cluster.addresses, database, exactly_once=True) as two:
             two.run("INSERT INTO t VALUES (1)")
@@ -246,7 +246,7 @@ def test_a_file_that_cannot_be_read_hides_no_other_transaction_in_doubt(cluster:
     database = "garbled"
     state = {"XDG_STATE_HOME": str(tmp_path)}
     journal = Journal(str(tmp_path / "dqshell" / "doubts"))
-    with Session(cluster.addresses, database, exactly_once=True) as session:
+    with Session(cluster.addresses, database, exactly_once=True, create=True) as session:
         session.run("CREATE TABLE t (n)")
         for number in (8, 9):
             members = [(member.id, member.address) for member in session.members]

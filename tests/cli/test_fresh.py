@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.cli.program import dqshell
-from tests.conftest import running_sandbox
+from tests.cli.program import Running, dqshell, within
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory, running_sandbox
 from tests.driver.nodes import leader_of
+from tests.facts import Facts
 from tests.repl.terminal import Terminal
 
 if TYPE_CHECKING:
@@ -73,6 +74,29 @@ def test_the_prompt_says_it_below_the_result_and_does_not_wait(lonely: str, tmp_
         terminal.run("SELECT a + 41 FROM t;")
         assert time.monotonic() - begun < 1.5
         terminal.wait_for(lambda: DOUBT in " ".join(terminal.lines), "the notice")
+
+
+@pytest.mark.timing
+@pytest.mark.parametrize(
+    ("before", "code"),
+    [("INSERT INTO t VALUES (2);", 1), ("BEGIN; INSERT INTO t VALUES (2); ROLLBACK;", 4), ("SELECT 1 WHERE 0;", 4)],
+    ids=["written", "rolled back", "only read"],
+)
+def test_a_script_is_safe_to_run_again_only_if_it_has_not_written(
+    before: str, code: int, fresh_cluster: ClusterFactory
+) -> None:
+    cluster = fresh_cluster(3, STEADY_LATENCY_MS)
+    leader = leader_of(cluster)
+    words = "-s", cluster.addresses[leader - 1], "db"
+    assert within(*words, "CREATE TABLE t AS SELECT 1 AS a").code == 0
+    with Running(*words, "--fresh", "--wait", "0.2") as script:
+        script.begin(before)
+        for other in {1, 2, 3} - {leader}:
+            cluster.kill(other)
+        script.say("SELECT min(a) FROM t;\n")
+        done = script.finish()
+    assert (done.code, done.stdout, done.first) == (code, "1\n", Facts("error", "out of date")), done
+    assert ("Run the query again" in done.stderr) == (code == 4)
 
 
 def test_a_whole_cluster_confirms_it_without_a_word(cluster: Sandbox, database: str) -> None:

@@ -24,7 +24,7 @@ def run(cluster, database, tmp_path, monkeypatch):
         words = shlex.split(line.replace("DB", database).replace("NODE", cluster.addresses[0]))
         return within(*words, stdin=stdin, DQSHELL_SERVERS=cluster.addresses[0], XDG_STATE_HOME=str(tmp_path), **more)
 
-    assert run("DB 'CREATE TABLE books (title)'", DQSHELL_CREATE="").code == 0  # so that the name is remembered
+    assert run("--yes DB 'CREATE TABLE books (title)'", DQSHELL_CREATE="").code == 0  # so the name is remembered
     return run
 
 

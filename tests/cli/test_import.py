@@ -249,7 +249,7 @@ def test_a_bad_record_is_no_reject_before_the_rows_in_front_of_it_are_settled(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "f.csv").write_text("1\n2,bad\n3\n4\n5,bad\n6\n7,bad\n8\n")
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         run = session.run
         begun: list[object] = []
@@ -324,7 +324,7 @@ def test_an_import_that_is_interrupted_leaves_no_row_among_the_tokens_of_others(
 ) -> None:
     with Session(cluster.addresses, database, exactly_once=True, create=True) as other:
         other.run("CREATE TABLE t (a)")
-        with Session(cluster.addresses, database) as session:
+        with Session(cluster.addresses, database, create=True) as session:
             tokens = UsingTokens(session)
             tokens.__enter__()
             session.run("INSERT INTO t VALUES (1)")
@@ -334,7 +334,7 @@ def test_an_import_that_is_interrupted_leaves_no_row_among_the_tokens_of_others(
 
 
 def test_the_tokens_of_an_import_are_gone_also_where_its_connection_is(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         with UsingTokens(session):
             session.run("INSERT INTO t VALUES (1)")
@@ -356,7 +356,7 @@ def test_an_import_that_is_interrupted_does_not_wait_for_a_leader_to_clean_up(fr
 
 
 def test_no_leader_is_looked_for_again_only_to_clean_up(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         tokens = UsingTokens(session)
         tokens.__enter__()
         session._state.drop("lost")
@@ -407,7 +407,7 @@ def test_leaders_die_and_every_row_is_there_once(fresh_cluster: ClusterFactory, 
     write_rows(tmp_path / "rows.csv", rows)
     assert within("-s", servers, "db", "CREATE TABLE t (a INTEGER, b)").code == 0
     words = ("-s", servers, "import", "db", str(tmp_path / "rows.csv"), "--table", "t", "--batch", "500")
-    with Running(*words, "--wait", str(LIMIT)) as running, Session(cluster.addresses, "db") as session:
+    with Running(*words, "--wait", str(LIMIT)) as running, Session(cluster.addresses, "db", create=True) as session:
         for fraction in range(3):
             _wait_for_rows(session, fraction * rows // 4 + 1)
             leader = leader_of(cluster)
@@ -429,7 +429,7 @@ def test_a_commit_that_nobody_confirms_is_settled_and_no_row_is_doubled(
     assert within("-s", servers, "db", "CREATE TABLE t (a INTEGER, b)").code == 0
     words = ("-s", servers, "import", "db", "-", "--table", "t", "--batch", "1000")
     lines = (tmp_path / "rows.csv").read_text()
-    with Running(*words) as running, Session(cluster.addresses, "db") as session:
+    with Running(*words) as running, Session(cluster.addresses, "db", create=True) as session:
         running.say(lines[: lines.index("1500,")])
         _wait_for_rows(session, 1000)
         leader = leader_of(cluster)
@@ -449,7 +449,7 @@ def test_a_commit_that_nobody_confirms_is_settled_and_no_row_is_doubled(
 def test_a_second_interrupt_does_not_hide_what_the_first_one_has_done(
     cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         tokens = UsingTokens(session)
         tokens.__enter__()
         monkeypatch.setattr(session, "connect", Mock(side_effect=Cancelled("interrupted")))
@@ -468,7 +468,7 @@ def test_an_interrupt_waits_a_moment_for_the_answer_to_a_commit(
             interrupts.note()
         return execute(connection, sql, *arguments, **options)
 
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a INTEGER, b)")
         monkeypatch.setattr(Connection, "exec", interrupted)
         importer = Import(session, console(), ImportPlan("rows.csv", "t", batch=100))

@@ -577,7 +577,7 @@ def test_an_empty_file_is_called_empty(into: Into) -> None:
 def test_a_file_that_shrinks_is_an_error_with_the_count(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     path = tmp_path / "rows.csv"
     path.write_text("".join(f"{number},{'x' * 90}\n" for number in range(30_000)))
-    with Session(cluster.addresses, database) as session, ImportSource.open(str(path)) as source:
+    with Session(cluster.addresses, database, create=True) as session, ImportSource.open(str(path)) as source:
         session.run("CREATE TABLE t (a INTEGER, b)")
         read = source.read
         offsets = []

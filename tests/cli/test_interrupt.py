@@ -247,7 +247,7 @@ def test_sigterm_ends_the_whole_script_in_a_watch_as_ctrl_c_does(
         running.interrupt(number)
         _, done = running.seconds_to_finish()
     assert (done.code in (-number, 128 + number), "error: interrupted" in done.stderr) == (True, True), done
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         tables = session.run("SELECT name FROM sqlite_schema").fetchall()
         assert tables == ([] if options == ["--transaction"] else [("t",)])
         if tables:
@@ -313,7 +313,7 @@ def test_ctrl_c_in_a_watch_commits_no_transaction_whose_input_it_may_have_cut_of
         done = running.finish()
     assert (done.code, done.stderr) == (130, Facts("interrupted")), done
     assert ("one printf" in done.stderr) == (way != "before the pipe"), done
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         assert session.run("SELECT name FROM sqlite_schema").fetchall() == []
 
 
@@ -334,7 +334,7 @@ def test_an_import_says_where_to_go_on_when_it_is_ended(cluster: Sandbox, databa
     options = ("--table", "t", "-H", "--batch", "1000")
     with Running("import", "-s", cluster.addresses[0], *options, database, "-") as running:
         running.say("a,b\n" + "1,2\n" * 50_000)
-        with Session(cluster.addresses, database) as session:
+        with Session(cluster.addresses, database, create=True) as session:
             # It must wait for input. On a busy machine, a signal during a commit makes the outcome unknown.
             wait_until(lambda: _stays_partly_filled(session), "the import does not come to rest")
         running.interrupt(signal.SIGTERM)

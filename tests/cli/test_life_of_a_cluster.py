@@ -144,7 +144,7 @@ def test_one_home_one_prompt_and_one_session_follow_a_cluster_through_its_life(
     variables = surroundings(TERM="xterm", HOME=str(tmp_path), **machines.variables)
     with (
         Screen(command("-s", old[0], "app"), variables, tmp_path) as prompt,
-        Session(old[:1], "app", limits=Limits(wait=LIMIT)) as session,
+        Session(old[:1], "app", limits=Limits(wait=LIMIT), create=True) as session,
     ):
 
         def type_insert(number: int) -> str:

@@ -170,7 +170,7 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
 def test_a_node_that_kept_its_vote_has_caught_up_when_undrain_says_so(fresh_cluster: ClusterFactory) -> None:
     """Whatever was acknowledged before, the node has it then, though much more is written meanwhile."""
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    with Session(cluster.addresses, DATABASE) as session:
+    with Session(cluster.addresses, DATABASE, create=True) as session:
         session.run("CREATE TABLE t (n INTEGER, filler BLOB)")
         number = leader_of(cluster) % 3 + 1
         node = cluster.addresses[number - 1]
@@ -354,7 +354,7 @@ def test_a_rolling_reboot_loses_nothing_of_what_is_written_meanwhile(
     spares: int, fresh_cluster: ClusterFactory
 ) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS, spares=spares)
-    with Session(cluster.addresses, DATABASE) as setup:
+    with Session(cluster.addresses, DATABASE, create=True) as setup:
         setup.run("CREATE TABLE t (n INTEGER)")
     writers = [SessionWriter(1, number, cluster.addresses) for number in range(2)]
     stop = threading.Event()

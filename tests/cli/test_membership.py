@@ -287,7 +287,7 @@ def remove_the_third(cluster: Sandbox, *options: str) -> Finished:
 def shop(fresh_cluster: ClusterFactory) -> Sandbox:
     """A cluster whose database `shop` is known to this user."""
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    assert within("-s", cluster.addresses[0], "shop", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
+    assert within("-s", cluster.addresses[0], "--yes", "shop", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
     return cluster
 
 
@@ -325,7 +325,7 @@ def test_the_drain_of_a_stopped_voter_is_proven_without_an_election(shop: Sandbo
 
 
 def test_a_transfer_spares_a_transaction_although_another_database_was_found_later(shop: Sandbox) -> None:
-    assert within("-s", shop.addresses[0], "scratch", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
+    assert within("-s", shop.addresses[0], "--yes", "scratch", "CREATE TABLE t (a)", DQSHELL_CREATE="").code == 0
     with Session(shop.addresses, "shop") as writer:
         writer.run("BEGIN IMMEDIATE")
         writer.run("INSERT INTO t VALUES (1)")

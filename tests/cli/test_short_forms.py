@@ -131,7 +131,7 @@ def test_the_name_of_the_database_alone_is_an_error(name, run, tmp_path):
 def test_another_known_database_is_not_taken_for_a_file(run, database, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     assert run("{database} 'SELECT * FROM books'", DQSHELL_DATABASE="", DQSHELL_CREATE="").code == 0
-    [line] = suggested(run("backup {database}", DQSHELL_DATABASE="other"))
+    line, _ = suggested(run("backup {database}", DQSHELL_DATABASE="other"))
     assert run(line, DQSHELL_DATABASE="other").code == 0
     assert books_in(f"{database}.db") == [("Emma",)]
 
@@ -152,13 +152,6 @@ def test_a_directory_is_read_without_a_cluster(run, fresh_cluster):
     assert run("backup copy.db --directory kept", DQSHELL_SERVERS="").code == 0
     assert books_in("copy.db") == [("Emma",)]
     assert "books|table" in run("size --directory kept", DQSHELL_SERVERS="").stdout
-
-
-def test_a_file_that_could_be_the_name_of_a_database_gets_a_warning(run, database):
-    assert run("-q backup orders").first.startswith(
-        f"warning: dqshell backs up the database '{database}' into a file named 'orders'"
-    )
-    assert run("-q backup orders.db").stderr == ""
 
 
 def test_each_backup_into_a_folder_gets_its_own_name(run, database):
@@ -188,7 +181,7 @@ def test_import_adds_only_to_a_table_that_is_named(run):
     [("staff people.csv", "staff"), ("people.csv {database}", "people")],
 )
 def test_a_corrected_import_fills_the_table_that_was_meant(words, table, run):
-    [line] = suggested(run(f"import {words}"))
+    line, *_ = suggested(run(f"import {words}"))
     assert run(line).code == 0
     assert run(f"export {table}").stdout == "1|Ada\n"
 

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 import sqlite3
-import subprocess
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
@@ -16,13 +14,14 @@ import pytest
 
 from dqshell.driver import VOTER, Connection, Session
 from dqshell.driver.node.exchange import Exchange
-from dqshell.driver.quirks.shrinking import GROW
+from dqshell.driver.sessions import padding
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.server_codes import from_failure
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups import dump, followers, restore
 from dqshell.wire import messages
-from tests.cli.program import Finished, command, dqshell, surroundings, within
+from tests.aftermath.client import Client
+from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, running_sandbox
 from tests.driver.nodes import leader_of, lone_node, named_leader, wait_until
 from tests.driver.proxy import Proxy
@@ -83,17 +82,20 @@ def run(cluster: Sandbox, *words: str, **variables: str) -> Finished:
     return within("-s", ",".join(cluster.addresses), *words, **variables)
 
 
-def shrink(cluster: Sandbox, database: str, rows: int = 300) -> Finished:
-    done = run(cluster, "-y", database, f"{FILL} DELETE FROM t WHERE rowid > {rows}; VACUUM")
-    assert done.code == 0, done
-    return done
+def as_a_program(cluster: Sandbox, database: str, *statements: str) -> None:
+    """Another program does not pad after its VACUUM."""
+    with Client(cluster, cluster.addresses[leader_of(cluster) - 1], database) as client:
+        for sql in statements:
+            client.execute(sql)
 
 
-def follow(cluster: Sandbox, advice: str) -> None:
-    """Type the SQL command of the advice."""
-    [advised] = re.findall(r"^  (dqshell sql .*)", advice, re.MULTILINE)
-    line = advised.replace("dqshell", " ".join(command()), 1)
-    subprocess.run(line, shell=True, check=True, env=surroundings(DQSHELL_SERVERS=",".join(cluster.addresses)))
+def shrink(cluster: Sandbox, database: str, rows: int = 300) -> None:
+    as_a_program(cluster, database, FILL, f"DELETE FROM t WHERE rowid > {rows}", "VACUUM")
+
+
+def pad(cluster: Sandbox, database: str) -> None:
+    with Session(cluster.addresses, database) as session:
+        assert padding.pad(session)
 
 
 def follower(cluster: Sandbox) -> str:
@@ -140,11 +142,11 @@ def test_a_backup_is_whole_if_the_database_shrinks_meanwhile(
     """No client can see a VACUUM between its last question and its DUMP, so this one is not left to chance."""
     shrink(nodes, database, before)
     go_on = attrgetter(step)(dump)
-    scripts = ["DELETE FROM t WHERE rowid > 100; VACUUM"]
+    scripts = ["DELETE FROM t WHERE rowid > 100"]
 
     def shrink_first(*arguments):
         if scripts:
-            assert dqshell("-s", ",".join(nodes.addresses), "-y", database, scripts.pop()).code == 0
+            as_a_program(nodes, database, scripts.pop(), "VACUUM")
         return go_on(*arguments)
 
     monkeypatch.setattr(f"dqshell.tools.backups.dump.{step}", shrink_first)
@@ -186,7 +188,7 @@ def test_an_interrupted_copy_leaves_no_reader_behind(nodes, database, tmp_path, 
         assert run(nodes, "backup", database, f"{tmp_path}/copy.db").code == 130
     assert list(tmp_path.iterdir()) == []
     # Only a checkpoint lets the leader survive this.
-    assert run(nodes, "-y", database, f"DELETE FROM t; VACUUM; {GROW}").code == 0
+    assert run(nodes, "-y", database, "DELETE FROM t; VACUUM").code == 0
     assert run(nodes, "dump", "--unsafe", "--leader", database, "-o", str(tmp_path)).code == 0
 
 
@@ -227,32 +229,21 @@ def test_followers_are_not_copied_until_the_advice_is_followed(is_automatic, nod
     for words in commands:
         done = run(nodes, *words)
         assert (done.code, dumps, list(tmp_path.iterdir())) == (7, [], []), done
-    follow(nodes, done.stderr)
+    cure = command_in(done.stderr, "auto_vacuum" if is_automatic else "compare")
+    assert within("--yes", *shlex.split(cure)[1:]).code == 0
     for words in commands:
         assert run(nodes, *words).code == 0
 
 
-@crashing
-def test_the_refusal_of_compare_has_its_cause_the_check_for_lag_and_the_cure(nodes, database) -> None:
-    assert run(nodes, database, "CREATE TABLE t (a); ALTER TABLE t ADD b").code == 0
-    done = run(nodes, "compare", database)
-    assert (done.code, done.first) == (7, Facts("VACUUM", "cannot rule out"))
-    assert not any(aside in done.stderr for aside in ("LXD", "backup", "1.18"))
-    follow(nodes, done.stderr)
-    checked = within(*shlex.split(command_in(done.stderr, "health --write"))[1:])
-    assert (checked.code, checked.stdout) == (0, Facts("have caught up")), checked
-    assert run(nodes, "compare", database).code == 0
-
-
 @pytest.mark.slow
 @crashing
-def test_a_follower_that_has_not_received_the_cure_is_given_time(
+def test_without_a_roll_call_a_follower_that_lacks_the_padding_is_given_time(
     fresh_cluster, launcher, free_port, database, tmp_path, monkeypatch
 ) -> None:
     """Its line from the leader goes silent after the VACUUM. So a DUMP would overrun its heap, until it asks for
     votes, which makes the leader connect anew."""
     cluster, address = fresh_cluster(2, UNHURRIED_MS), f"127.0.0.1:{free_port}"
-    advice = shrink(cluster, database).stderr
+    shrink(cluster, database)
     monkeypatch.setattr(followers, "ELECTION_TIMEOUT_SECONDS", ELECTION_TIMEOUT)
     # This latency gives dqlite's default election timeout.
     with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
@@ -262,8 +253,8 @@ def test_a_follower_that_has_not_received_the_cure_is_given_time(
         wait_until(lambda: named_leader(line.address) != "", "the node finds no leader")
         for wire in line.wires:
             wire.cut("silence")
-        follow(cluster, advice)
-        done = run(cluster, "dump", line.address, database, "-o", str(tmp_path))
+        pad(cluster, database)
+        done = run(cluster, "--readonly", "dump", line.address, database, "-o", str(tmp_path))
         if done.code == 7:  # it was seen without a leader
             assert done.stderr == Facts(line.address, "was not asked for a copy"), done
         else:
@@ -276,7 +267,8 @@ def test_a_follower_that_loses_its_leader_meanwhile_is_not_copied(
     fresh_cluster, database, dumps, tmp_path, monkeypatch
 ) -> None:
     cluster = fresh_cluster(2, UNHURRIED_MS)
-    follow(cluster, shrink(cluster, database).stderr)
+    shrink(cluster, database)
+    pad(cluster, database)
     leader = leader_of(cluster)
     keeps_up = followers.Followers.keeps_up
     monkeypatch.setattr(followers, "ELECTION_TIMEOUT_SECONDS", 60.0)
@@ -287,22 +279,13 @@ def test_a_follower_that_loses_its_leader_meanwhile_is_not_copied(
 
 @crashing
 def test_copies_of_followers_need_no_write(nodes, database, tmp_path) -> None:
-    follow(nodes, shrink(nodes, database).stderr)
+    shrink(nodes, database)
+    pad(nodes, database)
     node = follower(nodes)
     for words in (["compare", database], ["backup", "--node", node, database, f"{tmp_path}/copy.db"]):
         done = run(nodes, "--readonly", *words)
         assert (done.code, done.stdout, done.stderr) == (0, Facts(node), Facts("not checked", "VACUUM")), done
     assert rows(tmp_path / "copy.db") == [(300,)]
-
-
-@crashing
-def test_our_own_vacuum_says_how_to_end_the_danger_for_other_programs(nodes, database) -> None:
-    done = shrink(nodes, database)
-    assert done.stderr == Facts("warning", "another program")
-    follow(nodes, done.stderr)
-    for address in nodes.addresses:
-        with nodes.network.connect(address) as connection:
-            assert list(connection.dump(database))
 
 
 @crashing
@@ -383,7 +366,7 @@ def test_our_own_commands_neither_hide_a_vacuum_nor_look_like_one(
         before = "PRAGMA user_version=1;"
     else:
         before = "CREATE TABLE old (a);"
-    assert run(database, f"{before} VACUUM" if was_vacuumed else before).code == 0
+    as_a_program(nodes, database, before, *["VACUUM"] * was_vacuumed)
     files = {"import": "good.csv", "late key": "late.jsonl", "bad file": "bad.csv"}
     if what in files:
         done = run("import", database, files[what], "--table", "new")
@@ -391,20 +374,19 @@ def test_our_own_commands_neither_hide_a_vacuum_nor_look_like_one(
         done = run("restore", "file.db", database, "--force", "--yes")
     assert done.code == (1 if what == "bad file" else 0), done
     assert run("compare", database).code == (7 if was_vacuumed else 0)
-    assert run(database, "CREATE VIRTUAL TABLE more USING fts5(text); VACUUM").code == 0
+    assert run(database, "CREATE VIRTUAL TABLE more USING fts5(text)").code == 0
+    as_a_program(nodes, database, "VACUUM")
     assert run("compare", database).code == 7
 
 
 @pytest.mark.slow
 @crashing
-def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
+def test_a_voter_that_works_through_a_backlog_is_not_copied(
     fresh_cluster, launcher, free_port, database, tmp_path
 ) -> None:
     """Its line is slow, so it keeps its leader while it works through small commits. A DUMP would crash it."""
     cluster, address = fresh_cluster(2, 200), f"127.0.0.1:{free_port}"
     shrink(cluster, database)
-    advice = run(cluster, "backup", "--node", follower(cluster), database, f"{tmp_path}/copy.db").stderr
-    [check] = set(re.findall(r"^  dqshell (health .*)", advice, re.MULTILINE))
     with lone_node(3, address, tmp_path / "node", launcher, latency_ms=200), closing(Proxy(address)) as line:
         with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as leader:
             leader.add(3, line.address)
@@ -413,8 +395,10 @@ def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
         for wire in line.wires:
             wire.pause = 1.0
         assert run(cluster, database, "PRAGMA user_version = 1;" * 800).code == 0
-        follow(cluster, advice)
-        done = within(*shlex.split(check))
+        pad(cluster, database)
+        done = run(cluster, "--wait", "2", "dump", line.address, database, "-o", str(tmp_path))
+        assert (done.code, done.stderr) == (7, Facts(line.address, "has not caught up")), done
+        done = run(cluster, "health", "--write", database)
         assert (done.code, done.stdout) == (6, Facts(f"{line.address} has not caught up")), done
         for wire in line.wires:
             wire.pause = 0.0
@@ -422,7 +406,8 @@ def test_the_advised_check_finds_a_voter_that_lags_behind_the_cure(
 
 @crashing
 def test_quiet_does_not_hide_that_a_follower_may_crash(nodes, database) -> None:
-    follow(nodes, shrink(nodes, database).stderr)
+    shrink(nodes, database)
+    pad(nodes, database)
     assert run(nodes, "health", "--write", database).code == 0
-    done = run(nodes, "-q", "compare", database)
+    done = run(nodes, "-q", "--readonly", "compare", database)
     assert (done.code, done.stderr) == (0, Facts("not checked", "crash", "--write")), done

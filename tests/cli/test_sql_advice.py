@@ -33,7 +33,7 @@ def test_isolation_level_points_to_autocommit(cluster, database):
     with pytest.raises(ConfigurationError) as caught:
         driver.connect(cluster.addresses, database, isolation_level=None)
     assert "autocommit=True" in caught.value.advice
-    connection = driver.connect(cluster.addresses, database, autocommit=True)
+    connection = driver.connect(cluster.addresses, database, autocommit=True, create=True)
     with pytest.raises(ProgrammingError, match="of type object is not an SQL value"):
         connection.execute("SELECT ?", [object()])
     connection.close()

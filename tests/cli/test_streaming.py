@@ -90,7 +90,7 @@ def test_a_result_of_several_frames_does_not_wait_for_an_acknowledgement(cluster
         return time.monotonic() - begun
 
     # With an acknowledgement that is delayed, each takes 40 ms and more; without, one that nothing delays does not.
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         wait_until(lambda: seconds(session) < 0.03, "no result comes without a delay")
 
 

@@ -265,6 +265,6 @@ def test_progress_never_passes_the_total(cluster, database, tmp_path, monkeypatc
     monkeypatch.setattr("dqshell.system.progress._REPORT_INTERVAL_SECONDS", -1)
     make(f"{tmp_path}/a.db", "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (1); ANALYZE")
     told: list[str] = []
-    with SqliteFile(f"{tmp_path}/a.db", str) as source, Session(cluster.addresses, database) as session:
+    with SqliteFile(f"{tmp_path}/a.db", str) as source, Session(cluster.addresses, database, create=True) as session:
         assert restore.plan(session, source, force=False).carry_out(told.append) == 1
     assert [line for line in told if line.startswith("restoring")] == ["restoring t: 1 of 1 rows"]

@@ -25,6 +25,6 @@ def test_a_later_version_counts_also_when_the_numbers_begin_anew(found, written,
 def test_a_database_that_is_not_there_is_not_made_by_looking(cluster, database):
     view = probe_nodes(cluster.addresses)
     assert [has_database(database, view, Network()) for _ in range(2)] == [False, False]
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n)")
     assert has_database(database, view, Network())

@@ -58,7 +58,7 @@ def test_it_is_not_stopped_while_writes_need_its_vote():
 @pytest.mark.timing
 def test_a_wiped_first_node_that_follows_is_found_and_removed_without_a_loss(launcher):
     def migrate(addresses):
-        with Session(addresses, "shop") as session:
+        with Session(addresses, "shop", create=True) as session:
             for number in range(8):
                 session.run(f"CREATE TABLE t{number} (x)")
 

@@ -82,9 +82,11 @@ def test_an_old_spare_stops_a_vacuum_only_if_it_answers(mixed):
     upgrade(mixed, 3, "forky")
     assert run(mixed, "assign", "--yes", mixed.addresses[2], "voter").code == 0
     assert run(mixed, "transfer", "--yes", "--database", "app", mixed.addresses[2]).code == 0
-    assert run(mixed, "app", "PRAGMA integrity_check; PRAGMA page_count").stdout.split() == ["ok", "2"]
+    used = "SELECT page_count - freelist_count FROM pragma_page_count, pragma_freelist_count"
+    assert run(mixed, "app", f"PRAGMA integrity_check; {used}").stdout.split() == ["ok", "2"]
 
 
-def test_a_new_database_gets_a_warning_that_names_the_older_member(mixed):
-    done = run(mixed, "second", "CREATE TABLE t (n)", DQSHELL_CREATE="")
-    assert done.stderr == Facts("more than one database", mixed.addresses[2]), done
+def test_a_new_database_needs_a_yes_because_of_the_older_member(mixed):
+    for options, code in ([], 7), (["--yes"], 0):
+        done = run(mixed, *options, "second", "CREATE TABLE t (n)", DQSHELL_CREATE="")
+        assert (done.code, done.stderr) == (code, Facts("more than one database", mixed.addresses[2])), done

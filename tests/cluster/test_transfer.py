@@ -484,7 +484,7 @@ def test_where_the_transfer_fails_the_next_voter_is_tried(fresh_cluster: Cluster
 
 
 def test_an_open_transaction_on_the_old_leader_is_lost_and_says_so(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         session.run("BEGIN")
         session.run("INSERT INTO t VALUES (1)")

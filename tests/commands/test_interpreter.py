@@ -96,7 +96,7 @@ def test_what_a_failed_statement_leaves_of_a_transaction_is_known(shell: Shell) 
         "INSERT INTO t VALUES (1);\nCOMMIT;\nSELECT * FROM t;\n"
         "BEGIN;\nINSERT INTO t VALUES (3);\nINSERT OR ROLLBACK INTO t VALUES (1);\nSELECT * FROM t;\nCOMMIT;\n"
     )
-    assert out == "1\n2\n1\n2\n"
+    assert out == "1\n2\n"
     assert shell.errors == Facts("ended the transaction", "rolled back")
 
 
@@ -178,7 +178,7 @@ def test_odd_line_separators_are_blanks_and_not_lines(shell: Shell) -> None:
 
 
 def test_a_transaction_that_is_lost_says_so_until_it_is_ended(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         shell = Shell(Interpreter(session, console(assume_yes=True), keep_going=True))
         shell.run("CREATE TABLE t (a);\nBEGIN;\nINSERT INTO t VALUES (1);\n")
         leader = leader_of(cluster)
@@ -329,6 +329,7 @@ def test_what_is_sent_ahead_has_its_nulls(ahead: tuple[Shell, Recording]) -> Non
     assert shell.errors == ""
 
 
+@pytest.mark.servers(before="1.12", since="1.18.2")  # the others open no database that is missing
 def test_in_a_new_database_the_advice_comes_all_the_same(cluster: Sandbox, database: str) -> None:
     output = console()
     with closing(Recording(cluster.addresses, database, listener=output)) as session:

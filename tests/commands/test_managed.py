@@ -28,7 +28,7 @@ _MEMBER = Member(2, _ADDRESSES[1], VOTER)
 @pytest.fixture
 def lxd(cluster: Sandbox) -> Iterator[Target]:
     """A cluster with the list of members that LXD has, which is reached without HTTPS."""
-    with Session(cluster.addresses, "db.bin") as session:
+    with Session(cluster.addresses, "db.bin", create=True) as session:
         session.run("CREATE TABLE nodes (id INTEGER PRIMARY KEY, name TEXT, address TEXT)")
         session.run("CREATE TABLE nodes_roles (node_id INTEGER, role INTEGER)")
         for number, address in enumerate(_ADDRESSES, 1):
@@ -88,7 +88,7 @@ def operator_of(name: str, cluster: Sandbox) -> InteractiveAdmin:
     ],
 )
 def test_juju_and_kubernetes_get_a_warning_with_their_command(cluster, name, to_add, to_remove):
-    with Session(cluster.addresses, "controller") as session:
+    with Session(cluster.addresses, "controller", create=True) as session:
         session.run("CREATE TABLE controller_node (controller_id, dqlite_node_id, dqlite_bind_address)")
         session.run("INSERT INTO controller_node VALUES ('7', ?, '127.0.0.1')", (str(cluster.nodes[1].id),))
         admin = operator_of(name, cluster)

@@ -25,7 +25,7 @@ class Machine:
         self.variables = {"XDG_STATE_HOME": str(home / "state"), "DQSHELL_DATABASE": self.database}
 
     def sql(self, *statements):
-        with Session(self.cluster.addresses, self.database) as session:
+        with Session(self.cluster.addresses, self.database, create=True) as session:
             for statement in statements:
                 session.run(statement)
 

@@ -120,7 +120,7 @@ def test_a_condition_limits_a_statement_if_sqlite_leaves_rows_out(beginning: str
 
 @pytest.fixture
 def session(cluster: Sandbox, database: str) -> Iterator[Session]:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE users (a)")
         session.run("CREATE TABLE empty (a)")
         session.run("INSERT INTO users VALUES (1), (2), (3)")
@@ -221,7 +221,7 @@ def test_the_question_names_the_tables_that_foreign_keys_change(session: Session
 def test_a_cascade_is_told_once(cluster: Sandbox, database: str, confirm: str) -> None:
     output = console("y\n", on_terminal=True)
     output.preferences.set("confirm", confirm)
-    with Session(cluster.addresses, database, listener=output) as session:
+    with Session(cluster.addresses, database, listener=output, create=True) as session:
         Interpreter(session, output, in_script=False).run(f"{LIBRARY}; DROP TABLE books;")
     assert said(output.environment.stderr).count("loans") == 1
 

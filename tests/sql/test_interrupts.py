@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 def test_a_script_that_was_interrupted_is_resumed_where_it_ended(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(1)  # which is fast
     file = tmp_path / "rows"
-    with Session(cluster.addresses, "db") as other:
+    with Session(cluster.addresses, "db", create=True) as other:
         other.run("CREATE TABLE t (key INTEGER, n INTEGER)")
         for key in count(1):
             file.write_text(f"{key}|3\n")
@@ -59,7 +59,7 @@ def test_a_script_that_was_interrupted_is_resumed_where_it_ended(fresh_cluster: 
 @pytest.mark.parametrize("times", [1, 2])
 def test_of_one_transaction_the_exit_code_tells_what_became_of_it(fresh_cluster: ClusterFactory, times: int) -> None:
     cluster = fresh_cluster(1)  # which is fast
-    with Session(cluster.addresses, "db") as other:
+    with Session(cluster.addresses, "db", create=True) as other:
         other.run("CREATE TABLE t (key, n)")
         for key in count(1):
             interrupt = Interrupt(key, times)
@@ -82,7 +82,7 @@ def test_of_one_transaction_the_exit_code_tells_what_became_of_it(fresh_cluster:
 def test_an_interrupt_among_what_is_passed_over_changes_nothing_about_where_to_go_on(
     cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         shell = Shell(Interpreter(session, console(), in_script=True, first=4))
         monkeypatch.setattr(session, "run", Mock(side_effect=Interrupted("interrupted")))
         shell.run("SELECT 1;\nPRAGMA foreign_keys=OFF;\nINSERT INTO t VALUES (1);\nINSERT INTO t VALUES (2);\n")
@@ -95,7 +95,7 @@ def test_behind_an_import_that_was_interrupted_a_script_goes_on_after_the_rest_o
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "f").write_text("1\n" * (MAX_BATCH_ROWS + 1))
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         run, begun = session.run, count(1)
 
         def interrupted(statement: Any, *more: Any, **named: Any) -> object:
@@ -113,7 +113,7 @@ def test_an_interrupt_that_comes_too_late_makes_no_success_of_an_import_that_lef
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "f").write_text("1\n1\n2\n")
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         shell = Shell(Interpreter(session, console(), in_script=True))
         shell.run("CREATE TABLE t (n UNIQUE);\n")
         monkeypatch.setattr(ProgressLine, "finish", Mock(side_effect=Cancelled("interrupted")))
@@ -135,7 +135,7 @@ def test_an_interrupt_of_our_own_queries_stops_the_script(cluster: Sandbox, data
     with Session(cluster.addresses, database, create=True) as other:
         other.run("CREATE TABLE t (number)")
     for moment in count(1):
-        with Session(cluster.addresses, database) as session:
+        with Session(cluster.addresses, database, create=True) as session:
             shell = Shell(Interpreter(session, console(), in_script=True))
             shell.run("SELECT 1;")
             interrupt = Interrupt(moment)
@@ -201,7 +201,7 @@ def test_ctrl_c_in_a_watch_commits_a_transaction_whose_input_was_complete(
         with suppress(Quit):
             interpreter.run_lines(pipe)
         assert interpreter.finish() == ExitCode.OK
-    with Session(cluster.addresses, database) as other:
+    with Session(cluster.addresses, database, create=True) as other:
         assert other.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]
 
 
@@ -217,5 +217,5 @@ def test_after_a_watch_the_next_file_decides_about_the_transaction(
         with suppress(Quit):
             interpreter.run_file(str(tmp_path / "script"))
         assert interpreter.finish() == (ExitCode.OK if tables else ExitCode.INTERRUPTED)
-    with Session(cluster.addresses, database) as other:
+    with Session(cluster.addresses, database, create=True) as other:
         assert other.run("SELECT name FROM sqlite_schema").fetchall() == tables

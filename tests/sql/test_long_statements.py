@@ -33,7 +33,7 @@ def proxies(cluster):
 
 @pytest.fixture
 def session(cluster, database, proxies):
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (x)")
         session.run("INSERT INTO t VALUES " + ", ".join(["(1)"] * 1000))
         yield session

@@ -263,7 +263,7 @@ def test_typed_columns_return_what_others_do(
     dice = Random(seed)
     rounds, as_in_sqlite = 200, 0
     with (
-        closing(driver.connect(cluster.addresses, database)) as rewritten,
+        closing(driver.connect(cluster.addresses, database, create=True)) as rewritten,
         closing(driver.connect(cluster.addresses, f"{database}plain", create=True)) as plain,
         sqlite() as theirs,
     ):

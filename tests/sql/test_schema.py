@@ -48,7 +48,7 @@ ANALYZE;
 
 @pytest.fixture(scope="module")
 def ours(cluster: Sandbox) -> Iterator[Shell]:
-    with Session(cluster.addresses, "schema") as session:
+    with Session(cluster.addresses, "schema", create=True) as session:
         shell = Shell(Interpreter(session, console()))
         shell.run(SCHEMA)
         assert shell.errors == ""

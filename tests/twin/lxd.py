@@ -82,9 +82,7 @@ def drain(cluster: Cluster, pace: Pace, dqshell: Dqshell | None) -> None:
     dqshell.run(f"drain --yes {member.name}")
     _reboot(cluster, pace, member.address)
     dqshell.run(f"undrain --yes --wait 120 {member.name}")
-    compared = dqshell.run("compare", (0, 7))
-    if compared.code == 7 and "VACUUM" not in compared.text:  # each start of LXD 6 looks like one
-        dqshell.faults.append("compare was refused")
+    dqshell.run("compare --yes")  # each start of LXD 6 looks like a VACUUM, so it may have to pad
     if not pace.outlasts_elections:
         cluster.wait_for_heartbeats()
     dqshell.run("health --prove --yes")

@@ -40,7 +40,7 @@ NUMBERS = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE 
 
 
 def fill(cluster: Sandbox, database: str, rows: int = 100, blob: int = 100) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n INTEGER PRIMARY KEY, data BLOB)")
         session.run(NUMBERS.format(rows) + f"INSERT INTO t SELECT n, randomblob({blob}) FROM c")
 
@@ -91,7 +91,7 @@ def test_the_name_of_a_database_leads_a_dump_to_no_other_place(cluster: Sandbox,
 
 
 def test_a_database_in_which_nothing_was_created_is_no_backup(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("SELECT 1").close()
     with pytest.raises(ProgrammingError, match="or nothing in it"):
         back_up_leader(cluster, database, tmp_path / "copy.db")
@@ -172,7 +172,7 @@ def test_a_copy_from_a_new_leader_has_what_the_old_one_committed_last(
         assert process is not None
         heir, behind = killed % 3 + 1, (killed + 1) % 3 + 1
         cluster.kill(behind)
-        with Session(cluster.addresses, database) as session:
+        with Session(cluster.addresses, database, create=True) as session:
             session.connect()
             session.run("INSERT INTO t (data) VALUES (1)")
             os.kill(process, signal.SIGKILL)  # before anybody hears that it was committed
@@ -193,7 +193,7 @@ def test_a_copy_from_a_new_leader_has_what_the_old_one_committed_last(
 @pytest.mark.slow
 def test_a_backup_under_way_of_writes_is_consistent(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     """Two tables get the same number in one transaction, and a third connection leaves one open."""
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE a (n)")
         session.run("CREATE TABLE b (n)")
     written: list[int] = []

@@ -226,6 +226,7 @@ def test_the_rarer_effects_of_add_and_remove_are_declared(site: Site) -> None:
 def test_a_name_that_is_vouched_for_costs_no_copy(line: str, copies: int, is_configured: bool, site: Site) -> None:
     if not is_configured:
         del site.variables["DQSHELL_DATABASE"]
+    if not is_configured or server_version() < (1, 18, 2):  # a wrong name would harm those, so it is checked once
         assert site.record(f"health --write {DATABASE}")[0].code == 0
     done, actions = site.record(line.replace("DB", DATABASE))
     assert (done.code, actions.count(COPY) <= copies) == (0, True), done
@@ -236,7 +237,7 @@ def test_a_configured_name_that_is_wrong_is_still_noticed(fresh_cluster, tmp_pat
     assert within("shop2020", "CREATE TABLE t (a)", **variables).code == 0
     done = within("-e", "INSERT INTO t VALUES (1)", **variables, DQSHELL_DATABASE="shop", DQSHELL_CREATE="")
     assert (done.code, done.stderr) == (1, Facts("there is no database 'shop'")), done
-    assert done.stderr.count("restart that node") == ((1, 15) <= server_version() < (1, 18, 2)), done
+    assert "restart" not in done.stderr, done
 
 
 @pytest.mark.servers(before="1.18.3")

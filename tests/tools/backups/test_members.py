@@ -50,7 +50,7 @@ class Scene:
         return within("-s", ",".join(self.addresses), *words, stdin=stdin)
 
     def rows(self, sql):
-        with Session(self.addresses, self.database) as session:
+        with Session(self.addresses, self.database, create=True) as session:
             return [tuple(row) for row in session.run(sql).fetchall()]
 
     def has(self, sql):

@@ -150,7 +150,9 @@ def run(
     check_restorable(str(path))
     with (
         SqliteFile(str(path), silence) as source,
-        Session(cluster.addresses, database, limits=Limits(wait=30.0), exactly_once=exactly_once) as session,
+        Session(
+            cluster.addresses, database, limits=Limits(wait=30.0), exactly_once=exactly_once, create=True
+        ) as session,
     ):
         planned = plan(session, source, force)
         with UsingTokens(session) if planned.in_batches else nullcontext():
@@ -164,7 +166,7 @@ def answers(path: Path) -> list[list[tuple[object, ...]]]:
 
 
 def fetch(cluster: Sandbox, database: str, sql: str) -> list[tuple[object, ...]]:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         return [row for page in session.run(sql).pages for row in page]
 
 
@@ -192,7 +194,7 @@ def test_everything_comes_back(
 def test_a_dump_with_its_wal_can_be_restored_and_stays_as_it_is(
     cluster: Sandbox, database: str, tmp_path: Path
 ) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         session.run("INSERT INTO t VALUES (1), (2)")
         with Search(cluster.addresses).run(10.0) as connection:
@@ -373,7 +375,7 @@ def test_with_tokens_a_commit_without_an_answer_is_settled(
 
 def test_the_table_of_tokens_is_neither_restored_nor_replaced(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     path = many_rows(tmp_path / "many.db", 10)
-    with Session(cluster.addresses, database, exactly_once=True) as other:
+    with Session(cluster.addresses, database, exactly_once=True, create=True) as other:
         other.run("CREATE TABLE old (a)")
         with Search(cluster.addresses).run(10.0) as connection:
             back_up(connection, database, str(tmp_path / "old.db"), role="leader", progress=silence)

@@ -80,7 +80,7 @@ def test_the_past_of_a_running_node_is_as_it_answered(launcher: list[str], seed:
     with (
         reserved_ports() as port,
         Sandbox.private(1, port=port, latency_ms=LATENCY_MS, launcher=runner) as sandbox,
-        Session(sandbox.addresses, "library", unsafe=True) as session,
+        Session(sandbox.addresses, "library", unsafe=True, create=True) as session,
     ):
         place = DataPlace(sandbox.nodes[0].home, "node1")
         for statement in SCHEMA:

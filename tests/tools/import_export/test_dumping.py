@@ -11,7 +11,6 @@ import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.driver.quirks.shrinking import GROW
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.memory import Shell, console
@@ -214,7 +213,8 @@ def test_with_an_address_it_copies_files_as_the_stock_shell_does(
     filled: Shell, cluster: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    filled.run(f"{GROW};\n")  # with virtual tables, nothing else shows that recent servers survive the copy
+    # With virtual tables, only its size shows that recent servers survive the copy.
+    filled.run("CREATE TABLE large AS SELECT zeroblob(4200000);\n")
     filled.run(f".dump {cluster.addresses[leader_of(cluster) - 1]}\n")  # a follower's copy comes with a notice
     assert filled.errors == ""
     assert sorted(path.name for path in tmp_path.iterdir()) == ["dump-test", "dump-test-wal"]

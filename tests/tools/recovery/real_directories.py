@@ -62,7 +62,7 @@ def make_directories(top: Path, launcher: Sequence[str], port: int, seed: int, s
         made = Directories(voter.address, [], [], [], [], [])
 
         def write(count: int, sign: int = 1) -> Rows:
-            with Session(sandbox.addresses[:1], DATABASE) as session:
+            with Session(sandbox.addresses[:1], DATABASE, create=True) as session:
                 session.run("CREATE TABLE IF NOT EXISTS t(id INTEGER PRIMARY KEY, data BLOB)")
                 for _ in range(count):
                     data = chance.randbytes(chance.choice([10, 300, 3000]))

@@ -123,7 +123,7 @@ def test_the_loss_in_a_cut_off_segment_is_not_said_to_end_at_the_cut(home: Home)
 def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fresh_cluster) -> None:
     cluster = fresh_cluster(1)
     home = Path(cluster.nodes[0].home)
-    with Session(cluster.addresses, "d") as session:
+    with Session(cluster.addresses, "d", create=True) as session:
         session.run("CREATE TABLE t AS SELECT 'earlier' AS data")
         session.run("INSERT INTO t VALUES (randomblob(25000000))")
     cluster.stop(1)

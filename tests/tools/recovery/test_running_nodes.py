@@ -32,7 +32,7 @@ class Writer:
         self.home = sandbox.nodes[0].home
         self.confirmed = 0
         self.done = False
-        self._session = Session(sandbox.addresses, "library")
+        self._session = Session(sandbox.addresses, "library", create=True)
         self._session.run("CREATE TABLE t(id INTEGER PRIMARY KEY, data BLOB)")
         self._thread = threading.Thread(target=self._write)
         self._thread.start()

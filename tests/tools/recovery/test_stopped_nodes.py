@@ -58,7 +58,7 @@ def killed(launcher: list[str], tmp_path_factory: pytest.TempPathFactory) -> Ite
         found = Killed([])
         mixes_pages = (1, 17) <= server_version() < (1, 18, 2)  # of several databases, in its snapshots
         for database in DATABASES[:1] if mixes_pages else DATABASES:
-            with Session(sandbox.addresses, database) as session:
+            with Session(sandbox.addresses, database, create=True) as session:
                 session.run("CREATE TABLE settled(id INTEGER PRIMARY KEY, data BLOB)")
                 session.run("CREATE TABLE more(id INTEGER PRIMARY KEY, data BLOB)")
                 for number in range(90):

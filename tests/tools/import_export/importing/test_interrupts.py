@@ -48,7 +48,11 @@ def test_an_import_that_was_interrupted_goes_on_where_it_ended(
         """Import it; how many records to skip the next time: two numbers if it is unknown what became of some."""
         screen = console()
         plan = ImportPlan(str(file), "t", skip=skip, batch=2, stops=False, reject=str(rejects))
-        with Session(cluster.addresses, "db") as session, UsingTokens(session), ImportSource.open(str(file)) as source:
+        with (
+            Session(cluster.addresses, "db", create=True) as session,
+            UsingTokens(session),
+            ImportSource.open(str(file)) as source,
+        ):
             session.connect()
             try:
                 with interrupt:
@@ -60,7 +64,7 @@ def test_an_import_that_was_interrupted_goes_on_where_it_ended(
                     return [int(hint) for hint in hints] or [skip]
         return [len(RECORDS)]
 
-    with Session(cluster.addresses, "db") as other:
+    with Session(cluster.addresses, "db", create=True) as other:
         other.run("CREATE TABLE t (n INTEGER CHECK (typeof(n) = 'integer'))")
 
         def held() -> list[str]:
@@ -109,7 +113,10 @@ def test_the_record_that_names_the_columns_of_a_new_table_is_never_a_row(
         return [int(hint) for hint in re.findall(r"--skip (\d+)", errors)] or [skip]
 
     for key in count(1):
-        with Session(cluster.addresses, "db", exactly_once=True) as session, ImportSource.open(str(file)) as source:
+        with (
+            Session(cluster.addresses, "db", exactly_once=True, create=True) as session,
+            ImportSource.open(str(file)) as source,
+        ):
             session.run("DROP TABLE IF EXISTS t")
             interrupt = Interrupt(key)
             skips = run(interrupt, 0)
@@ -132,7 +139,7 @@ def test_an_interrupt_of_the_last_commit_comes_too_late(
     """Whoever ran it again, because of an exit code, would have all of it twice."""
     file = tmp_path / "n.csv"
     file.write_text("n\n1\n2\n3\n")
-    with Session(cluster.addresses, database) as session, ImportSource.open(str(file)) as source:
+    with Session(cluster.addresses, database, create=True) as session, ImportSource.open(str(file)) as source:
         run = session.run
 
         def interrupted(statement: Statement | str, *more: Any, **named: Any) -> object:

@@ -26,7 +26,7 @@ def other(cluster, database):
 def load(cluster, database, other):
     """A load that has written, and ends with `close`."""
     with ExitStack() as stack:
-        session = stack.enter_context(Session(cluster.addresses, database))
+        session = stack.enter_context(Session(cluster.addresses, database, create=True))
         stack.enter_context(UsingTokens(session))
         session.run(INSERT)
         yield stack
@@ -58,7 +58,7 @@ def test_a_load_waits_for_a_writer_to_drop_the_table(load, other, monkeypatch):
 
 def test_a_session_that_ends_beside_a_writer_does_not_keep_the_table(cluster, database, load, other, monkeypatch):
     monkeypatch.setattr("dqshell.driver.sessions.exactly_once.writes._CLOSING_STATEMENT_SECONDS", 60)
-    with Session(cluster.addresses, database, exactly_once=True) as session:
+    with Session(cluster.addresses, database, exactly_once=True, create=True) as session:
         session.run(INSERT)
         lock_until_one_is_refused(other, monkeypatch)
     load.close()
