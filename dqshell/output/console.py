@@ -630,8 +630,9 @@ class Console(Listener):
 
     def creates_at_risk(self, database: str, risk: str) -> None:
         """Ask before a database is created that may crash a node. Raises Refused."""
-        if not (self.can_confirm or self.may_create):
-            how = "set DQSHELL_CREATE=true" if "yes" in self.lacks else "add --yes"
+        lacks_yes = "yes" in self.lacks or self.environment.is_yes_implied
+        if not self.may_create and (self.environment.is_yes_implied or not self.can_confirm):
+            how = "set DQSHELL_CREATE=true" if lacks_yes else "add --yes"
             advice = f"{self.other_databases(database)} To create {database!r} all the same, {how}.\n{risk}."
             raise Refused(f"there is no database {database!r}, and creating it could crash the nodes", advice=advice)
         self.danger(risk)

@@ -64,6 +64,7 @@ class Environment:
         self.has_lost_output = False  # an OutputFailed was reported, and need not be reported again
         # Returns the outcome of the running statement if the program ends now.
         self.in_flight: Callable[[], Error] = lambda: Interrupted("interrupted")
+        self.is_yes_implied = False  # --yes comes from the name `dqlite`, and not from the user
         self.choices = UserChoices()  # how the user has chosen the cluster, which suggested commands repeat
         self.variables = os.environ if variables is None else variables
         self.stdin_is_terminal = self.stdin.isatty()

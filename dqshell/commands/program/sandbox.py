@@ -100,6 +100,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
             call.environment.choices.options.update(cert=cluster.cert, key=cluster.key)
         target = Target(cluster.addresses, cluster.network)
         session = target.session(DATABASE, console, create=True, same_cluster_only=False)
+        console.attend(session)
         interpreter = Interpreter(session, console, commands={**COMMANDS, **sandbox_dot_commands(cluster.directory)})
         are, they_end = ("is", "it ends") if nodes + spares == 1 else ("are", "they end")
         console.notice(

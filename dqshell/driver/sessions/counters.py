@@ -45,7 +45,7 @@ _INSERTS = ("INSERT", "REPLACE")
 
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
-_BY_VIRTUAL_TABLE = "a virtual table, such as a full-text index, has overwritten it when dqshell committed the change"
+_BY_VIRTUAL_TABLE = "a virtual table, such as a full-text index, has overwritten it"
 _BY_TOKEN = "it also counts the rows that dqshell writes for exactly_once"
 _COUNT_OF_BATCH = "after an earlier error, it may also count rows that were rolled back"
 _ROWID_OF_BATCH = "after an earlier foreign key error, it may return the id of a row that was rolled back"

@@ -143,6 +143,8 @@ class Creation:
 
     def _announce(self, only_if_risky: bool = False) -> None:
         """Tell the listener that the database is about to be created. It may refuse that by raising an error."""
+        if self._allowed:
+            return
         link = self._link
         risk = risk_of_another_database(link.kind, link.members, link.network)
         if only_if_risky and not risk and not self.is_forbidden:
