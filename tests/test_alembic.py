@@ -62,7 +62,7 @@ class Project:
 @pytest.fixture
 def projects(cluster, database, tmp_path, monkeypatch):
     monkeypatch.setattr(logging.config, "fileConfig", lambda _: None)
-    ours = Project(tmp_path / "ours", f"dqlite://{cluster.addresses[0]}/{database}?exactly_once=true")
+    ours = Project(tmp_path / "ours", f"dqlite://{cluster.addresses[0]}/{database}?create=true&exactly_once=true")
     both = ours, Project(tmp_path / "theirs", f"sqlite:///{tmp_path}/file")
     for project in both:
         project.begin()

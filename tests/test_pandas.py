@@ -25,11 +25,11 @@ pytestmark = pytest.mark.filterwarnings("ignore:pandas only supports SQLAlchemy:
 @pytest.fixture(params=["connection", "engine"])
 def place(request: pytest.FixtureRequest, cluster: Sandbox, database: str) -> Iterator[object]:
     if request.param == "connection":
-        connection = driver.connect(cluster.addresses, database)
+        connection = driver.connect(cluster.addresses, database, create=True)
         yield connection
         connection.close()
     else:
-        engine = sa.create_engine(f"dqlite://{cluster.addresses[0]}/{database}")
+        engine = sa.create_engine(f"dqlite://{cluster.addresses[0]}/{database}?create=true")
         yield engine
         engine.dispose()
 

@@ -13,7 +13,7 @@ from sqlalchemy.dialects import sqlite
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from dqshell.driver import ServerInfo
-from dqshell.errors import Outcome, TransactionLost
+from dqshell.errors import BusySnapshot, Outcome, TransactionLost
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,7 +36,7 @@ class Book(Base):
 @pytest.fixture
 def engine(cluster: Sandbox, database: str) -> Iterator[sa.Engine]:
     first, *others = cluster.addresses
-    engine = sa.create_engine(f"dqlite://{first}/{database}?busy_timeout=9&host={'&host='.join(others)}")
+    engine = sa.create_engine(f"dqlite://{first}/{database}?create=true&busy_timeout=9&host={'&host='.join(others)}")
     Base.metadata.create_all(engine)
     yield engine
     engine.dispose()
@@ -134,6 +134,34 @@ def test_a_transaction_and_a_savepoint_are_what_they_say(engine: sa.Engine) -> N
         assert connection.scalars(titles).all() == ["d", "e"]
     with engine.connect() as connection:
         assert connection.get_isolation_level() == "SERIALIZABLE"
+
+
+def test_a_session_that_has_only_read_holds_no_transaction_and_loses_no_update(engine: sa.Engine) -> None:
+    with Session(engine) as first, Session(engine) as second:
+        first.add(Book(id=1, title="a"))
+        first.commit()
+        mine, theirs = first.get_one(Book, 1), second.get_one(Book, 1)
+        assert not first.connection().connection.in_transaction
+        theirs.title += " theirs"
+        second.commit()
+        mine.title += " mine"
+        with pytest.raises(sa.exc.OperationalError) as caught:
+            first.commit()
+        assert isinstance(caught.value.orig, BusySnapshot)
+        first.rollback()
+        mine.title += " mine"
+        first.commit()
+        assert second.get_one(Book, 1).title == "a theirs mine"
+
+
+def test_a_connection_returns_to_the_pool_without_its_queries(engine: sa.Engine) -> None:
+    with engine.connect() as writer:
+        with engine.connect() as reader:
+            reader.execute(sa.select(Book)).all()
+        writer.execute(sa.insert(Book).values(title="a"))
+        writer.commit()
+        with engine.begin() as reused:
+            assert reused.execute(sa.delete(Book)).rowcount == 1
 
 
 def test_a_lost_transaction_says_so_and_the_pool_goes_on(engine: sa.Engine) -> None:

@@ -37,8 +37,8 @@ def milliseconds(session: Session, sql: str, params: list[Value]) -> float:
 def main() -> None:
     with (
         Sandbox.private(3, latency_ms=200) as sandbox,
-        Session(sandbox.addresses, "demo") as plain,
-        Session(sandbox.addresses, "demo", exactly_once=True) as once,
+        Session(sandbox.addresses, "demo", create=True) as plain,
+        Session(sandbox.addresses, "demo", create=True, exactly_once=True) as once,
     ):
         plain.run("CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER, data)")
         print(f"{'':42} {'plain':>9} {'once':>9} {'ratio':>6} {'of the fastest quarters':>24}")

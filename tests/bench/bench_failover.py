@@ -35,7 +35,10 @@ def first_claim(addresses: list[str]) -> float:
 
 def main() -> None:
     outages, elections = [], []
-    with Sandbox.private(3, latency_ms=LATENCY_MS) as sandbox, Session(sandbox.addresses, "demo") as session:
+    with (
+        Sandbox.private(3, latency_ms=LATENCY_MS) as sandbox,
+        Session(sandbox.addresses, "demo", create=True) as session,
+    ):
         session.run("CREATE TABLE t (n)")
         for number in range(FAILOVERS):
             leader = leader_of(sandbox)

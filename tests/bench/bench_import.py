@@ -95,7 +95,7 @@ class Target:
     def single(self) -> float:
         """Single INSERTs, in rows a second."""
         self.empty()
-        with Session(self._addresses, "demo") as session:
+        with Session(self._addresses, "demo", create=True) as session:
             begun = time.perf_counter()
             for number in range(SINGLE):
                 session.run("INSERT INTO t VALUES (?, ?, ?, ?)", row(number))
@@ -108,7 +108,7 @@ class Target:
         begun = time.perf_counter()
         subprocess.run([self._program, "-s", servers, "import", "demo", str(path), "--table", "t", "-q"], check=True)
         seconds = time.perf_counter() - begun
-        with Session(self._addresses, "demo") as session:
+        with Session(self._addresses, "demo", create=True) as session:
             found = [values for page in session.run("SELECT count(*), sum(a) FROM t").pages for values in page]
             assert found == [(count, count * (count - 1) // 2)], found
         return seconds

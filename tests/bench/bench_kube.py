@@ -77,7 +77,7 @@ def longest_wait(address: str) -> Iterator[list[float]]:
     waits, stop = [0.0], threading.Event()
 
     def ask() -> None:
-        with Session([address], "k8s") as session:
+        with Session([address], "k8s", create=True) as session:
             while not stop.wait(0.02):
                 begun = time.monotonic()
                 session.run("SELECT 1").fetchall()

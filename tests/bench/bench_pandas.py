@@ -46,7 +46,7 @@ def compare(what: str, ways: dict[str, Callable[[], object]]) -> None:
 def main(sandbox: Sandbox, rows: int) -> None:
     frame = pd.DataFrame({"id": range(rows), "name": [f"name-{i}" for i in range(rows)], "real": 0.37})
     tuples = list(frame.itertuples(index=False, name=None))
-    connection = driver.connect(sandbox.addresses, "bench")
+    connection = driver.connect(sandbox.addresses, "bench", create=True)
     session = connection.session
     engine = sa.create_engine(f"dqlite://{sandbox.addresses[0]}/bench")
     numbers = count()

@@ -37,7 +37,7 @@ def big_table(rows: int) -> Iterator[str]:
     """The address of a node whose database `demo` has a table `big` of so many rows."""
     with Sandbox.private(1, latency_ms=100) as sandbox:
         address = sandbox.addresses[0]
-        with Session([address], DATABASE) as session:
+        with Session([address], DATABASE, create=True) as session:
             session.run("CREATE TABLE big(id INTEGER PRIMARY KEY, name TEXT, value REAL, other)")
             for start in range(0, rows, _CHUNK):
                 session.run(_FILL.format(start, min(start + _CHUNK, rows)))

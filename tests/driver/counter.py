@@ -112,7 +112,7 @@ class Report:
 def run(cluster: Sandbox, seconds: float, writers: int, seed: int) -> Report:
     """Have so many writers count for so long, and break the cluster."""
     rng = random.Random(seed)
-    with Session(cluster.addresses, DATABASE, exactly_once=True) as setup:
+    with Session(cluster.addresses, DATABASE, create=True, exactly_once=True) as setup:
         setup.run("CREATE TABLE counter (n INTEGER)")
         setup.run("INSERT INTO counter VALUES (0)")
     stop = threading.Event()

@@ -52,7 +52,7 @@ TABLES = ("t", "clause", "filled", "child")
 def test_a_failure_outside_a_transaction_leaves_what_sqlite_leaves(sql: str, cluster: Sandbox, database: str) -> None:
     with (
         closing(sqlite3.connect(":memory:", isolation_level=None)) as model,
-        Session(cluster.addresses, database) as session,
+        Session(cluster.addresses, database, create=True) as session,
         Session(cluster.addresses, database, limits=Limits(busy=0.1)) as other,
     ):
         for statement in ("PRAGMA foreign_keys=ON", *SCHEMA):
@@ -78,7 +78,7 @@ def test_a_failure_outside_a_transaction_leaves_what_sqlite_leaves(sql: str, clu
 def test_rows_that_are_returned_are_applied_and_a_failure_leaves_what_sqlite_leaves(
     cluster: Sandbox, database: str
 ) -> None:
-    with Session(cluster.addresses, database) as session, Session(cluster.addresses, database) as other:
+    with Session(cluster.addresses, database, create=True) as session, Session(cluster.addresses, database) as other:
         session.run("CREATE TABLE t (a INTEGER PRIMARY KEY)")
         try:
             assert session.run("INSERT INTO t VALUES (1), (3) RETURNING a").fetchall() == [(1,), (3,)]
@@ -91,7 +91,7 @@ def test_rows_that_are_returned_are_applied_and_a_failure_leaves_what_sqlite_lea
 
 
 def test_a_change_that_succeeds_has_its_numbers_and_rows(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
         added = session.run("INSERT INTO t (b) VALUES (?), (:name) -- both", [1, "2"])
         assert (added.rows_affected, added.last_insert_id) == (2, 2)
@@ -101,7 +101,7 @@ def test_a_change_that_succeeds_has_its_numbers_and_rows(cluster: Sandbox, datab
 
 def test_another_writer_is_told_and_not_waited_for_without_an_end(cluster: Sandbox, database: str) -> None:
     with (
-        Session(cluster.addresses, database) as session,
+        Session(cluster.addresses, database, create=True) as session,
         Session(cluster.addresses, database, limits=Limits(busy=0.1)) as other,
     ):
         session.run("CREATE TABLE t (a)")
@@ -117,7 +117,7 @@ def test_another_writer_is_told_and_not_waited_for_without_an_end(cluster: Sandb
 
 
 def test_a_database_is_only_deleted_by_a_program_that_means_it(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         for sql in ("PRAGMA delete_database", "pragma main.'DELETE_database'", "EXPLAIN PRAGMA delete_database"):
             with pytest.raises(Refused) as caught:
@@ -144,9 +144,9 @@ def test_a_database_is_deleted_where_servers_can_and_none_of_them_dies(
 ) -> None:
     cluster = fresh_cluster()
     with (
-        Session(cluster.addresses, database) as session,
+        Session(cluster.addresses, database, create=True) as session,
         Session(cluster.addresses, database) as other,
-        Session(cluster.addresses, f"other-{database}") as neighbour,
+        Session(cluster.addresses, f"other-{database}", create=True) as neighbour,
     ):
         neighbour.run("CREATE TABLE t (a)")
         session.run("CREATE TABLE t (a)")
@@ -169,7 +169,7 @@ def test_a_database_is_deleted_where_servers_can_and_none_of_them_dies(
 
 
 def test_a_constraint_is_still_an_integrity_error(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a PRIMARY KEY)")
         session.run("INSERT INTO t VALUES (1)")
         with pytest.raises(IntegrityError) as caught:
@@ -184,7 +184,7 @@ def test_a_result_that_ends_since_the_leadership_moved_says_so(fresh_cluster: Cl
         if kind.may(KEEPS_TRANSACTIONS) or not kind.may(KEEPS_LOCK_AFTER_FAIL):
             pytest.skip("servers before 1.18.3 crash, fall silent, or go on then")
     source = leader_of(cluster)
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         pages = session.run(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300000) SELECT zeroblob(100) FROM n"

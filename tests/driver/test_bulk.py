@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def session(cluster: Sandbox, database: str) -> Iterator[Session]:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
         yield session
 
@@ -303,7 +303,7 @@ def test_an_open_transaction_takes_the_rows_in_and_is_left_open(session: Session
 
 
 def test_a_batch_whose_connection_is_lost_is_sent_again(cluster: Sandbox, database: str) -> None:
-    with through(cluster.addresses) as proxies, Session(cluster.addresses, database) as session:
+    with through(cluster.addresses) as proxies, Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
         bulk = Bulk(session, "t", width=2, rows=1000)
         for number in range(999):

@@ -33,7 +33,7 @@ def leader(launcher: list[str]) -> Iterator[str]:
 
     with running_sandbox(1, STEADY_LATENCY_MS, launcher) as sandbox:
         assert within("-s", sandbox.addresses[0], "busy", FILL).code == 0
-        with Session(sandbox.addresses, "busy") as writer, in_background(write):
+        with Session(sandbox.addresses, "busy", create=True) as writer, in_background(write):
             yield sandbox.addresses[0]
 
 
@@ -67,7 +67,7 @@ def test_a_refused_request_is_sent_again_and_runs_once(leader) -> None:
 
 
 def test_our_own_queries_leave_an_empty_transaction_open(leader) -> None:
-    with Session([leader], "busy") as session:
+    with Session([leader], "busy", create=True) as session:
         for sql in "BEGIN", "SAVEPOINT a":
             session.run(sql)
         connection = session._state.link.connection

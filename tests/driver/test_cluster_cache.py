@@ -67,7 +67,7 @@ def test_writes_go_on_while_the_only_named_server_is_down(
     network.remembered = Remembered(str(tmp_path / "members"))
 
     def write() -> None:
-        with Session([named], database, network=network, listener=notices) as session:
+        with Session([named], database, create=True, network=network, listener=notices) as session:
             session.run("CREATE TABLE IF NOT EXISTS t (a)")
 
     write()
@@ -90,7 +90,7 @@ def test_members_of_another_cluster_are_not_used(
     neighbours = [ServerInfo(node.id + are_new, node.address, VOTER) for node in cluster.nodes]
     network.remembered.note([NOBODY], [ServerInfo(7, NOBODY, VOTER), *neighbours])
     with (
-        Session([NOBODY], database, limits=Limits(wait=2.0), network=network) as session,
+        Session([NOBODY], database, create=True, limits=Limits(wait=2.0), network=network) as session,
         pytest.raises(NoLeader),
     ):
         session.run("CREATE TABLE t (a)")

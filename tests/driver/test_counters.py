@@ -31,7 +31,7 @@ INSERT = "INSERT INTO t VALUES (41, 'a')"
 
 @pytest.fixture
 def session(cluster: Sandbox, database: str) -> Iterator[Session]:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (id INTEGER PRIMARY KEY, note)")
         yield session
 
@@ -65,7 +65,7 @@ def cut_off(monkeypatch: pytest.MonkeyPatch, marker: str, error: BaseException, 
 
 def test_a_new_leader_does_not_store_0_for_the_last_rowid(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(3, UNHURRIED_MS)
-    with Session(cluster.addresses, "shop") as session:
+    with Session(cluster.addresses, "shop", create=True) as session:
         session.run("CREATE TABLE t (id INTEGER PRIMARY KEY, note)")
         session.run(INSERT)
         leader = leader_of(cluster)

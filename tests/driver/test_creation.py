@@ -23,6 +23,9 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.driver.conftest import Connector
 
+# On the releases between these, the library looks each name up first; see test_mistyped_database.py.
+OPENS_ANY_NAME = pytest.mark.servers(before="1.12", since="1.18.2")
+
 
 class Doorkeeper(Listener):
     """Remembers what was to be created, and lets it pass or not."""
@@ -35,6 +38,9 @@ class Doorkeeper(Listener):
         self.seen.append((database, allowed))
         if not self._lets_pass:
             raise Refused("not here")
+
+    def creates_at_risk(self, database: str, risk: str) -> None:
+        self.creates(database, True)
 
 
 def count(session: Session) -> object:
@@ -55,6 +61,7 @@ def test_opening_and_reading_creates_nothing_and_dropping_all_does_not_undo_it(
     assert not is_new(second)
 
 
+@OPENS_ANY_NAME
 @pytest.mark.parametrize(
     ("sql", "creates"),
     [
@@ -89,6 +96,7 @@ def test_a_database_is_created_unasked_only_where_servers_survive_a_second_one(
         session.run("CREATE TABLE t (a)")
 
 
+@OPENS_ANY_NAME
 def test_the_first_create_is_announced_once_and_nothing_else_is(cluster: Sandbox, database: str) -> None:
     listener = Doorkeeper()
     with Session(cluster.addresses, database, listener=listener) as session:
@@ -104,6 +112,7 @@ def test_the_first_create_is_announced_once_and_nothing_else_is(cluster: Sandbox
     assert listener.seen == [(database, True)]
 
 
+@OPENS_ANY_NAME
 def test_what_is_refused_was_not_sent_and_is_announced_again(cluster: Sandbox, database: str) -> None:
     listener = Doorkeeper(lets_pass=False)
     with Session(cluster.addresses, database, listener=listener) as session:
@@ -127,7 +136,9 @@ def test_where_it_is_not_allowed_nothing_runs_at_all(cluster: Sandbox, database:
 
 
 def test_a_word_in_a_name_creates_no_database(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Session(cluster.addresses, database, databases=Databases(str(tmp_path / "databases"))) as session:
+    with Session(
+        cluster.addresses, database, listener=Doorkeeper(), databases=Databases(str(tmp_path / "databases"))
+    ) as session:
         with pytest.raises(ProgrammingError, match="there is no database"):
             session.run("CREATE INDEX i ON role_bindings (a)")
         session.run("CREATE TABLE t AS SELECT ? AS a", [1])
@@ -143,6 +154,7 @@ def test_inside_a_transaction_a_refusal_leaves_it_open(cluster: Sandbox, databas
         session.run("COMMIT")
 
 
+@OPENS_ANY_NAME
 def test_a_look_that_finds_the_leader_gone_is_taken_at_the_next_one(cluster: Sandbox, database: str) -> None:
     leader = leader_of(cluster)
     notices = Notices()
@@ -160,7 +172,7 @@ def test_a_dump_that_begins_with_a_virtual_table_creates_its_database(cluster, d
     within(*servers, f"{database}old", f"CREATE VIRTUAL TABLE t USING {module}; INSERT INTO t VALUES (1, 2, 3)")
     dump = within(*servers, f"{database}old", ".dump").stdout
     with Session(
-        cluster.addresses, f"{database}new", create=None, databases=Databases(str(tmp_path / "known"))
+        cluster.addresses, f"{database}new", listener=Doorkeeper(), databases=Databases(str(tmp_path / "known"))
     ) as session:
         for line in dump.splitlines():  # as from a slow pipe, so that no later statement is known
             session.run(line)

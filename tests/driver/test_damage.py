@@ -75,7 +75,7 @@ def test_damaged_answers_end_in_one_clear_error(
 ) -> None:
     """With DQSHELL_TEST_SEEDS=5000 it takes some minutes."""
     cluster = fresh_cluster(1)
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n INTEGER PRIMARY KEY, s, at DATETIME)")
         session.run(
             "WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 300) "
@@ -96,7 +96,7 @@ def test_damaged_answers_end_in_one_clear_error(
     try:
         for seed in range(SEEDS):
             random = Random(seed)
-            with Session(cluster.addresses, database, limits=limits) as session:
+            with Session(cluster.addresses, database, create=True, limits=limits) as session:
                 if random.random() < 0.7:
                     session.run("DELETE FROM t WHERE n = -1")
                 damage = mutation(random)
@@ -150,7 +150,7 @@ main()
 def test_an_answer_that_does_not_fit_into_memory_is_an_outcome(
     sql: str, code: ExitCode, cluster: Sandbox, database: str
 ) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n)")
     finished = subprocess.run(
         [sys.executable, "-c", PROGRAM, str(MEMORY), "--wait=3", "-s", ",".join(cluster.addresses), database, sql],
@@ -166,7 +166,7 @@ def test_an_answer_that_does_not_fit_into_memory_is_an_outcome(
 def test_whatever_goes_wrong_while_a_write_is_under_way_leaves_it_unknown(
     cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n)")
         session.run("INSERT INTO t VALUES (1)")
         receive = Connection._only_frame

@@ -76,7 +76,7 @@ def test_a_file_that_is_damaged_or_cannot_be_written_does_no_harm(tmp_path: Path
 @pytest.mark.parametrize("is_there", [True, False])
 def test_a_follower_is_asked_and_no_node_opens_the_database(is_there: bool, cluster: Sandbox, database: str) -> None:
     if is_there:
-        with Session(cluster.addresses, database) as session:
+        with Session(cluster.addresses, database, create=True) as session:
             session.run("CREATE TABLE t (a)")
     leader = cluster.addresses[leader_of(cluster) - 1]
     with cluster.network.connect(leader) as connection:
@@ -88,7 +88,7 @@ def test_a_follower_is_asked_and_no_node_opens_the_database(is_there: bool, clus
 @pytest.mark.servers(before="1.18.3")  # of later ones, only the leader is asked
 def test_nodes_that_do_not_answer_and_spares_are_not_relied_on(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster(3, spares=1)
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         known = session.members
         assert [member.role for member in known].count(SPARE) == 1
@@ -115,7 +115,7 @@ def test_the_beginning_of_a_name_is_another_name(cluster: Sandbox, database: str
     """Servers before 1.15.0 would open the longer one."""
     names = [f"{database}-a", f"{database}-a-b", f"{database}-c.d"]
     for name in names:
-        with Session(cluster.addresses, name) as session:
+        with Session(cluster.addresses, name, create=True) as session:
             session.run(f'CREATE TABLE "{name}" (a)')
             known = session.members
     leader = cluster.addresses[leader_of(cluster) - 1]
@@ -127,10 +127,10 @@ def test_the_beginning_of_a_name_is_another_name(cluster: Sandbox, database: str
 
 def test_a_large_database_whose_name_begins_alike_is_no_hindrance(cluster: Sandbox, database: str) -> None:
     """Servers before 1.15.0 show it to whoever asks for the beginning."""
-    with Session(cluster.addresses, f"{database}-a-large") as session:
+    with Session(cluster.addresses, f"{database}-a-large", create=True) as session:
         session.run("CREATE TABLE t AS SELECT zeroblob(17000000) AS a")
     name = f"{database}-ab"
-    with Session(cluster.addresses, name) as session:
+    with Session(cluster.addresses, name, create=True) as session:
         session.run("CREATE TABLE t (a)")
         known = session.members
     assert find(name, cluster.addresses[leader_of(cluster) - 1], known, cluster.network) == name

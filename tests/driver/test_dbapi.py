@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def connection(cluster: Sandbox, database: str) -> Iterator[Connection]:
-    connection = driver.connect(cluster.addresses, database)
+    connection = driver.connect(cluster.addresses, database, create=True)
     connection.execute("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
     connection.commit()
     yield connection
@@ -344,7 +344,7 @@ def test_a_cluster_is_named_as_on_the_command_line(
     config.write_text(f'[clusters.prod]\nservers = "{addresses}"\ndatabase = "{database}"\nread_only = true\n', "utf-8")
     monkeypatch.setenv("DQSHELL_CONFIG", str(config))
     for connection in (
-        driver.connect(addresses, database),
+        driver.connect(addresses, database, create=True),
         driver.connect(f"dqlite://{addresses}/{database}?busy_timeout=1"),
         driver.connect("prod"),
     ):

@@ -27,6 +27,7 @@ class TestCompliance(dbapi20.DatabaseAPI20Test):
     @pytest.fixture(autouse=True)
     def _place(self, cluster: Sandbox, database: str) -> None:
         self.connect_args = (cluster.addresses, database)
+        self.connect_kw_args = {"create": True}
 
     def _connect(self) -> Connection:
         connection = super()._connect()

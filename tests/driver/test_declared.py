@@ -183,7 +183,7 @@ def test_what_is_not_the_same_twice_is_calculated_once(session: Session) -> None
 
 def test_a_plain_query_of_such_a_column_really_ends_the_node(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(1)
-    with Session(cluster.addresses, "declared.db", unsafe=True) as session:
+    with Session(cluster.addresses, "declared.db", create=True, unsafe=True) as session:
         session.run("CREATE TABLE d(ts DATETIME)")
         session.run("INSERT INTO d VALUES (1.5)")
     with Connection.connect(cluster.addresses[0]) as bare:
@@ -195,7 +195,7 @@ def test_a_plain_query_of_such_a_column_really_ends_the_node(fresh_cluster: Clus
 
 @pytest.fixture
 def writer(cluster: Sandbox, database: str) -> Iterator[Session]:
-    with Session(cluster.addresses, database) as writer:
+    with Session(cluster.addresses, database, create=True) as writer:
         writer.run("CREATE TABLE t(id INTEGER PRIMARY KEY, ok BOOLEAN, ts DATETIME, note)")
         writer.run("INSERT INTO t VALUES (1, '1', '2026-01-31', 1.5), (2, 1.0, 5, x'00'), (3, NULL, '', 'a')")
         yield writer
@@ -285,7 +285,7 @@ def test_no_value_is_converted_by_a_schema_that_another_client_has_just_replaced
 ) -> None:
     """However soon the query follows, and whether it was sent along with another one or not."""
     first, second = (Statement(f"SELECT {column} FROM swapped") for column in ("value", "*"))
-    with Session(cluster.addresses, writer.database, unsafe=True) as other:
+    with Session(cluster.addresses, writer.database, create=True, unsafe=True) as other:
         for kind in ("TEXT", "BOOLEAN", "INTEGER", "DATETIME", "TEXT", "DATE"):
             other.run("DROP TABLE IF EXISTS swapped")
             other.run(f"CREATE TABLE swapped(value {kind})")
@@ -618,7 +618,7 @@ def test_what_a_transaction_has_taken_back_is_made_again(writer: Session) -> Non
 
 
 def test_a_look_at_the_schema_leaves_temporary_tables_possible(cluster: Sandbox, writer: Session) -> None:
-    with Session(cluster.addresses, writer.database) as reader:
+    with Session(cluster.addresses, writer.database, create=True) as reader:
         reader.run("SELECT * FROM t")
         reader.run("BEGIN")
         reader.run("CREATE TEMP TABLE own AS SELECT * FROM t")

@@ -84,7 +84,12 @@ def begun(
     cluster: Sandbox, database: str, notices: Notices, before: list[str], limits: Limits | None = None
 ) -> Session:
     session = Session(
-        cluster.addresses, database, limits=limits or Limits(wait=WAIT), listener=notices, exactly_once=True
+        cluster.addresses,
+        database,
+        create=True,
+        limits=limits or Limits(wait=WAIT),
+        listener=notices,
+        exactly_once=True,
     )
     for statement in ["CREATE TABLE t (n INTEGER)", *before]:
         session.run(statement)
@@ -236,7 +241,13 @@ def test_without_a_leader_it_stays_unknown_until_a_later_session_settles_it(
     limits = Limits(step=0.5, wait=WAIT)
     leader = leader_of(nodes)
     session = Session(
-        nodes.addresses, database, limits=limits, listener=notices, exactly_once=True, journal=lambda: journal
+        nodes.addresses,
+        database,
+        create=True,
+        limits=limits,
+        listener=notices,
+        exactly_once=True,
+        journal=lambda: journal,
     )
     session.run("CREATE TABLE t (n INTEGER)")
     followers = [node.number for node in nodes.nodes if node.number != leader]
@@ -353,7 +364,10 @@ def test_what_is_written_out_arrives_as_what_is_bound(cluster: Sandbox, database
         float("nan"),
     ]
     values += ["", "'?", "\N{GREEK SMALL LETTER ALPHA}", "\udcff\udc80'", b"", b"\0\xff", "x" * 70_000, b"x" * 70_000]
-    with Session(cluster.addresses, database) as plain, Session(cluster.addresses, database, exactly_once=True) as once:
+    with (
+        Session(cluster.addresses, database, create=True) as plain,
+        Session(cluster.addresses, database, exactly_once=True) as once,
+    ):
         for table, session in (("a", plain), ("b", once)):
             session.run(f"CREATE TABLE {table} (n INTEGER PRIMARY KEY, x)")
             for value in values:
@@ -528,14 +542,14 @@ def test_the_table_is_made_with_consent_only(cluster: Sandbox, database: str) ->
         assert TABLE in question
         raise Refused("not done")
 
-    with Session(cluster.addresses, database, exactly_once=True, consent=no) as session:
+    with Session(cluster.addresses, database, create=True, exactly_once=True, consent=no) as session:
         with pytest.raises(Refused):
             session.run("CREATE TABLE t (n INTEGER)")
         assert rows(session, "SELECT name FROM sqlite_master") == []
 
 
 def test_it_is_not_switched_within_a_transaction_and_a_session_leaves_no_row(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n INTEGER)")
         session.run("BEGIN")
         with pytest.raises(Refused):

@@ -30,7 +30,7 @@ class Notices(driver.Listener, list):
 
 @pytest.fixture
 def program(cluster, database):
-    with closing(driver.connect(cluster.addresses, database)) as connection:
+    with closing(driver.connect(cluster.addresses, database, create=True)) as connection:
         connection.session._state.link.listener = Notices()
         yield connection
 

@@ -28,7 +28,9 @@ def children(*works):
 
 @pytest.fixture(params=[False, True], ids=["plain", "exactly_once"])
 def parent(request, cluster, database):
-    with closing(driver.connect(cluster.addresses, database, exactly_once=request.param, busy_timeout=LIMIT)) as c:
+    with closing(
+        driver.connect(cluster.addresses, database, create=True, exactly_once=request.param, busy_timeout=LIMIT)
+    ) as c:
         with c:
             c.execute("CREATE TABLE t (a)")
         yield c

@@ -161,7 +161,9 @@ class Victim:
     def is_well(self) -> bool:
         """Whether the node runs, and somebody who comes now can use it."""
         try:
-            with Session(self.cluster.addresses, "other", limits=Limits(step=1.0, wait=1.0, statement=1.0)) as session:
+            with Session(
+                self.cluster.addresses, "other", create=True, limits=Limits(step=1.0, wait=1.0, statement=1.0)
+            ) as session:
                 session.run("CREATE TABLE IF NOT EXISTS t (n)")
                 session.run(WRITE)
         except Error:
@@ -214,7 +216,7 @@ def kill(victim: Victim, killer: Killer, fatal: str, database: str) -> None:
 
     The database's name is not the beginning of another's: servers before 1.15.1 may take the one for the other.
     """
-    with Session(victim.cluster.addresses, database, limits=LIMITS, unsafe=True) as session:
+    with Session(victim.cluster.addresses, database, create=True, limits=LIMITS, unsafe=True) as session:
         session.run("CREATE TABLE t (n)")
         victim.run(session, (*killer.before, fatal, *killer.after))
     wait_until(lambda: not victim.is_well, f"{fatal} does not kill the server")
@@ -229,7 +231,7 @@ def test_what_kills_the_server_is_refused_with_a_reason(victim: Victim, killer: 
         doomed = f"killed_{database}"
         kill(victim, killer, killer.fatal.format(database=doomed), doomed)
     pid = victim.pid
-    with Session(victim.cluster.addresses, database, limits=PATIENT) as session:
+    with Session(victim.cluster.addresses, database, create=True, limits=PATIENT) as session:
         victim.run(session, ("CREATE TABLE t (n)", *killer.before))
         if victim.kind in killer.refused:
             with pytest.raises(EndangersServer, match="refused: ") as caught:
@@ -251,7 +253,7 @@ def test_what_would_spill_to_a_file_is_kept_in_memory(victim: Victim, killer: Ki
     if victim.kind in killer.dies:
         kill(victim, killer, killer.fatal, f"killed_{database}")
     pid = victim.pid
-    with Session(victim.cluster.addresses, database, limits=PATIENT) as session:
+    with Session(victim.cluster.addresses, database, create=True, limits=PATIENT) as session:
         session.run("CREATE TABLE t (n)")
         assert victim.run(session, (*killer.before, killer.fatal, *killer.after)) == []
     victim.assert_well()
@@ -262,7 +264,7 @@ def test_what_would_spill_to_a_file_is_kept_in_memory(victim: Victim, killer: Ki
 def test_what_is_harmless_is_not_refused(victim: Victim, database: str) -> None:
     pid = victim.pid
     for number, sql in enumerate(HARMLESS):
-        with Session(victim.cluster.addresses, f"{database}_{number}", limits=PATIENT) as session:
+        with Session(victim.cluster.addresses, f"{database}_{number}", create=True, limits=PATIENT) as session:
             session.run("CREATE TABLE t (n)")
             errors = victim.run(session, (sql, WRITE, WRITE))
             assert [error for error in errors if isinstance(error, EndangersServer)] == [], sql
@@ -271,7 +273,7 @@ def test_what_is_harmless_is_not_refused(victim: Victim, database: str) -> None:
 
 
 def test_a_virtual_table_is_restored_from_a_dump(victim: Victim, database: str) -> None:
-    with Session(victim.cluster.addresses, database, limits=PATIENT) as session:
+    with Session(victim.cluster.addresses, database, create=True, limits=PATIENT) as session:
         session.run("PRAGMA writable_schema=ON")
         session.run(
             "INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)"
@@ -283,7 +285,7 @@ def test_a_virtual_table_is_restored_from_a_dump(victim: Victim, database: str) 
 
 @pytest.mark.parametrize("name", ["", ":memory:", "file:x?mode=memory"])
 def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: str) -> None:
-    with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
+    with Session(victim.cluster.addresses, name, create=True, limits=LIMITS, unsafe=True) as session:
         victim.run(session, ("CREATE TABLE t (n)", WRITE))
     wait_until(lambda: not victim.is_well, f"a database called {name!r} does not kill the server")
     victim.revive()
@@ -302,7 +304,7 @@ def test_names_of_databases_that_mean_the_log_of_another_are_refused(victim: Vic
 
 def test_names_of_databases_have_a_length_that_servers_survive(victim: Victim) -> None:
     check_database("x" * 500)
-    with Session(victim.cluster.addresses, "x" * 500, limits=PATIENT) as session:
+    with Session(victim.cluster.addresses, "x" * 500, create=True, limits=PATIENT) as session:
         session.run("CREATE TABLE t (n)")
     for name in ("x" * 501, "é" * 251):
         with pytest.raises(EndangersServer, match="more than 500 bytes") as caught:
@@ -316,7 +318,7 @@ def test_names_of_databases_have_a_length_that_servers_survive(victim: Victim) -
 @pytest.mark.servers(before="1.18.2")
 @pytest.mark.parametrize("name", ["a-wal", "a-journal"])
 def test_a_node_that_crashes_when_it_opens_a_database_is_reported_as_such(victim: Victim, name: str) -> None:
-    with Session(victim.cluster.addresses, name, limits=LIMITS, unsafe=True) as session:
+    with Session(victim.cluster.addresses, name, create=True, limits=LIMITS, unsafe=True) as session:
         errors = victim.run(session, ("CREATE TABLE t (n)",))
     assert isinstance(errors[0], NodeUnreachable)
     assert "when the database" in errors[0].message
@@ -337,7 +339,7 @@ def test_a_name_that_is_too_long_crashes_the_node(launcher: list[str]) -> None:
 
 def test_more_parameters_than_fit_into_a_byte_do_not_become_null(victim: Victim, database: str) -> None:
     sql = f"SELECT {'+'.join('?' * 256)}"
-    with Session(victim.cluster.addresses, database, limits=PATIENT) as session:
+    with Session(victim.cluster.addresses, database, create=True, limits=PATIENT) as session:
         rows = [row for page in session.run(sql[:-2], [1] * 255).pages for row in page]
         assert rows == [(255,)]
         assert session.run(sql, [1] * 256).fetchall() == [(256,)]

@@ -24,7 +24,7 @@ ROWS = [(number,) for number in range(300)]
 
 @pytest.fixture
 def connect(cluster, database):
-    return partial(driver.connect, cluster.addresses, database, begin="sqlite3")
+    return partial(driver.connect, cluster.addresses, database, create=True, begin="sqlite3")
 
 
 @pytest.fixture

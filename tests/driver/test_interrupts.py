@@ -68,13 +68,13 @@ def test_what_is_said_is_true_wherever_an_interrupt_comes(
 ) -> None:
     steps = SCRIPTS[name]
     cluster = fresh_cluster(1)  # which is fast
-    with Session(cluster.addresses, database) as other:
+    with Session(cluster.addresses, database, create=True) as other:
         other.run("CREATE TABLE t (key, n, PRIMARY KEY (key, n))")
         other.run("INSERT INTO t VALUES (0, 0)")
         for key in count(1):
             interrupt = Interrupt(key, times)
             said = []
-            with Session(cluster.addresses, database, exactly_once=name.endswith("token")) as session:
+            with Session(cluster.addresses, database, create=True, exactly_once=name.endswith("token")) as session:
                 session.run("INSERT INTO t VALUES (?, 0)", [key])  # all that only a first write has to do
                 for step in steps:
                     was_open = session.transaction.is_open

@@ -196,7 +196,7 @@ def test_a_lost_majority_is_counted(three_nodes: Sandbox) -> None:
 
 @pytest.mark.slow
 def test_a_session_waits_for_the_majority_to_come_back(three_nodes: Sandbox, database: str) -> None:
-    with Session(three_nodes.addresses, database, limits=Limits(wait=LIMIT)) as session:
+    with Session(three_nodes.addresses, database, create=True, limits=Limits(wait=LIMIT)) as session:
         session.run("CREATE TABLE t (n)")
         for number in (1, 2, 3):
             three_nodes.kill(number)

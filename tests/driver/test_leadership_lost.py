@@ -70,7 +70,7 @@ def test_a_lost_leadership_is_an_unknown_outcome(
     mend(cluster)
     notices = Notices()
     before, sql = WRITES[name]
-    with Session(cluster.addresses, database, limits=Limits(wait=20.0), listener=notices) as session:
+    with Session(cluster.addresses, database, create=True, limits=Limits(wait=20.0), listener=notices) as session:
         for statement in ["CREATE TABLE t (n INTEGER)", *before]:
             session.run(statement)
         leader = leader_of(cluster)
@@ -102,7 +102,7 @@ def test_a_begin_outlasts_transfers(three_nodes: Sandbox, database: str) -> None
     cluster = three_nodes
     mend(cluster)
     leaders = set()
-    with Session(cluster.addresses, database, limits=Limits(wait=20.0)) as session:
+    with Session(cluster.addresses, database, create=True, limits=Limits(wait=20.0)) as session:
         session.run("CREATE TABLE t (n INTEGER)")
 
         def begin_again_and_again(ended: threading.Event) -> None:

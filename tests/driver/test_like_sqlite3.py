@@ -18,7 +18,7 @@ from dqshell.errors.classes import ConnectionLost
 
 @pytest.fixture
 def ours(cluster, database):
-    with closing(driver.connect(cluster.addresses, database, begin="sqlite3")) as connection:
+    with closing(driver.connect(cluster.addresses, database, create=True, begin="sqlite3")) as connection:
         yield connection
 
 
@@ -230,7 +230,7 @@ def test_a_failure_that_the_iterator_swallows_is_raised(ours):
 
 def test_a_write_after_an_outdated_read_names_the_setting_that_avoids_it(ours, cluster, database):
     ours.execute("CREATE TABLE t (a)")
-    with closing(driver.connect(cluster.addresses, database)) as reader:
+    with closing(driver.connect(cluster.addresses, database, create=True)) as reader:
         reader.execute("SELECT * FROM t")
         with ours:
             ours.execute("INSERT INTO t VALUES (1)")

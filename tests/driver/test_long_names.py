@@ -21,7 +21,7 @@ VALUES = ["{}", "'text {}'", "x'00ff'", "{}.0", "NULL"]
 
 @pytest.fixture
 def session(cluster, database):
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         yield session
 
 

@@ -54,7 +54,7 @@ class Cell:
         self.leader = leader_of(cluster)
         self.other = self.leader % len(cluster.nodes) + 1
         self.notices = Notices()
-        self.session = Session(cluster.addresses, database, limits=LIMITS, listener=self.notices)
+        self.session = Session(cluster.addresses, database, create=True, limits=LIMITS, listener=self.notices)
         self.undone = ""  # why the event did not come about
         self.said: list[str] = []
         self.lies: list[str] = []

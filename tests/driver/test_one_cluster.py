@@ -30,7 +30,7 @@ def test_with_servers_of_two_clusters_reads_work_and_writes_are_refused(
 ) -> None:
     other = fresh_cluster(1)
     for servers in [*cluster.addresses, *other.addresses], [*other.addresses, *cluster.addresses]:
-        with Session(servers, database) as session:
+        with Session(servers, database, create=True) as session:
             assert session.run("SELECT 1").fetchall() == [(1,)]
             with pytest.raises(Refused, match="belong to two clusters"):
                 session.run("CREATE TABLE t (x)")
@@ -40,13 +40,13 @@ def test_with_servers_of_two_clusters_reads_work_and_writes_are_refused(
     done = within("-s", f"{other.addresses[0]},{cluster.addresses[0]}", database, "CREATE TABLE t (x)")
     assert (done.code, done.stdout) == (7, "")
     for addresses in cluster.addresses, other.addresses:
-        with Session(addresses, database) as session:
+        with Session(addresses, database, create=True) as session:
             assert session.run("SELECT count(*) FROM sqlite_schema").fetchall() == [(0,)]
 
 
 def test_other_names_and_addresses_where_nobody_is_do_no_harm(cluster: Sandbox, database: str) -> None:
     port = cluster.addresses[leader_of(cluster) - 1].rpartition(":")[2]
-    with nobody() as gone, Session([f"localhost:{port}", gone, cluster.addresses[0]], database) as session:
+    with nobody() as gone, Session([f"localhost:{port}", gone, cluster.addresses[0]], database, create=True) as session:
         session.run("CREATE TABLE t (x)")
 
 
@@ -65,7 +65,7 @@ def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_
     cluster.start(number)
     wait_until(lambda: leads(alone), "it does not lead")
     left = [node for node in (1, 2, 3) if node != number]
-    with Session([alone, *others], database) as session:
+    with Session([alone, *others], database, create=True) as session:
         for node in left:  # whichever leader answers first is taken
             cluster.pause(node)
         session.run("SELECT 1")
@@ -75,7 +75,7 @@ def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_
         assert session.node == alone
         with pytest.raises(Refused, match="belong to two clusters"):
             session.run("CREATE TABLE t (x)")
-    with Session([alone], database) as session:
+    with Session([alone], database, create=True) as session:
         session.run("CREATE TABLE t (x)")
 
     class Thaws(Notices):

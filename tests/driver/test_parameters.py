@@ -76,7 +76,7 @@ def test_values_are_bound_as_sqlite3_binds_them(pieces: list[str], between: str,
 def test_values_that_do_not_fit_are_never_sent(
     sql: str, params: Any, message: str, cluster: Sandbox, database: str
 ) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a, b)")
         session.run("INSERT INTO t VALUES (NULL, NULL)")
         with pytest.raises(ProgrammingError) as caught:
@@ -87,7 +87,7 @@ def test_values_that_do_not_fit_are_never_sent(
 
 
 def test_names_have_their_values(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a, b, c, d)")
         session.run("INSERT INTO t VALUES (:one, @two, $three, ?4)", {"one": 1, "two": "2", "three": b"3", "4": None})
         assert session.run("SELECT * FROM t WHERE a = :a OR b = :a", {"a": 1, "more": 2}).fetchall() == [

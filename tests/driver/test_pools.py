@@ -7,6 +7,7 @@ import re
 import textwrap
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -115,6 +116,18 @@ def test_busy_threads_leave_the_leader_alive_and_lose_no_update(launcher, way):
             assert client.query("SELECT n FROM counter") == [(THREADS * INCREMENTS,)]
 
 
+def test_a_table_that_another_client_has_dropped_can_be_created_again(cluster, database):
+    """The DROP leaves remains of the temporary triggers with which the first connection guards the column."""
+    connect = partial(driver.connect, cluster.addresses, database, create=True, autocommit=True)
+    with closing(connect()) as first, closing(connect()) as second:
+        for _ in range(2):
+            first.executescript("BEGIN; CREATE TABLE t (day DATE); INSERT INTO t VALUES (NULL); COMMIT")
+            with pytest.raises(driver.Error, match="could crash"):
+                first.execute("INSERT INTO t VALUES (1.5)")
+            second.execute("DROP TABLE t")
+            first.execute("SELECT * FROM sqlite_master").fetchall()
+
+
 def test_the_examples_in_docstrings_and_sentences_run(cluster, database, tmp_path, monkeypatch):
     """test_readme.py runs the blocks of the pages."""
 
@@ -123,7 +136,7 @@ def test_the_examples_in_docstrings_and_sentences_run(cluster, database, tmp_pat
         return re.sub("mydb|library", database, text)
 
     config = tmp_path / "config.toml"
-    config.write_text(f'[clusters.prod]\nservers = "{cluster.addresses[0]}"\ndatabase = "{database}"\n')
+    config.write_text(f'[clusters.prod]\nservers = "{cluster.addresses[0]}"\ndatabase = "{database}"\ncreate = true\n')
     monkeypatch.setenv("DQSHELL_CONFIG", str(config))
     page = (ROOT / "docs/reference/library.md").read_text("utf-8")
     names = {"connect": driver.connect}

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def session(cluster: Sandbox, database: str) -> Iterator[Session]:
-    with Session(cluster.addresses, database) as writer:
+    with Session(cluster.addresses, database, create=True) as writer:
         writer.run("CREATE TABLE t (a)")
     with Session(cluster.addresses, database, readonly=True) as session:
         yield session

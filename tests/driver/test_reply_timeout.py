@@ -51,7 +51,7 @@ def test_a_node_that_never_answers_and_still_leads_is_given_up(
     monkeypatch.setattr(reply, "_STUCK_AFTER_SECONDS", 0.3)
     cluster = fresh_cluster(1)
     told = Told()
-    with Session(cluster.addresses, database, limits=Limits()) as session:
+    with Session(cluster.addresses, database, create=True, limits=Limits()) as session:
         session.run("CREATE TABLE t (n)")
     with Session(cluster.addresses, database, limits=limits, listener=told) as session:
         session.run("DELETE FROM t")
@@ -71,7 +71,7 @@ def test_a_reader_that_pauses_while_the_leadership_moves_ends_no_node(
     """Reading on would crash the old leader, on servers before 1.15."""
     cluster = fresh_cluster(3)
     before = [node.pid for node in cluster.status()]
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a)")
         session.run("WITH c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 99) INSERT INTO t SELECT n FROM c")
         pages = session.run("SELECT zeroblob(99999) FROM t AS a, t AS b").pages

@@ -20,7 +20,10 @@ ROUNDS = 150
 
 @pytest.fixture
 def both(cluster, database):
-    with closing(driver.connect(cluster.addresses, database)) as ours, closing(sqlite3.connect(":memory:")) as theirs:
+    with (
+        closing(driver.connect(cluster.addresses, database, create=True)) as ours,
+        closing(sqlite3.connect(":memory:")) as theirs,
+    ):
         theirs.execute("PRAGMA foreign_keys=ON")
         yield ours, theirs
 

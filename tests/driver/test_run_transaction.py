@@ -71,7 +71,7 @@ class Writer(threading.Thread):
 
 def test_every_row_is_there_once(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster()
-    with driver.connect(cluster.addresses, "rows") as connection:
+    with driver.connect(cluster.addresses, "rows", create=True) as connection:
         for table in ("rows", "pairs"):
             connection.execute(f"CREATE TABLE {table} (writer, number)")  # nothing would stop a row from coming twice
     stop = threading.Event()

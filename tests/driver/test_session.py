@@ -51,7 +51,7 @@ def notices() -> Notices:
 
 @pytest.fixture
 def session(cluster: Sandbox, database: str, notices: Notices) -> Iterator[Session]:
-    with Session(cluster.addresses, database, limits=Limits(busy=0.3), listener=notices) as session:
+    with Session(cluster.addresses, database, create=True, limits=Limits(busy=0.3), listener=notices) as session:
         session.run("CREATE TABLE t (n INTEGER)")
         notices.heard.clear()  # some servers bring a warning
         yield session
@@ -159,7 +159,7 @@ def test_a_statement_whose_leader_goes_is_not_run_again_without_its_temporary_ta
     fresh_cluster: ClusterFactory, trusting: None
 ) -> None:
     cluster = fresh_cluster()
-    with Session(cluster.addresses, "db") as session:
+    with Session(cluster.addresses, "db", create=True) as session:
         session.run("CREATE TABLE t (n)")
         session.run("INSERT INTO t VALUES (1)")
         session.run("CREATE TEMP TABLE t (n)")
@@ -176,7 +176,7 @@ def test_a_temporary_table_that_was_lost_while_it_was_made_is_missed_too(
     fresh_cluster: ClusterFactory, trusting: None
 ) -> None:
     cluster = fresh_cluster()
-    with Session(cluster.addresses, "db", limits=Limits(wait=0.1)) as session:
+    with Session(cluster.addresses, "db", create=True, limits=Limits(wait=0.1)) as session:
         session.run("CREATE TABLE t (n)")
         killing = threading.Timer(0.3, cluster.kill, (leader_of(cluster),))
         killing.start()
@@ -208,7 +208,7 @@ def test_a_temporary_table_that_took_too_long_is_missed_and_may_be_tried_again(
     fresh_cluster: ClusterFactory, trusting: None
 ) -> None:
     cluster = fresh_cluster()  # whose leader goes on with it
-    with Session(cluster.addresses, "db", limits=Limits(wait=0.1)) as session:
+    with Session(cluster.addresses, "db", create=True, limits=Limits(wait=0.1)) as session:
         session.run("CREATE TABLE t (n)")
         session.limits.statement = 0.2
         slow = f"CREATE TEMP TABLE t AS {ENDLESS}"
@@ -240,7 +240,7 @@ def test_what_was_gone_before_the_connection_is_not_missed(session: Session, sta
 def test_a_node_that_falls_silent_behind_its_answer_keeps_nobody_waiting(cluster: Sandbox, database: str) -> None:
     with (
         through(cluster.addresses) as proxies,
-        Session(cluster.addresses, database, limits=Limits(step=0.2)) as session,
+        Session(cluster.addresses, database, create=True, limits=Limits(step=0.2)) as session,
     ):
         session.run("CREATE TEMP TABLE t (n)")
         session.run("BEGIN")
@@ -330,7 +330,7 @@ def test_a_transaction_that_did_not_begin_can_begin_again(cluster: Sandbox, sess
 
 def test_a_savepoint_for_which_there_is_no_leader_did_not_begin(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster(1)
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n INTEGER)")
         cluster.kill(1)
         session.limits.wait = 0.3
@@ -358,7 +358,7 @@ class Impatient(Notices):
 def test_ctrl_c_on_a_write_leaves_its_outcome_unknown(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster(1)
     user = Impatient()
-    with Session(cluster.addresses, database, listener=user) as session:
+    with Session(cluster.addresses, database, create=True, listener=user) as session:
         session.run("CREATE TABLE t (n INTEGER)")
         session.run("DELETE FROM t")  # before the first change, the server is asked for its version
         session.limits.step = 0.1
@@ -379,7 +379,7 @@ def test_ctrl_c_in_a_transaction_ends_it(
 ) -> None:
     cluster = fresh_cluster(1)
     user = Impatient()
-    with Session(cluster.addresses, database, listener=user) as session:
+    with Session(cluster.addresses, database, create=True, listener=user) as session:
         session.run("CREATE TABLE t (n INTEGER)")
         session.run("BEGIN")
         session.run("INSERT INTO t VALUES (1)")
@@ -405,8 +405,8 @@ def test_ctrl_c_in_a_transaction_ends_it(
 def test_ctrl_c_while_waiting_for_another_writer_costs_only_the_statement(cluster: Sandbox, database: str) -> None:
     user = Impatient()
     with (
-        Session(cluster.addresses, database) as other,
-        Session(cluster.addresses, database, listener=user) as session,
+        Session(cluster.addresses, database, create=True) as other,
+        Session(cluster.addresses, database, create=True, listener=user) as session,
     ):
         other.run("CREATE TABLE t (n INTEGER)")
         session.run("BEGIN")
@@ -428,8 +428,8 @@ def test_what_was_meant_for_a_transaction_does_not_run_when_ctrl_c_ends_its_begi
 ) -> None:
     user = Impatient()
     with (
-        Session(cluster.addresses, database) as other,
-        Session(cluster.addresses, database, listener=user) as session,
+        Session(cluster.addresses, database, create=True) as other,
+        Session(cluster.addresses, database, create=True, listener=user) as session,
     ):
         other.run("CREATE TABLE t (n INTEGER)")
         other.run("BEGIN IMMEDIATE")
@@ -457,7 +457,7 @@ def test_a_leader_that_goes_before_it_has_named_the_members_is_looked_for_again(
         return ask(connection)
 
     monkeypatch.setattr(Connection, "cluster", falls_silent_once)
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n)")
     assert len(asked) > 1
 

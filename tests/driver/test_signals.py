@@ -83,7 +83,7 @@ def signalled_before_call(kind, owner, method, calls):
 
 @pytest.fixture
 def program(cluster, database, trusting):
-    with closing(driver.connect(cluster.addresses, database)) as connection:
+    with closing(driver.connect(cluster.addresses, database, create=True)) as connection:
         with connection:
             connection.execute("CREATE TABLE t (a)")
         yield connection
@@ -139,7 +139,7 @@ def test_rows_that_an_interrupt_has_cut_off_do_not_end_in_silence(program, kind)
 
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, TimeoutError])
 def test_sqlalchemy_does_not_wrap_it(cluster, database, kind):
-    engine = sa.create_engine(f"dqlite://{cluster.addresses[0]}/{database}")
+    engine = sa.create_engine(f"dqlite://{cluster.addresses[0]}/{database}?create=true")
     with engine.connect() as connection, signalled(kind) as raised:
         connection.exec_driver_sql("SELECT 1")
     engine.dispose()

@@ -79,7 +79,7 @@ INSERT = "INSERT INTO t VALUES (1)"
     ],
 )
 def test_a_signal_at_any_call_of_a_write(cluster, database, sql, settings, caplog):
-    connect = partial(driver.connect, cluster.addresses, database)
+    connect = partial(driver.connect, cluster.addresses, database, create=True)
     with closing(connect(autocommit=True)) as referee, closing(connect(**settings)) as program:
         referee.execute("CREATE TABLE t (a)")
         if "RETURNING" in sql and not program.has_returning:
@@ -128,7 +128,7 @@ def test_the_timeout_of_a_handler_is_not_taken_for_that_of_a_send(cluster, datab
         signal.raise_signal(signal.SIGUSR1)
         return sent
 
-    connect = partial(driver.connect, cluster.addresses, database, autocommit=True)
+    connect = partial(driver.connect, cluster.addresses, database, create=True, autocommit=True)
     with closing(connect()) as referee, closing(connect()) as program:
         program.execute("CREATE TABLE t (a)")
         program.execute("INSERT INTO t VALUES (1)")
@@ -148,7 +148,7 @@ def test_nor_for_that_of_a_receive(cluster, database, monkeypatch):
             signal.raise_signal(signal.SIGUSR1)
         return receive(*arguments)
 
-    with closing(driver.connect(cluster.addresses, database, autocommit=True)) as program:
+    with closing(driver.connect(cluster.addresses, database, create=True, autocommit=True)) as program:
         program.execute("CREATE TABLE t (a)")
         monkeypatch.setattr(socket.socket, "recv_into", signal_and_receive)
         with handled_by(imitates_the_kernel), pytest.raises(TimeoutError, match="too late") as raised:

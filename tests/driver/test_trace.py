@@ -35,7 +35,7 @@ def test_every_request_has_its_answer_and_no_value_is_shown(
     cluster: Sandbox, database: str, trace: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, "dqshell")
-    with closing(connect(",".join(cluster.addresses), database, autocommit=True)) as connection:
+    with closing(connect(",".join(cluster.addresses), database, create=True, autocommit=True)) as connection:
         connection.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, a UNIQUE, born DATE)")
         connection.execute("CREATE TRIGGER r BEFORE DELETE ON t BEGIN SELECT RAISE(ABORT, 'secret'); END")
         connection.execute("INSERT INTO t VALUES (42424242, 'secret', NULL)")
@@ -99,7 +99,7 @@ def test_a_bug_is_the_cause_of_an_error_with_an_outcome_and_writes_no_file(
         raise KeyError("planted")
 
     listener = Listener()
-    with Session(cluster.addresses, database, listener=listener) as session:
+    with Session(cluster.addresses, database, create=True, listener=listener) as session:
         session.run("CREATE TABLE t(a)")
         with monkeypatch.context() as patch:
             patch.setattr(listener, "waiting", fail)  # called after the answer has come

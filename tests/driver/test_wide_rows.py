@@ -26,7 +26,7 @@ ROWS = [(TEXT, *[None] * 39), ("second", *[None] * 39)]
 @pytest.fixture
 def node(fresh_cluster):
     [address] = fresh_cluster(1).addresses
-    with Session([address], "wide") as session:
+    with Session([address], "wide", create=True) as session:
         session.run(f"CREATE TABLE t({', '.join(COLUMNS)})")
         session.run("INSERT INTO t(c0) VALUES (?), ('second')", [TEXT])
     return address

@@ -331,7 +331,7 @@ class Report:
 
 def run(cluster: Sandbox, seconds: float, writers: int, seed: int) -> Report:
     """Have `writers` dqshell processes and a Session write, and break the cluster, for so many seconds."""
-    with Session(cluster.addresses, DATABASE) as setup:
+    with Session(cluster.addresses, DATABASE, create=True) as setup:
         setup.run("CREATE TABLE t (n INTEGER)")
     chaos = Chaos(cluster, random.Random(seed))
     stop = threading.Event()

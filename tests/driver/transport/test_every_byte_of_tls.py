@@ -33,7 +33,7 @@ def test_what_is_said_of_a_write_is_true_wherever_tls_is_cut(tls_cluster: Sandbo
     said: dict[int, Outcome] = {}
     with (
         through(tls_cluster.addresses) as proxies,
-        Session(tls_cluster.addresses, database, network=tls_cluster.network) as session,
+        Session(tls_cluster.addresses, database, create=True, network=tls_cluster.network) as session,
     ):
 
         def attempt(cut: Cut | None) -> dict[Side, int]:
