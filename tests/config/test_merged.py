@@ -242,5 +242,5 @@ def test_a_read_only_that_is_lifted_without_being_named_gets_a_notice(root, mach
 def test_a_write_through_a_tunnel_is_applied_with_the_notice(root, cluster, database):
     write(root, SYSTEM, f"[clusters.prod]\nservers = {cluster.addresses}\nread_only = true\n")
     write(root, OWN, f"[clusters.prod]\nvia = {[f'{address}={address}' for address in cluster.addresses]}\n")
-    done = run(root, "-C", "prod", database, "CREATE TABLE t(a)")
+    done = run(root, "-C", "prod", "--yes", database, "CREATE TABLE t(a)")
     assert (done.code, done.stderr) == (0, Facts("not read-only", f"{root}{SYSTEM}", f"{root}{OWN}"))
