@@ -92,6 +92,7 @@ VARYING = (
     (re.compile("|".join(re.escape(str(kind)) for kind in KINDS)), "RELEASE"),
     (re.compile(r"notice: the cluster had no leader for \d+ s\n"), ""),
     (re.compile(r", \d+(?:\.\d+)? ms of it network"), ""),  # said where it takes long
+    (re.compile(r"(?:; |\n  )write lock held for \d+ s"), "; LOCK"),  # a long line is broken before it
     (re.compile(r"\b(?:[0-9a-f]{12,16}|\d{17,20})\b"), "ID"),
     (re.compile(r"(?<![\d.])\d+\.\d+(?: m?s\b|(?![\d.]))|\b\d+ ms\b"), "TIME"),
     (re.compile("-{2,}"), "--"),

@@ -62,6 +62,12 @@ CHANGES = [
         "0 more failures\n",
         "The quorum check no longer moves the leadership, so it rolls back no transaction.",
     ),
+    Change(
+        "docs/guides/tutorial.md",
+        "not committed yet (0.2 ms, 127.0.0.1:9001)",
+        "not committed yet (0.2 ms, 127.0.0.1:9001)... write lock held for ... s",
+        "The prompt shows the write lock.",
+    ),
 ]
 
 # The tests that no such change can mend, each with the reason. They must fail. Name them as pytest does.
