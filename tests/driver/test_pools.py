@@ -24,7 +24,7 @@ ROWS = 500  # of a page each
 FILL = f"""CREATE TABLE t AS WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {ROWS})
     SELECT 2 AS n, zeroblob(4000) AS pad FROM s"""
 THREADS = 20
-INCREMENTS = int(os.environ.get("DQSHELL_TEST_SEEDS", "2"))  # of each thread
+INCREMENTS = int(os.environ.get("DQSHELL_TEST_SEEDS", "2"))  # of each thread; more make a campaign
 
 
 def serve_requests(address, **settings):
@@ -72,8 +72,8 @@ def connections(address, stack):
 
 
 def pool(address, stack):
-    """As `connections`, with the default pool of SQLAlchemy."""
-    engine = sqlalchemy.create_engine(f"dqlite://{address}/shop")
+    """As `connections`, with a pool of SQLAlchemy."""
+    engine = sqlalchemy.create_engine(f"dqlite://{address}/shop", pool_size=THREADS + 1)
     stack.callback(engine.dispose)
 
     @contextmanager
