@@ -37,7 +37,7 @@ class Tables:
         self.database = database
 
     def run(self, sql, *params):
-        with Session(self.addresses, self.database) as session:
+        with Session(self.addresses, self.database, create=True) as session:
             session.run(sql, params)
 
     def dqshell(self, *words):
@@ -192,7 +192,7 @@ def juju(fresh_cluster, tmp_path):
     ids = [node.id for node in sandbox.nodes]
     write(tmp_path, "/var/lib/juju/dqlite/cluster.yaml", cluster_yaml(sandbox.addresses, ids))
     write(tmp_path, "/var/lib/juju/dqlite/info.yaml", f"Address: {sandbox.addresses[0]}\nID: {ids[0]}\nRole: 0\n")
-    with Session(sandbox.addresses, "controller") as session:
+    with Session(sandbox.addresses, "controller", create=True) as session:
         session.run("CREATE TABLE controller_node (controller_id, dqlite_node_id, dqlite_bind_address)")
         for number, id in enumerate(ids):
             session.run("INSERT INTO controller_node VALUES (?, ?, '127.0.0.1')", (str(number), str(id)))

@@ -26,11 +26,11 @@ def juju(launcher, tmp_path_factory):
         (root / "var/lib/juju").mkdir(parents=True)
         (root / "var/lib/juju/dqlite").symlink_to(sandbox.nodes[0].home)
         write(root, "/var/lib/juju/dqlite/cluster.yaml", cluster_yaml(sandbox.addresses))
-        with Session(sandbox.addresses, "controller") as controller:
+        with Session(sandbox.addresses, "controller", create=True) as controller:
             controller.run("CREATE TABLE model (uuid, name, qualifier)")
             for number, (owner, name) in enumerate(MODELS):
                 controller.run("INSERT INTO model VALUES (?, ?, ?)", (uuid(number), name, owner))
-                with Session(sandbox.addresses, uuid(number)) as model:
+                with Session(sandbox.addresses, uuid(number), create=True) as model:
                     model.run("CREATE TABLE unit (name)")
                     model.run("INSERT INTO unit VALUES (?)", (f"unit/{number}",))
                     if number:
@@ -65,7 +65,8 @@ def test_a_name_of_two_models_is_refused(juju):
 
 def test_the_name_alone_is_not_taken_for_a_file(juju, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    assert "'shop' is a database; also name the file" in juju("backup", "shop").stderr
+    done = juju("backup", "shop")
+    assert (done.code, "dqshell backup shop shop.db" in done.stderr) == (2, True), done
     assert juju("export", "shop", "--query", "SELECT name FROM unit").stdout == "unit/1\n"
 
 
@@ -136,7 +137,7 @@ def test_the_commands_of_jujus_shell_lead_to_ours(juju, theirs, ours):
 def test_juju_3_is_said_to_keep_its_data_in_mongodb(launcher, tmp_path):
     with running_sandbox(1, STEADY_LATENCY_MS, launcher) as sandbox:
         write(tmp_path, "/var/lib/juju/dqlite/cluster.yaml", cluster_yaml(sandbox.addresses))
-        with Session(sandbox.addresses, "controller") as controller:
+        with Session(sandbox.addresses, "controller", create=True) as controller:
             for table in "lease", "change_log", "change_log_namespace":
                 controller.run(f"CREATE TABLE {table} (id)")
         for words, code in (["health"], 0), (["models"], 1), (["backup", str(tmp_path)], 0):

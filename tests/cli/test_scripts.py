@@ -179,8 +179,9 @@ def test_queries_that_are_sent_ahead_are_not_run_again_when_their_node_dies(
     servers = ",".join(cluster.addresses)
     script = tmp_path / "script.sql"
     quick = "SELECT 0 WHERE 0;" * 20  # queries are sent ahead only after a quick answer, and the first one connects
-    script.write_text(f"{quick}SELECT 1;\nSELECT n, zeroblob(500) FROM endless;\nSELECT 'later';\nSELECT 'last';\n")
-    assert within("-s", servers, "db", f"CREATE VIEW endless AS {COUNTING} SELECT n FROM c").code == 0
+    huge = "SELECT a.n, zeroblob(500) FROM t a, t b, t c"  # a recursive query would not be sent ahead
+    script.write_text(f"{quick}SELECT 1;\n{huge};\nSELECT 'later';\nSELECT 'last';\n")
+    assert within("-s", servers, "db", f"CREATE TABLE t AS {COUNTING} SELECT n FROM c LIMIT 1000").code == 0
     with Running("-s", servers, "--read", str(script), "db") as running:
         shown = b""
         while not shown.startswith(b"1\n1|"):

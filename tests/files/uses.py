@@ -136,10 +136,10 @@ STREAM_WRITERS = [
 
 def fill(node: Sandbox) -> None:
     """Make the databases d and k8s."""
-    with Session(node.addresses, "d", network=node.network) as session:
+    with Session(node.addresses, "d", network=node.network, create=True) as session:
         for sql in TABLE.split(";"):
             session.run(sql)
-    with Session(node.addresses, "k8s", network=node.network) as session:
+    with Session(node.addresses, "k8s", network=node.network, create=True) as session:
         table = Running(session)
         for found in thing("Namespace", "shop"), thing("ConfigMap", "shop/a"):
             table.write(key_of(found), encode(found))

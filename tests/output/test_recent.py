@@ -53,7 +53,7 @@ def test_a_rollback_undoes_all_of_it_or_what_came_after_a_savepoint(shell: Shell
 
 def test_a_transaction_that_is_lost_was_not_applied(cluster: Sandbox, database: str) -> None:
     output = console()
-    with Session(cluster.addresses, database, listener=output) as session:
+    with Session(cluster.addresses, database, listener=output, create=True) as session:
         shell = Shell(Interpreter(session, output))
         shell.run("BEGIN; CREATE TABLE t (a);")
         session.reconnect("for this test")

@@ -28,7 +28,9 @@ def count(sandbox: Sandbox) -> object:
 @pytest.mark.slow
 def test_a_cluster_lives_through_kill_pause_and_stop_over_tls(launcher: list[str], free_port: int) -> None:
     with Sandbox.private(3, port=free_port, latency_ms=UNHURRIED_MS, launcher=launcher, tls=True) as sandbox:
-        with Session(sandbox.addresses, "demo", limits=Limits(wait=LIMIT), network=sandbox.network) as session:
+        with Session(
+            sandbox.addresses, "demo", limits=Limits(wait=LIMIT), network=sandbox.network, create=True
+        ) as session:
             session.run("CREATE TABLE t (a)")
             session.run("INSERT INTO t VALUES (zeroblob(1000000))")  # more than any buffer on the way holds
             leader = leader_of(sandbox)
