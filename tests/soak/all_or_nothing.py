@@ -45,6 +45,7 @@ class AllOrNothing(RuleBasedStateMachine):
         self.referee.execute("CREATE TABLE t (a UNIQUE)")
         self.committed: set[int] = set()
         self.numbers = count(1)
+        self.has_read = False  # since the last COMMIT or ROLLBACK
         # About the referee's open transaction:
         self.statements: list[str] = []  # that the user has tried in it, including the running one
         self.has_failed = False  # the user has got an error in it
@@ -232,6 +233,11 @@ class AllOrNothing(RuleBasedStateMachine):
             self.referee.rollback()
             self.has_failed = False
         self.failed_opener = ""
+        if sql in ("COMMIT", "ROLLBACK"):
+            if self.has_read and not self.referee.in_transaction:  # these may also end queries that began none
+                self.referee.execute("BEGIN")
+            self.has_read = False
+        self.has_read |= sql == SELECT
         self.referee.execute(sql)
 
     def _follow_failure(self, sql: str, error: Error) -> None:
