@@ -86,6 +86,22 @@ def test_a_database_that_stays_large_gets_no_padding(shop: Shop) -> None:
     assert (done.code, done.stderr, is_padded(shop)) == (0, "", False)
 
 
+def test_the_padding_leaves_the_counters_and_the_settings_alone(shop: Shop) -> None:
+    script = "PRAGMA foreign_keys=ON; INSERT INTO t (rowid) VALUES (7); VACUUM; SELECT last_insert_rowid()"
+    done = shop.run("--yes", "--exactly-once", "shop", script, "PRAGMA foreign_keys")
+    assert (done.code, done.stdout, done.stderr) == (0, "7\n1\n", Facts("free pages")), done
+
+
+def test_a_failure_of_the_padding_does_not_disown_the_vacuum(shop: Shop) -> None:
+    thin_out(shop)
+    shop.write("CREATE TABLE dqshell_pad AS SELECT 'mine' AS v")
+    done = shop.run("shop", "VACUUM")
+    assert (done.code, done.stderr, "not applied" in done.stderr) == (1, Facts("VACUUM has run", "crash"), False), done
+    with shop.client() as client:
+        assert client.query("PRAGMA freelist_count") == [(0,)]
+        assert client.query("SELECT v FROM dqshell_pad") == [("mine",)]
+
+
 def test_unsafe_leaves_the_padding_out_and_says_so(shop: Shop) -> None:
     thin_out(shop)
     done = shop.run("-q", "--unsafe", "shop", "VACUUM")
