@@ -151,7 +151,7 @@ class Dialect(SQLiteDialect):
         dbapi_connection.session.connect()  # to the next leader, if the last one is gone
         return True
 
-    # Every transaction is serializable. SQLite's dialect asks PRAGMA read_uncommitted, which some servers refuse.
+    # Every transaction that writes is serializable. SQLite's dialect asks a PRAGMA that some servers refuse.
 
     def get_isolation_level_values(self, dbapi_connection: object) -> list[IsolationLevel]:
         return ["SERIALIZABLE", "AUTOCOMMIT"]

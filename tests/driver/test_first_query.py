@@ -425,6 +425,18 @@ def test_a_lone_client_is_never_refused(counter, program, detour):
     assert counter.value == 100
 
 
+def test_a_version_that_is_set_after_a_query_is_a_part_of_the_transaction(counter, program):
+    program.execute(READ).fetchall()
+    program.execute("PRAGMA user_version = 2")
+    program.rollback()
+    assert program.execute("PRAGMA user_version").fetchall() == [(0,)]
+    program.execute(READ).fetchall()
+    with counter.connect() as other:
+        other.execute(SET)
+    with pytest.raises(BusySnapshot):
+        program.execute("PRAGMA user_version = 3")
+
+
 @pytest.mark.servers(since="1.18.3")
 def test_a_lone_client_is_not_refused_after_the_padding_of_its_vacuum(counter, program):
     program.execute(READ).fetchall()

@@ -21,6 +21,7 @@ from warnings import warn
 from ... import errors
 from ...config.schema import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
+from ...sqltext.pragmas import WRITING_PRAGMAS
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, parsed, statements
 from ...wording import counted
@@ -255,7 +256,10 @@ class Connection:
                 self._first_query.allow_write()
         elif not transaction.is_lost or transaction.stage is Stage.UNBEGUN:
             self._is_begun_by_query = False
-            if may_begin and not (ends or self._autocommit or statement.verb in _BEGIN_NO_TRANSACTION):
+            # After a query, `PRAGMA user_version = 2` is a part of the transaction that the program has in mind.
+            goes_on = self._first_query.version and statement.pragma and statement.pragma[0] in WRITING_PRAGMAS
+            begins = (goes_on and not statement.reads) or statement.verb not in _BEGIN_NO_TRANSACTION
+            if begins and may_begin and not (ends or self._autocommit):
                 self._begin_for(statement)
 
     def _begin_for(self, statement: Statement) -> None:

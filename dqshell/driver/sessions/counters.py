@@ -55,7 +55,8 @@ _SQLITE_CONSTRAINT_FOREIGNKEY = 787
 _ADVICE = {
     LAST_INSERT_ROWID: "Look the row up with SELECT, and use its id. "
     "To avoid this, run the INSERT and the statements that need its id in one transaction.",
-    CHANGES: "To avoid this, run the change and the statement that counts its rows in one transaction.",
+    CHANGES: "Use the count that the change itself has returned. Or run a single change, and the statement that counts "
+    "its rows, in one transaction.",
     TOTAL_CHANGES: "Add up changes() after each write instead. To start again with all counters at 0, run .reconnect",
 }
 
