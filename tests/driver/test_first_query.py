@@ -80,6 +80,7 @@ WRITES = {
     "update": lambda program: program.execute(SET),
     "with": lambda program: program.execute("WITH new(n) AS (SELECT 100) UPDATE counter SET n = (SELECT n FROM new)"),
     "drop": lambda program: program.execute("DROP TABLE counter"),
+    "pragma": lambda program: program.execute("PRAGMA user_version = 2"),
     "savepoint": lambda program: (program.execute("SAVEPOINT a"), program.execute(SET)),
     "few rows": lambda program: program.executemany("UPDATE counter SET n = ?", [(100,)]),
     "many rows": lambda program: program.executemany("INSERT INTO counter VALUES (?)", [(100,)] * 300),
