@@ -51,11 +51,12 @@ def test_a_first_read_goes_to_the_successor(site: Site) -> None:
             done = within("-s", servers, *words)
             assert (done.code, done.stdout) == (0, "0\n"), done
     done = within("-s", site.addresses[0], "shop", f"BEGIN; {READ} COMMIT")
-    assert (done.code, done.stdout) in ((0, "0\n"), (4, "100\n")), done
+    assert (done.code, done.stderr) == (4, Facts("replaced")), done
     assert site.named_leader(site.nodes[0]) == site.addresses[0]
 
 
 @pytest.mark.timing
+@pytest.mark.servers(before="1.18.2", since="1.18.3")  # on 1.18.2, the voters are asked before each read
 def test_a_later_read_fails_the_script_which_is_safe_to_repeat_only_if_it_has_changed_nothing(
     site: Site, tmp_path: Path
 ) -> None:
