@@ -357,7 +357,7 @@ NOT_DIALLED = {
     "cli/test_caught_up.py": "127.0.0.1:1",
     "cluster/test_roll_call.py": "127.0.0.1:1",
     "cluster/test_write_locks.py": "127.0.0.1:1",
-    "compatibility/release.py": "127.0.0.1:9002 127.0.0.1:9003",
+    "compatibility/release.py": "127.0.0.1:9001 127.0.0.1:9002 127.0.0.1:9003",
     "peers/test_microceph.py": "127.0.0.1:1",
     "tools/backups/test_footprint.py": "127.0.0.1:1",
     "test_stored_data.py": "127.0.0.1:7311",

@@ -256,11 +256,14 @@ class Connection:
                 self._first_query.allow_write()
         elif not transaction.is_lost or transaction.stage is Stage.UNBEGUN:
             self._is_begun_by_query = False
-            # After a query, `PRAGMA user_version = 2` is a part of the transaction that the program has in mind.
-            goes_on = self._first_query.version and statement.pragma and statement.pragma[0] in WRITING_PRAGMAS
-            begins = (goes_on and not statement.reads) or statement.verb not in _BEGIN_NO_TRANSACTION
-            if begins and may_begin and not (ends or self._autocommit):
+            if may_begin and not (ends or self._autocommit) and self._belongs_in_transaction(statement):
                 self._begin_for(statement)
+
+    def _belongs_in_transaction(self, statement: Statement) -> bool:
+        """After a query, even `PRAGMA user_version = 2` is a part of the transaction that the program has in mind."""
+        if statement.pragma and statement.pragma[0] in WRITING_PRAGMAS:
+            return self._first_query.version is not None and not statement.reads
+        return statement.verb not in _BEGIN_NO_TRANSACTION
 
     def _begin_for(self, statement: Statement) -> None:
         """Begin a transaction, if the setting `begin` demands one for this statement."""

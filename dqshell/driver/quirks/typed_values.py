@@ -13,13 +13,14 @@ from __future__ import annotations
 
 import logging
 import re
+from collections.abc import Callable
 
 from ...errors.classes import DataError, EndangersServer, ProgrammingError
 from ...sqltext.quoting import unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens, tokens
+from ...wire.rows import Page
 from ...wire.values import Value
-from .typed_columns import Ask
 
 _log = logging.getLogger(__name__)
 
@@ -30,10 +31,11 @@ _BOOLEANS: dict[str, Value] = {
 }
 _NUMBER = r"\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?\s*"
 _MAX_CACHED_VALUES = 10_000
-_ADVICE = (
-    "A BOOLEAN column takes 1, 0 or NULL. A date or time column takes text, an integer or NULL. "
-    f"{EndangersServer.advice}"
-)
+
+
+def _advice() -> str:
+    fitting = "A BOOLEAN column takes 1, 0 or NULL. A date or time column takes text, an integer or NULL."
+    return f"{fitting} {EndangersServer.advice}"
 
 
 class Fitted(dict["Value", "Value"]):
@@ -98,11 +100,12 @@ def check_default(sql: str) -> None:
     if needs_fitting(kind) and not _is_safe(_value_of(default), kind):
         _log.info("ALTER TABLE is refused: the default does not fit a %s column", kind)
         raise EndangersServer(
-            f"a {kind} column cannot have this default: servers crash when they send it", advice=_ADVICE
+            f"a {kind} column cannot have this default: servers crash when they send it",
+            advice=_advice(),
         )
 
 
-def check_generated(alter: Statement, ask: Ask) -> None:
+def check_generated(alter: Statement, ask: Callable[[str], Page]) -> None:
     """Refuse an ALTER TABLE that adds a generated column of such a type, if some row would get an invalid value.
 
     Raises EndangersServer, and what `ask` raises.
@@ -122,7 +125,10 @@ def check_generated(alter: Statement, ask: Ask) -> None:
     except ProgrammingError:  # the statement is wrong, and the server will say so
         return
     if harmful:
-        raise EndangersServer(f"this {kind} column would get a value that crashes servers when read", advice=_ADVICE)
+        raise EndangersServer(
+            f"this {kind} column would get a value that crashes servers when read",
+            advice=_advice(),
+        )
 
 
 def _added_type(sql: str) -> str:

@@ -46,6 +46,7 @@ class ValueTriggers:
         self._checked: dict[str, GuardedTable] = {}  # tables that certainly have triggers, with the checked columns
         self._in_transaction: set[str] = set()  # tables that got their triggers in the open transaction
         self._to_renew: set[str] = set()  # tables that got their triggers in an earlier transaction
+        self._made_again: set[str] = set()  # guarded tables that this connection has created since
 
     def distrust(self) -> None:
         """Any table may have changed, so create its triggers anew before the next write to it."""
@@ -100,6 +101,8 @@ class ValueTriggers:
             _drop(connection, self._ever_guarded, is_open, reply_timeout)
         elif target is not None and target.kind == "table":  # triggers end with their table
             self._checked.pop(fold(target.name), None)
+            if statement.verb == "CREATE" and fold(target.name) in self._ever_guarded:
+                self._made_again.add(fold(target.name))
             if statement.writes:
                 self._thin_out(connection, is_open, reply_timeout)
         elif statement.verb != "CREATE":
@@ -143,6 +146,10 @@ class ValueTriggers:
 
     def _statements(self, tables: Sequence[GuardedTable]) -> Iterator[str]:
         for table in tables:
+            if table.folded_name in self._made_again:
+                # If another client has dropped the table, DROP TRIGGER finds its triggers only in a reloaded schema.
+                self._made_again.remove(table.folded_name)
+                yield "PRAGMA writable_schema=RESET"
             if table.folded_name in self._ever_guarded:
                 yield from _drop_statements(table.folded_name)
             self._ever_guarded.add(table.folded_name)

@@ -390,8 +390,7 @@ class Sender:
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)
         if statement.yields_rows:
-            query = self._query_with_version if self.with_version else self._query
-            result = query(connection, params, limit, is_confirmed)
+            result = self._query_perhaps_with_version(connection, params, limit, is_confirmed)
         else:
             execute = self._execute if state.transaction.is_open else self._execute_first
             answer = execute(connection, params, limit, before, then_commit)
@@ -459,9 +458,11 @@ class Sender:
             state.commits.rows += answer.rows_affected
         return result
 
-    def _query_with_version(
+    def _query_perhaps_with_version(
         self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool
     ) -> Result:
+        if not self.with_version:
+            return self._query(connection, params, limit, is_confirmed)
         with connection.asking_first(DATA_VERSION) as version:
             result = self._query(connection, params, limit, is_confirmed)
         result.data_version = DataVersion(connection, version)
