@@ -55,7 +55,7 @@ def test_a_damaged_file_and_a_full_disk_do_no_harm(tmp_path: Path) -> None:
     assert path.read_bytes() == b"a.invalid:1 1@a.invalid:1,3@c.invalid:1\n"
     for nowhere in ("/dev/full/members", "/dev/null", str(tmp_path)):
         Remembered(nowhere).note(["a.invalid:1"], members("1a", "2b"))
-        assert Remembered(nowhere).others(["a.invalid:1"]) == []
+        assert Remembered(nowhere).others(["a.invalid:1"]) == members("1a", "2b")  # only this process knows them
 
 
 def test_writes_go_on_while_the_only_named_server_is_down(
@@ -67,7 +67,7 @@ def test_writes_go_on_while_the_only_named_server_is_down(
     network.remembered = Remembered(str(tmp_path / "members"))
 
     def write() -> None:
-        with Session([named], database, network=network, listener=notices) as session:
+        with Session([named], database, create=True, network=network, listener=notices) as session:
             session.run("CREATE TABLE IF NOT EXISTS t (a)")
 
     write()
@@ -90,7 +90,7 @@ def test_members_of_another_cluster_are_not_used(
     neighbours = [ServerInfo(node.id + are_new, node.address, VOTER) for node in cluster.nodes]
     network.remembered.note([NOBODY], [ServerInfo(7, NOBODY, VOTER), *neighbours])
     with (
-        Session([NOBODY], database, limits=Limits(wait=2.0), network=network) as session,
+        Session([NOBODY], database, create=True, limits=Limits(wait=2.0), network=network) as session,
         pytest.raises(NoLeader),
     ):
         session.run("CREATE TABLE t (a)")

@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Listener, Session
-from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import KINDS, MIXES_DATABASES, Releases
 from dqshell.driver.routing import link, member_releases
 from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.sessions import creation
 from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
 from tests.cli.program import within
 from tests.driver.nodes import Notices, leader_of, transfer
-from tests.facts import Facts
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from dqshell.sandbox.local import Sandbox
     from tests.driver.conftest import Connector
+
+# On the releases between these, the library looks each name up first; see test_mistyped_database.py.
+OPENS_ANY_NAME = pytest.mark.servers(before="1.12", since="1.18.2")
 
 
 class Doorkeeper(Listener):
@@ -35,6 +38,9 @@ class Doorkeeper(Listener):
         self.seen.append((database, allowed))
         if not self._lets_pass:
             raise Refused("not here")
+
+    def creates_at_risk(self, database: str, risk: str) -> None:
+        self.creates(database, True)
 
 
 def count(session: Session) -> object:
@@ -55,6 +61,7 @@ def test_opening_and_reading_creates_nothing_and_dropping_all_does_not_undo_it(
     assert not is_new(second)
 
 
+@OPENS_ANY_NAME
 @pytest.mark.parametrize(
     ("sql", "creates"),
     [
@@ -78,23 +85,18 @@ def test_only_a_create_in_an_empty_database_is_announced(
 
 
 @pytest.mark.parametrize("server", KINDS)
-def test_who_creates_a_database_is_warned_where_servers_may_not_survive_a_second_one(
+def test_a_database_is_created_unasked_only_where_servers_survive_a_second_one(
     server: Releases, cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in link, member_releases:
         monkeypatch.setattr(module, "identify", lambda connection: server)
-    heard = AgreeingNotices()
-    with Session(cluster.addresses, database, listener=heard) as session:
-        session.run("SELECT 1")
-        assert heard.heard == []
+    refusal = pytest.raises(Refused, match="could crash") if server.may(MIXES_DATABASES) else nullcontext()
+    monkeypatch.setattr(creation, "look_up", lambda *_: "")  # the nodes are of another kind, and would answer otherwise
+    with Session(cluster.addresses, database) as session, refusal:
         session.run("CREATE TABLE t (a)")
-        assert heard.heard == ([Facts(SEVERAL_DATABASES, "Use only one")] if server.may(MIXES_DATABASES) else [])
 
 
-class AgreeingNotices(Notices):
-    def creates(self, database: str, allowed: bool) -> None: ...
-
-
+@OPENS_ANY_NAME
 def test_the_first_create_is_announced_once_and_nothing_else_is(cluster: Sandbox, database: str) -> None:
     listener = Doorkeeper()
     with Session(cluster.addresses, database, listener=listener) as session:
@@ -110,6 +112,7 @@ def test_the_first_create_is_announced_once_and_nothing_else_is(cluster: Sandbox
     assert listener.seen == [(database, True)]
 
 
+@OPENS_ANY_NAME
 def test_what_is_refused_was_not_sent_and_is_announced_again(cluster: Sandbox, database: str) -> None:
     listener = Doorkeeper(lets_pass=False)
     with Session(cluster.addresses, database, listener=listener) as session:
@@ -133,7 +136,9 @@ def test_where_it_is_not_allowed_nothing_runs_at_all(cluster: Sandbox, database:
 
 
 def test_a_word_in_a_name_creates_no_database(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Session(cluster.addresses, database, databases=Databases(str(tmp_path / "databases"))) as session:
+    with Session(
+        cluster.addresses, database, listener=Doorkeeper(), databases=Databases(str(tmp_path / "databases"))
+    ) as session:
         with pytest.raises(ProgrammingError, match="there is no database"):
             session.run("CREATE INDEX i ON role_bindings (a)")
         session.run("CREATE TABLE t AS SELECT ? AS a", [1])
@@ -149,6 +154,7 @@ def test_inside_a_transaction_a_refusal_leaves_it_open(cluster: Sandbox, databas
         session.run("COMMIT")
 
 
+@OPENS_ANY_NAME
 def test_a_look_that_finds_the_leader_gone_is_taken_at_the_next_one(cluster: Sandbox, database: str) -> None:
     leader = leader_of(cluster)
     notices = Notices()
@@ -166,7 +172,7 @@ def test_a_dump_that_begins_with_a_virtual_table_creates_its_database(cluster, d
     within(*servers, f"{database}old", f"CREATE VIRTUAL TABLE t USING {module}; INSERT INTO t VALUES (1, 2, 3)")
     dump = within(*servers, f"{database}old", ".dump").stdout
     with Session(
-        cluster.addresses, f"{database}new", create=None, databases=Databases(str(tmp_path / "known"))
+        cluster.addresses, f"{database}new", listener=Doorkeeper(), databases=Databases(str(tmp_path / "known"))
     ) as session:
         for line in dump.splitlines():  # as from a slow pipe, so that no later statement is known
             session.run(line)

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def connection(cluster: Sandbox, database: str) -> Iterator[Connection]:
-    connection = driver.connect(cluster.addresses, database)
+    connection = driver.connect(cluster.addresses, database, create=True)
     connection.execute("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
     connection.commit()
     yield connection
@@ -111,6 +111,7 @@ def test_autocommit_applies_each_statement(connection: Connection) -> None:
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("first", ["SAVEPOINT s", ""])
 def test_returning_waits_for_another_writer(connection: Connection, first: str) -> None:
+    connection = driver.DatabaseConnection(connection.session, begin="deferred")  # so the SAVEPOINT takes no lock
     connection.execute(first)
     with connection.session.elsewhere(connection.session.database) as other:
         other.run("BEGIN IMMEDIATE")
@@ -343,7 +344,7 @@ def test_a_cluster_is_named_as_on_the_command_line(
     config.write_text(f'[clusters.prod]\nservers = "{addresses}"\ndatabase = "{database}"\nread_only = true\n', "utf-8")
     monkeypatch.setenv("DQSHELL_CONFIG", str(config))
     for connection in (
-        driver.connect(addresses, database),
+        driver.connect(addresses, database, create=True),
         driver.connect(f"dqlite://{addresses}/{database}?busy_timeout=1"),
         driver.connect("prod"),
     ):

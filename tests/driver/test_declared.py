@@ -6,6 +6,7 @@ SQLite is the judge of what a query returns: it gets the same tables and queries
 from __future__ import annotations
 
 import sqlite3
+from contextlib import closing, nullcontext
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -17,6 +18,7 @@ from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
 from dqshell.driver.routing.leader import Search
 from dqshell.errors import Busy, DatabaseError, IntegrityError
+from dqshell.errors.classes import EndangersServer
 from dqshell.sqltext.statement import Statement
 from tests.cli.program import within
 from tests.limits import LIMIT
@@ -181,7 +183,7 @@ def test_what_is_not_the_same_twice_is_calculated_once(session: Session) -> None
 
 def test_a_plain_query_of_such_a_column_really_ends_the_node(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(1)
-    with Session(cluster.addresses, "declared.db", unsafe=True) as session:
+    with Session(cluster.addresses, "declared.db", create=True, unsafe=True) as session:
         session.run("CREATE TABLE d(ts DATETIME)")
         session.run("INSERT INTO d VALUES (1.5)")
     with Connection.connect(cluster.addresses[0]) as bare:
@@ -193,7 +195,7 @@ def test_a_plain_query_of_such_a_column_really_ends_the_node(fresh_cluster: Clus
 
 @pytest.fixture
 def writer(cluster: Sandbox, database: str) -> Iterator[Session]:
-    with Session(cluster.addresses, database) as writer:
+    with Session(cluster.addresses, database, create=True) as writer:
         writer.run("CREATE TABLE t(id INTEGER PRIMARY KEY, ok BOOLEAN, ts DATETIME, note)")
         writer.run("INSERT INTO t VALUES (1, '1', '2026-01-31', 1.5), (2, 1.0, 5, x'00'), (3, NULL, '', 'a')")
         yield writer
@@ -240,6 +242,17 @@ def test_a_generated_column_is_looked_at(writer: Session) -> None:
         writer.run("UPDATE g SET a = 3")
 
 
+@pytest.mark.parametrize(("kind", "harmful"), [("DATE", ("real", "blob")), ("boolean", ("real", "blob", "text"))])
+def test_a_generated_column_is_added_only_if_its_values_fit(writer: Session, kind: str, harmful: tuple[str]) -> None:
+    for number, value in enumerate(["id", "NULL", "id + 0.5", "id + 1.0", "'1e3'", "'1.5'", "'1 day'", "x'31'", "''"]):
+        alter = f"ALTER TABLE t ADD g{number} {kind} GENERATED ALWAYS AS ({value}) VIRTUAL"
+        with closing(sqlite3.connect(":memory:")) as judge:
+            judge.executescript(f"CREATE TABLE t(id); INSERT INTO t VALUES (1); {alter}")
+            [(stored,)] = judge.execute(f"SELECT typeof(g{number}) FROM t")
+        with pytest.raises(EndangersServer) if stored in harmful else nullcontext():
+            writer.run(alter)
+
+
 def test_the_schema_can_be_changed(writer: Session) -> None:
     """Though triggers watch over the columns."""
     writer.run("ALTER TABLE t DROP COLUMN ok")
@@ -272,7 +285,7 @@ def test_no_value_is_converted_by_a_schema_that_another_client_has_just_replaced
 ) -> None:
     """However soon the query follows, and whether it was sent along with another one or not."""
     first, second = (Statement(f"SELECT {column} FROM swapped") for column in ("value", "*"))
-    with Session(cluster.addresses, writer.database, unsafe=True) as other:
+    with Session(cluster.addresses, writer.database, create=True, unsafe=True) as other:
         for kind in ("TEXT", "BOOLEAN", "INTEGER", "DATETIME", "TEXT", "DATE"):
             other.run("DROP TABLE IF EXISTS swapped")
             other.run(f"CREATE TABLE swapped(value {kind})")
@@ -476,11 +489,46 @@ WAYS_TO_A_TYPED_COLUMN = {
         ],
         "REPLACE INTO near VALUES (1)",
     ),
+    "the trigger of a grandchild of a dropped table": (
+        [
+            "CREATE TABLE child(id PRIMARY KEY REFERENCES near ON DELETE CASCADE)",
+            "CREATE TABLE grandchild(id REFERENCES child ON DELETE SET NULL)",
+            "INSERT INTO child VALUES (1)",
+            "INSERT INTO grandchild VALUES (1)",
+            "CREATE TRIGGER gone AFTER UPDATE ON grandchild BEGIN UPDATE far SET ok = 'no'; END",
+        ],
+        'DROP TABLE IF EXISTS main."NEAR"',
+    ),
+    "the default of a child of a dropped table": (
+        [
+            "CREATE TABLE child(ok BOOLEAN DEFAULT 'no' REFERENCES near ON DELETE SET DEFAULT)",
+            "INSERT INTO child VALUES (1)",
+        ],
+        "DROP TABLE near",
+    ),
+    "a dropped table that refers to itself": (
+        [
+            "CREATE TABLE tree(id INTEGER PRIMARY KEY, parent REFERENCES tree ON DELETE CASCADE)",
+            "INSERT INTO tree VALUES (1, NULL), (2, 1)",
+            "CREATE TRIGGER gone AFTER DELETE ON tree BEGIN UPDATE far SET ok = 'no'; END",
+        ],
+        "DROP TABLE tree",
+    ),
+    "a dropped temporary table": (
+        [
+            "CREATE TEMP TABLE parent(id PRIMARY KEY)",
+            "CREATE TEMP TABLE child(id REFERENCES parent ON DELETE CASCADE)",
+            "INSERT INTO parent VALUES (1)",
+            "INSERT INTO child VALUES (1)",
+            "CREATE TEMP TRIGGER gone AFTER DELETE ON child BEGIN UPDATE far SET ok = 'no'; END",
+        ],
+        "DROP TABLE parent",
+    ),
 }
 
 
 @pytest.mark.parametrize("way", WAYS_TO_A_TYPED_COLUMN)
-@pytest.mark.parametrize("before", ["nothing", "a new connection", "BEGIN"])
+@pytest.mark.parametrize("before", ["nothing", "a new connection", "BEGIN", "ALTER"])
 def test_a_typed_column_is_guarded_on_each_way_to_it(writer: Session, way: str, before: str) -> None:
     schema, write = WAYS_TO_A_TYPED_COLUMN[way]
     for sql in "CREATE TABLE near(id PRIMARY KEY)", "CREATE TABLE far(ok BOOLEAN)", "INSERT INTO near VALUES (1)":
@@ -491,8 +539,36 @@ def test_a_typed_column_is_guarded_on_each_way_to_it(writer: Session, way: str, 
         writer.reconnect("to lose the triggers")
     elif before == "BEGIN":
         writer.run("BEGIN")
+    elif before == "ALTER":  # it removes the triggers
+        writer.run("BEGIN")
+        writer.run("ALTER TABLE t ADD COLUMN more")
     with pytest.raises(IntegrityError, match="ok is BOOLEAN"):
         writer.run(write)
+    assert writer.run("SELECT id, ok FROM near, far").fetchall() == [(1, 1)]
+
+
+@pytest.mark.parametrize("begin", ["SELECT 1", "BEGIN"])
+def test_a_drop_is_guarded_among_many_tables(writer: Session, begin: str) -> None:
+    """With so many, a change of the schema removes the triggers that check values."""
+    writer.run(begin)
+    for number in range(33):
+        writer.run(f"CREATE TABLE c{number}(ok BOOLEAN DEFAULT 'no' REFERENCES t ON DELETE SET DEFAULT)")
+    writer.run("INSERT INTO c7 VALUES (1)")
+    with pytest.raises(IntegrityError, match=r"c7\.ok is BOOLEAN"):
+        writer.run("DROP TABLE t")
+    writer.run("DELETE FROM c7")
+    writer.run("DROP TABLE t")
+
+
+def test_a_series_of_drops_does_not_read_the_whole_schema(writer: Session, caplog: pytest.LogCaptureFixture) -> None:
+    writer.run("CREATE TABLE child(at DATETIME, t REFERENCES t ON DELETE CASCADE)")
+    writer.run("CREATE TABLE alone(at DATETIME)")
+    caplog.set_level("DEBUG", "dqshell")
+    for table in "alone", "missing", "t", "child":
+        writer.run(f"DROP TABLE IF EXISTS {table}")
+    assert "reading the schema" not in caplog.text
+    writer.run("SELECT 1 FROM sqlite_master")
+    assert "reading the schema" in caplog.text
 
 
 def test_what_the_updates_of_an_import_can_reach_is_guarded(cluster: Sandbox, writer: Session) -> None:
@@ -542,7 +618,7 @@ def test_what_a_transaction_has_taken_back_is_made_again(writer: Session) -> Non
 
 
 def test_a_look_at_the_schema_leaves_temporary_tables_possible(cluster: Sandbox, writer: Session) -> None:
-    with Session(cluster.addresses, writer.database) as reader:
+    with Session(cluster.addresses, writer.database, create=True) as reader:
         reader.run("SELECT * FROM t")
         reader.run("BEGIN")
         reader.run("CREATE TEMP TABLE own AS SELECT * FROM t")

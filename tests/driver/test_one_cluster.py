@@ -32,7 +32,7 @@ def test_with_servers_of_two_clusters_nothing_is_read_written_or_copied(
 ) -> None:
     other = fresh_cluster(1)
     for servers in [*cluster.addresses, *other.addresses], [*other.addresses, *cluster.addresses]:
-        with Session(servers, database) as session:
+        with Session(servers, database, create=True) as session:
             for sql in "SELECT 1", "CREATE TABLE t (x)", "SELECT 1":
                 with pytest.raises(Refused, match="belong to two clusters"):
                     session.run(sql)
@@ -51,7 +51,7 @@ def test_with_servers_of_two_clusters_nothing_is_read_written_or_copied(
         assert (done.code, done.stdout, done.stderr) == (7, "", Facts("two clusters")), words
     assert not list(tmp_path.glob("*.db*"))
     for addresses in cluster.addresses, other.addresses:
-        with Session(addresses, database) as session:
+        with Session(addresses, database, create=True) as session:
             assert session.run("SELECT count(*) FROM sqlite_schema").fetchall() == [(0,)]
 
 
@@ -59,7 +59,7 @@ def test_other_names_and_addresses_where_nobody_is_do_no_harm(cluster: Sandbox, 
     port = cluster.addresses[leader_of(cluster) - 1].rpartition(":")[2]
     with nobody() as gone, listener(stays_silent) as silent:
         servers = [f"localhost:{port}", gone, silent, cluster.addresses[0]]
-        with Session(servers, database) as session:
+        with Session(servers, database, create=True) as session:
             session.run("CREATE TABLE t (x)")
         assert within("-s", ",".join(servers), database, "SELECT count(*) FROM t").stdout == "0\n"
         assert within("-s", ",".join(servers), "backup", database, str(tmp_path / "copy.db")).code == 0
@@ -80,7 +80,7 @@ def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_
     cluster.start(number)
     wait_until(lambda: leads(alone), "it does not lead")
     left = [node for node in (1, 2, 3) if node != number]
-    with Session([alone, *others], database) as session:
+    with Session([alone, *others], database, create=True) as session:
         for node in left:  # whichever leader answers first is taken
             cluster.pause(node)
         session.run("SELECT 1")
@@ -90,7 +90,7 @@ def test_nothing_is_written_to_a_node_that_was_recovered_alone_while_the_others_
         assert session.node == alone
         with pytest.raises(Refused, match="belong to two clusters"):
             session.run("CREATE TABLE t (x)")
-    with Session([alone], database) as session:
+    with Session([alone], database, create=True) as session:
         session.run("CREATE TABLE t (x)")
 
     class Thaws(Notices):

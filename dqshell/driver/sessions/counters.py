@@ -45,7 +45,7 @@ _INSERTS = ("INSERT", "REPLACE")
 
 _WITH_CONNECTION = "its value was lost with the last connection"
 _WITH_PROCESS = "its value comes from a statement that was skipped"
-_BY_VIRTUAL_TABLE = "a virtual table, such as a full-text index, has overwritten it when dqshell committed the change"
+_BY_VIRTUAL_TABLE = "a virtual table, such as a full-text index, has overwritten it"
 _BY_TOKEN = "it also counts the rows that dqshell writes for exactly_once"
 _COUNT_OF_BATCH = "after an earlier error, it may also count rows that were rolled back"
 _ROWID_OF_BATCH = "after an earlier foreign key error, it may return the id of a row that was rolled back"
@@ -55,7 +55,8 @@ _SQLITE_CONSTRAINT_FOREIGNKEY = 787
 _ADVICE = {
     LAST_INSERT_ROWID: "Look the row up with SELECT, and use its id. "
     "To avoid this, run the INSERT and the statements that need its id in one transaction.",
-    CHANGES: "To avoid this, run the change and the statement that counts its rows in one transaction.",
+    CHANGES: "Use the count that the change itself has returned. Or run a single change, and the statement that counts "
+    "its rows, in one transaction.",
     TOTAL_CHANGES: "Add up changes() after each write instead. To start again with all counters at 0, run .reconnect",
 }
 
