@@ -77,6 +77,6 @@ class Listener:
     def creates_at_risk(self, database: str, risk: str) -> None:
         """In place of `creates`, if a second database may crash a node. Raises Refused unless the user agrees."""
         raise Refused(
-            f"there is no database {database!r}, and creating it could crash the nodes",
-            advice=f"Check the name. To create the database all the same, pass create=True.\n{risk}.",
+            f"there is no database {database!r}, and creating it could crash the nodes (create=True allows that)",
+            advice=f"Check the name.\n{risk}.",
         )
