@@ -8,7 +8,7 @@ from tests.facts import Facts
 __all__ = ["chance", "table"]
 
 UPDATE = "-H", "--on-conflict", "update"
-NUMBERS = {"8": 8, "-3": -3, "2.50": 2.5, "1E-2": 0.01, ".5": 0.5, "9007199254740993": (1 << 53) + 1}
+NUMBERS = {"8": 8, "-3": -3, "2.50": 2.5, "1e3": 1000.0, "1E-2": 0.01, ".5": 0.5, "9007199254740993": (1 << 53) + 1}
 CODES = ["007", "+4930123", "12345678901234567890", "0.12345678901234567891"]
 
 each_format = pytest.mark.parametrize("format", ["csv", "tsv", "jsonl"])

@@ -34,7 +34,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
     "tools/kube/dbctl.py": "Use another backup. `microk8s dbctl backup` can",
     "tools/backups/companions.py": " into one directory with `cp -L`",
-    "tools/import_export/importing/reading.py": "Export the data again",
+    "tools/import_export/importing/separators.py": "Export the data again",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
     "commands/program/doctor.py": ("The library cannot be used", "Try sudo"),

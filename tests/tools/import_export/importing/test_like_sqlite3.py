@@ -100,7 +100,7 @@ def test_rows_that_are_left_out_are_counted_and_fail_the_command(shell: Shell, h
 def test_a_record_that_would_lose_something_is_left_out(shell: Shell, here: Path) -> None:
     (here / "lossy.csv").write_text('1,a\n2,b,extra\n3,"c"d\n4,e\n5,"open\n')
     shell.run("CREATE TABLE t (a, b);\n.import --csv lossy.csv t\n")
-    assert shell.errors == Facts("lossy.csv:2", "lossy.csv:3", "lossy.csv:5", "error", "3 rows")
+    assert shell.errors == Facts(*(f"{line}: INSERT failed" for line in (2, 3, 5)), "error", "3 rows")
     assert shell.run("SELECT * FROM t;\n") == "1|a\n4|e\n"
 
 
