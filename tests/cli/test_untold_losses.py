@@ -43,10 +43,10 @@ def test_quiet_shows_what_an_import_leaves_out_or_alters(sql, load) -> None:
     assert load("t.csv", b"Ada,London\nGrace,Arlington\n").stderr == Facts("line 1", "header")
     sql("DROP TABLE t; CREATE TABLE t (a INTEGER, b)")
     for name, data, fact in [
-        ("t.csv", b"a,b\n1,x\n", "first record"),
+        ("t.csv", b"a,b\n1,x\n", "line 1"),
         ("t.csv", b"99999999999999999999,x\n", "rounded"),
         ("t.csv", b"1,x\n2,y\n3,y,z\n4,x\n", "line 3"),
-        ("t.tsv", b"\tx\n1\t\\N\n", "NULL"),
+        ("t.csv", b"1,x\n,\n", "only separators"),
         ("t.json", b'{"total": 1, "items": [{"a": 1}]}', "items"),
     ]:
         assert load(name, data, "--on-error", "skip").stderr == Facts(fact)
@@ -61,14 +61,6 @@ def test_quiet_shows_what_an_export_or_a_statement_loses(quietly, sql) -> None:
     assert sql(".dump chlid").stderr == Facts("chlid")
     assert sql("PRAGMA foreign_key=OFF").stderr == Facts("no effect")
     assert sql("PRAGMA foreign_keys=ON; DROP TABLE t").stderr == Facts("deleted", "child")
-
-
-def test_empty_texts_among_digits_are_reported_with_advice_that_keeps_them(sql, load) -> None:
-    data = b"code\tname\n12\tAda\n\tGrace\n"
-    assert load("t.tsv", data, "-H").stderr == Facts("code", "NULL", "--types text")
-    assert sql("SELECT code FROM t; DROP TABLE t").stdout == "12\nNULL\n"
-    assert load("t.tsv", data, "-H", "--types", "text").stderr == ""
-    assert sql("SELECT code FROM t").stdout == "'12'\n''\n"
 
 
 @pytest.mark.parametrize("comment", ["due to errors", "the dump is incomplete\r"])

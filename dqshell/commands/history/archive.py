@@ -490,15 +490,15 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
         return None
     lacks = lacking_files(application, saved)
     address = saved.address if saved else ""
-    is_flawed = saved is not None and not saved.flaws().keys().isdisjoint(lacks)
-    verb = "has no usable copy of" if is_flawed else "lacks"
+    flawed, withheld = (saved.flaws(), saved.withheld) if saved else ({}, ())
+    verb = "lacks" if flawed.keys().isdisjoint(lacks) else "has no usable copy of"
     why = f"the archive {verb} {listed(lacks)}" if lacks else ""
     if not lacks and application is not PLAIN and address and problems.addresses and address not in problems.addresses:
         lacks = [f"the files of a present member, which {address} is not"]
         why = f"the saved certificates and settings belong to {address}, which is not a member of the cluster"
     problem = f"{application.title} cannot be brought back from {path} alone: {why}"
     advice = "Archive a current member, using --with-keys and naming the application with -C."
-    if set(lacks).difference([*saved.withheld, *saved.flaws()] if saved else ()):
+    if set(lacks).difference(withheld, flawed):
         problems.texts.append(f"{problem}. {advice}")
     elif lacks:  # they were left out on purpose, or `_verify_contents` has judged them
         call.console.reminder(problem, f"{advice} Or back up the member's certificates and settings separately.")

@@ -210,4 +210,9 @@ def _failure(cause: Error | Cancelled, loading: FileLoader, path: str, is_atomic
         error = error.amended(advice=encoding_advice(error))
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
         error = error.amended(context=f"\\copy has stopped at line {loading.bulk.stopped_at.line} of {path}")
-    return error.amended(detail="no row was copied") if is_atomic else loading.with_progress(error)
+    if is_atomic:
+        return error.amended(detail="no row was copied")
+    error = loading.with_progress(error)
+    return (
+        error.amended(advice=f"{error.advice} --skip counts the header, so leave out -H.") if loading.skipped else error
+    )

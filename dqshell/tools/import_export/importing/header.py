@@ -82,11 +82,17 @@ def count_above_table(sample: Sequence[Sampled], columns: Sequence[str], has_hea
     below = sample[filled[0] :]
     if columns_named(below[0].names, columns) or (has_header and _look_of(below) is _Look.NAMES):
         return filled[0]
-    if has_header and sample[first].fields[0].startswith("# ") and _look_of(below) is _Look.EITHER:
-        raise _not_the_header(sample[first], below[0], "because it looks like a comment")
-    if has_header and not _names_most(sample[first].fields, width):
-        raise _not_the_header(sample[first], below[0], f"because it does not have names for the file's {width} columns")
+    if has_header:
+        _check_header(sample[first], below, width)
     return first
+
+
+def _check_header(first: Sampled, below: Sequence[Sampled], width: int) -> None:
+    """Raise InterfaceError if the `first` record is no likelier to be the header than the first one `below` it."""
+    if first.fields[0].startswith("# ") and _look_of(below) is _Look.EITHER:
+        raise _not_the_header(first, below[0], "because it looks like a comment")
+    if not _names_most(first.fields, width):
+        raise _not_the_header(first, below[0], f"because it does not have names for the file's {width} columns")
 
 
 def _not_the_header(first: Sampled, later: Sampled, reason: str) -> InterfaceError:
