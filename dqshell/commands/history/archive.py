@@ -475,15 +475,7 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
     the cluster's members (`problems.addresses`). Returns the facts for the result. Returns None if the archive has no
     such files, and the application is none that dqshell knows (PLAIN).
     """
-    saved = None
-    try:
-        if saved := read_member(path):
-            _verify_contents(call.console, saved, problems)
-    except UnusableMember as error:
-        problems.texts.append(
-            f"{error}. That file holds the member's own files, such as certificates. To write it again, archive the "
-            "node once more"
-        )
+    saved = _read_and_verify(call.console, path, problems)
     saved_name = saved.application_name if saved else None
     application = by_name(saved_name) or by_name(call.application) or problems.application
     if saved is None and application is PLAIN:
@@ -505,6 +497,19 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
     elif not problems.texts:
         _tell_member_is_saved(call, path, application, address)
     return {"name": application.name or None, "member": address or None, "lacks": lacks}
+
+
+def _read_and_verify(console: Console, path: str, problems: ArchiveProblems) -> SavedMember | None:
+    saved = None
+    try:
+        if saved := read_member(path):
+            _verify_contents(console, saved, problems)
+    except UnusableMember as error:
+        problems.texts.append(
+            f"{error}. That file holds the member's own files, such as certificates. To write it again, archive the "
+            "node once more"
+        )
+    return saved
 
 
 def _verify_contents(console: Console, saved: SavedMember, problems: ArchiveProblems) -> None:
