@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import textwrap
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
@@ -126,6 +127,21 @@ def test_a_table_that_another_client_has_dropped_can_be_created_again(cluster, d
                 first.execute("INSERT INTO t VALUES (1.5)")
             second.execute("DROP TABLE t")
             first.execute("SELECT * FROM sqlite_master").fetchall()
+
+
+@pytest.mark.parametrize("autocommit", [False, True])
+@pytest.mark.parametrize("change", ["ALTER TABLE t DROP COLUMN day", "DROP TABLE t; CREATE TABLE t (n, day REAL)"])
+def test_a_connection_goes_on_after_another_client_has_removed_a_date_column(cluster, database, change, autocommit):
+    connect = partial(driver.connect, cluster.addresses, database, create=True)
+    with closing(connect(autocommit=autocommit)) as first, closing(connect()) as second:
+        first.executescript("CREATE TABLE t (n, day DATE); INSERT INTO t VALUES (1, NULL)")
+        first.commit()
+        second.executescript(change)
+        second.commit()
+        time.sleep(1.1)  # the schema is checked once a second
+        first.execute("INSERT INTO t (n) VALUES (1.5)")
+        first.rollback()
+        assert first.execute(f"INSERT INTO t ({'day' if 'REAL' in change else 'n'}) VALUES (1.5)").rowcount == 1
 
 
 def test_the_examples_in_docstrings_and_sentences_run(cluster, database, tmp_path, monkeypatch):

@@ -304,10 +304,10 @@ class DeclaredTypes:
             self._check_if_due(connection, statement.sql[:_MAX_SEARCHED_CHARACTERS], is_risky=statement.returning)
         if statement.returning:
             self._rewrite_returning(connection, statement)
-        if self._whole is not None and not self._whole.guarded:
-            return
-        if not self.unguarded:
+        if not self.unguarded and (self._whole is None or self._whole.guarded):
             self._guard(connection, statement, is_open)
+        if self._triggers is not None:
+            self._triggers.drop_outdated(connection, is_open, self._reply_timeout())
 
     def _table_of(self, statement: Statement) -> str:
         """The folded name of the table that a write changes.
@@ -485,7 +485,7 @@ class DeclaredTypes:
         connection.recursive_views = typed.recursive_views
         self._defined.clear()
         if self._triggers is not None:
-            self._triggers.distrust()
+            self._triggers.compare_with(typed, partial(self._ask, connection))
         return typed
 
     def _schema_for_write(self, connection: Connection, table: str) -> TypedColumns:

@@ -24,11 +24,14 @@ from ...sqltext.statement import ROLLBACK, Statement
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, QUEUES_LATER_WRITES, identify
-from .typed_columns import GuardedTable, TypedColumns
+from .typed_columns import Ask, GuardedTable, TypedColumns
 
 _log = logging.getLogger(__name__)
 
 _MAX_TABLES_WITH_TRIGGERS = 32  # if more tables have triggers, `_thin_out` drops them all
+# If another client has dropped a table, DROP TRIGGER finds our triggers on it only in a reloaded schema.
+_RELOAD = "PRAGMA writable_schema=RESET"
+_TABLES = "SELECT name FROM main.sqlite_master WHERE type = 'table'"
 # Takes the write lock, and leaves nothing behind. Our DROP TRIGGER IF EXISTS takes no lock if there is no trigger.
 _TAKE_LOCK = f"CREATE TEMP VIEW {OUR_NAME_PREFIX}lock AS SELECT 1;DROP VIEW temp.{OUR_NAME_PREFIX}lock"
 
@@ -43,6 +46,8 @@ class ValueTriggers:
         self._has_temporary = has_temporary  # whether the connection has a schema for temporary objects
         # Tables are known by their folded names.
         self._ever_guarded: set[str] = set()  # tables that may have triggers: a rollback brings dropped ones back
+        self._outdated: set[str] = set()  # those that are no longer guarded, so that their triggers would fail writes
+        self._dropped: set[str] = set()  # outdated ones whose triggers were dropped in the open transaction
         self._checked: dict[str, GuardedTable] = {}  # tables that certainly have triggers, with the checked columns
         self._in_transaction: set[str] = set()  # tables that got their triggers in the open transaction
         self._to_renew: set[str] = set()  # tables that got their triggers in an earlier transaction
@@ -52,22 +57,39 @@ class ValueTriggers:
         """Any table may have changed, so create its triggers anew before the next write to it."""
         self._checked.clear()
 
+    def compare_with(self, typed: TypedColumns, ask: Ask) -> None:
+        """Take note of the schema, which was just read. The triggers of a missing table cannot be dropped."""
+        self.distrust()
+        self._outdated = self._ever_guarded - typed.guarded.keys()
+        if self._outdated:
+            self._outdated &= {fold(str(name)) for (name,) in ask(_TABLES)}
+
+    def drop_outdated(self, connection: Connection, is_open: bool, reply_timeout: Patience) -> None:
+        if not is_open:
+            self._dropped.clear()
+        if tables := self._outdated - self._dropped:
+            _drop(connection, tables, is_open, reply_timeout, [_RELOAD])
+            self._dropped |= tables
+            if not is_open:
+                self._ever_guarded -= tables
+                self._outdated.clear()
+
     def rolled_back(self) -> None:
         """Triggers created in the transaction may be gone."""
         for table in self._in_transaction:
             self._checked.pop(table, None)
         self._to_renew |= self._in_transaction
         self._in_transaction.clear()
+        self._dropped.clear()
 
     def before_transaction(self, connection: Connection, typed: TypedColumns, reply_timeout: Patience) -> None:
         """Create the triggers that earlier transactions needed, so that a rollback cannot take them away."""
         self.rolled_back()
         self._to_renew &= typed.guarded.keys()
-        if not self._to_renew:
-            return
         try:
-            tables = [typed.guarded[table] for table in self._to_renew]
-            self._create(connection, tables, is_open=False, reply_timeout=reply_timeout)
+            self.drop_outdated(connection, is_open=False, reply_timeout=reply_timeout)
+            if tables := [typed.guarded[table] for table in self._to_renew]:
+                self._create(connection, tables, is_open=False, reply_timeout=reply_timeout)
         except Busy:
             # On newer servers, creating triggers needs the write lock. A transaction that will only read must not wait
             # for that lock. If the transaction does write, `before_write` creates the triggers.
@@ -147,12 +169,12 @@ class ValueTriggers:
     def _statements(self, tables: Sequence[GuardedTable]) -> Iterator[str]:
         for table in tables:
             if table.folded_name in self._made_again:
-                # If another client has dropped the table, DROP TRIGGER finds its triggers only in a reloaded schema.
                 self._made_again.remove(table.folded_name)
-                yield "PRAGMA writable_schema=RESET"
+                yield _RELOAD
             if table.folded_name in self._ever_guarded:
                 yield from _drop_statements(table.folded_name)
             self._ever_guarded.add(table.folded_name)
+            self._outdated.discard(table.folded_name)
             yield from _create_statements(table)
 
 
@@ -172,10 +194,12 @@ def _trigger_name(event: str, table: str) -> str:
     return quoted(f"{OUR_NAME_PREFIX}{event}_{table}")
 
 
-def _drop(connection: Connection, tables: Collection[str], is_open: bool, reply_timeout: Patience) -> None:
+def _drop(
+    connection: Connection, tables: Collection[str], is_open: bool, reply_timeout: Patience, first: Sequence[str] = ()
+) -> None:
     if tables:
         drops = [sql for table in tables for sql in _drop_statements(table)]
-        _run_together(connection, drops, is_open, reply_timeout)
+        _run_together(connection, [*first, *drops], is_open, reply_timeout)
 
 
 def _run_together(connection: Connection, statements: Iterable[str], is_open: bool, reply_timeout: Patience) -> None:
