@@ -177,6 +177,7 @@ def test_no_row_gets_the_rows_of_another_that_has_had_its_id(live, schema, chang
         (users(), f"UPDATE users SET name = upper(name); {NEW_CARDS}", "users"),
         (users(), f"UPDATE users SET role = 'admin'; DELETE FROM cards; {NEW_CARDS}", "users"),
         (users(), "UPDATE users SET role = 'admin'; DELETE FROM cards", "cards"),
+        (users(unique="", holders=""), f"UPDATE users SET role = 'admin'; {NEW_CARDS}", "users"),
         (users(unique=""), f"UPDATE users SET name = 'x' WHERE id < 3; DELETE FROM cards; {NEW_CARDS}", "users"),
         (users("INTEGER PRIMARY KEY AUTOINCREMENT", holders=""), f"UPDATE users SET name = id; {NEW_CARDS}", "users"),
         (users(), f"{EVE.format(3)} DELETE FROM cards WHERE holder = 'Eve'", "users"),

@@ -7,6 +7,7 @@ An UPDATE of Ann's row looks much the same. So a changed row still counts as the
 
     its key is no number, or has AUTOINCREMENT       SQLite does not give such a key out again
     it has kept a UNIQUE value, such as its name     that identifies it as well as the id does
+    it has kept a text that no other row has         such as an address, in a column whose texts all differ
     one of the rows that refer to it is unchanged    that row would have gone with it
     a row with a greater id is the same              SQLite gives only the greatest ids out again
 
@@ -16,10 +17,10 @@ referred to it were replaced with others.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from math import inf
 
-from ....sqltext.quoting import fold
+from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import Query, SchemaReader
 from .differences import Differences
 from .references import FoldedReference
@@ -45,6 +46,9 @@ def reused_ids(
             continue
         children = differences.compare_by_id(key.child, key.columns[0])
         changed -= children.kept
+        for column in _distinct_columns(saved, live, key.parent):
+            if changed:
+                changed -= differences.compare_by_id(key.parent, id, [column]).kept
         same = (parents.saved & parents.live) - changed
         greatest_same = max(same, default=-inf)
         doubtful = {one for one in changed if one > greatest_same}
@@ -67,6 +71,16 @@ def _reusable_id(saved: Query, live: Query, key: FoldedReference) -> str:
         if len(table.primary_key) != 1 or not ids or key.parent_columns not in ((), ids):
             return ""
     return ids[0]
+
+
+def _distinct_columns(saved: Query, live: Query, table: str) -> Iterator[str]:
+    """The columns in which each of the file's rows has a text of its own. Two rows would prove too little."""
+    present = {fold(column.name) for column in SchemaReader(live).columns(table)}
+    for column in SchemaReader(saved).columns(table):
+        name = quoted(column.name)
+        texts = f"count(DISTINCT CASE typeof({name}) WHEN 'text' THEN {name} END)"
+        if fold(column.name) in present and saved(f"SELECT {texts} = max(count(*), 3) FROM {quoted(table)}", [])[0][0]:
+            yield column.name
 
 
 def _unique_keys(saved: Query, live: Query, table: str, id: str) -> list[list[str]]:
