@@ -206,6 +206,15 @@ def test_5_a_title_and_blank_columns_are_left_out(table, chance, title):
         assert (t.load(data, "-H"), list(t.columns)) == (rows, NAMES)
 
 
+def test_5_a_short_header_is_no_title(table):
+    t = table()
+    assert (t.load("name,age\nAnn,n/a,\nBob,4,\n", "-H"), list(t.columns)) == (
+        [["Ann", "n/a"], ["Bob", "4"]],
+        ["name", "age"],
+    )
+    assert table().refusal('"age","score"\n"Ann",NA,NA\n"Bob",4,1\n"Cy",5,2\n', "-H")
+
+
 def test_5_a_title_that_may_be_the_header_is_refused(table):
     for title, rows in ("Report\n", [["Anna", "Bern"], ["Bob", "Rome"]]), ("Report,draft\n\n", [["a", 1], ["b", 2]]):
         text, t = title + as_csv([["name", "note"], *rows]), table()

@@ -155,6 +155,15 @@ def test_11_other_types_and_a_column_that_has_the_text_take_it(table):
     assert table("(a UUID, b JSON, c DATE, d INT)", rows).load(as_csv(rows)) == rows * 2
 
 
+def test_8_a_point_before_three_digits_is_not_guessed_at(table):
+    assert table("(id INT, v REAL)").refusal('1,1.125\n2,2.375\n3,"1,5"\n')
+    text, t = "name;n\na;1.234\nb;12.500\nc;999\n", table()
+    assert t.load(text, "-H", *t.refusal(text, "-H")[1]) == [["a", 1234], ["b", 12500], ["c", 999]]
+    t = table("(name TEXT, n INTEGER)")
+    assert (t.run(text, "-H").code, t) == (1, [])
+    assert t.load(text, "-H", "--types", "n=decimal-comma") == [["a", 1234], ["b", 12500], ["c", 999]]
+
+
 @pytest.mark.parametrize(("field", "value"), [("n/a", "n/a"), ("1.234,50", 1234.5), ("1,234.50", 1234.5)])
 def test_11_the_option_in_the_hint_lets_the_record_in(table, field, value):
     """Of a pipe for an existing table, only the beginning decides the notation."""

@@ -21,6 +21,7 @@ from ....shell_command import shell_command
 from ....sqltext.quoting import fold
 from ....system.interrupts import raise_if_interrupted
 from ....wording import listed
+from ..lossy_values import named_columns
 from .numbers import COMMA, PLAIN, POINT, ColumnNumbers
 from .plan import DETECTED, ImportPlan
 from .records import Records, fields_in_bulk
@@ -71,6 +72,8 @@ def choose_types(
         choose = choice.new_column if place in detected else choice.numeric_column
         choose(columns[place], numbers)
     choice.conclude(console)
+    if commas := [columns[place].name for place in undecided if columns[place].style is COMMA]:
+        console.notice(f"the numbers in the {named_columns(commas)} are read with a decimal comma")
 
 
 def _obey(column: TargetColumn, wanted: str, is_new: bool, is_export: bool) -> None:
@@ -132,7 +135,7 @@ class _Choice:
         self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
 
     def new_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
-        styles = numbers.styles(self._beside_decimal_commas)
+        styles = numbers.styles(self._beside_decimal_commas, self._plan.form.delimiter == ";")
         reading = numbers.reading(styles[0] if styles else POINT)
         column.kind = "TEXT"
         if not numbers.has_numbers:
@@ -153,7 +156,7 @@ class _Choice:
 
     def numeric_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         """Choose only the style. A column without a type may mix styles, because it also takes texts."""
-        styles = numbers.styles(self._beside_decimal_commas)
+        styles = numbers.styles(self._beside_decimal_commas, self._plan.form.delimiter == ";")
         if len(styles) == 1:
             column.style = styles[0]
         elif styles or not column.holds_numbers:

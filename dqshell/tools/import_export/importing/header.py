@@ -52,6 +52,11 @@ class Sampled(NamedTuple):
         count = max((place for place, field in enumerate(self.fields, 1) if field), default=1)
         return self.fields[:count]
 
+    @property
+    def widths(self) -> range:
+        """The numbers of columns that it can fill."""
+        return range(len(self.names), len(self.fields) + 1)
+
 
 class _Look(Enum):
     NAMES = auto()
@@ -62,14 +67,15 @@ class _Look(Enum):
 def count_above_table(sample: Sequence[Sampled], columns: Sequence[str], has_header: bool) -> int:
     """How many of the first records are comments or a title. `columns` are those of the table, if it exists.
 
-    A comment begins with #, and has not the width of the table. A title, or a comment of that width, is skipped only
-    above a record that is certainly the header. Raises InterfaceError if a header is needed, and is not certain.
+    A comment begins with #, and has not the width of the table. A title fills at most half of the columns. A title, or
+    a comment of that width, is skipped only above a record that is certainly the header. Raises InterfaceError if a
+    header is needed, and is not certain.
     """
     comments = len(list(takewhile(lambda record: record.fields[0].startswith("#"), sample)))
     if comments == len(sample):
         return 0
     width = _usual_width(sample[comments:])
-    first = max((place for place in range(1, comments + 1) if len(sample[place - 1].fields) != width), default=0)
+    first = max((place for place in range(1, comments + 1) if width not in sample[place - 1].widths), default=0)
     filled = [place for place in range(comments, len(sample)) if _names_most(sample[place].fields, width)]
     if not filled or (filled[0] == first and columns_named(sample[first].names, columns)):
         return first
@@ -80,7 +86,8 @@ def count_above_table(sample: Sequence[Sampled], columns: Sequence[str], has_hea
             return first
         raise _not_the_header(sample[first], sample[filled[1]], "because a blank line and other names follow it")
     below = sample[filled[0] :]
-    if columns_named(below[0].names, columns) or (has_header and _look_of(below) is _Look.NAMES):
+    is_title = all(2 * sum(map(bool, above.fields)) <= max(width, 2) for above in sample[comments : filled[0]])
+    if columns_named(below[0].names, columns) or (has_header and is_title and _look_of(below) is _Look.NAMES):
         return filled[0]
     if has_header:
         _check_header(sample[first], below, width)
@@ -108,7 +115,8 @@ def _last_line(record: Sampled) -> int:
 
 
 def _usual_width(records: Sequence[Sampled]) -> int:
-    widths = [len(record.fields) for record in records]
+    filled = max(len(record.names) for record in records)  # a separator may end each line
+    widths = [min(len(record.fields), filled) for record in records]
     shape = Widths(widths)
     return shape.width if shape.is_table else Counter(widths[1:] or widths).most_common(1)[0][0]
 

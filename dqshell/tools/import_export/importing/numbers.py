@@ -144,13 +144,21 @@ class ColumnNumbers:
     def has_decimal_commas(self) -> bool:
         return bool(self.with_comma and self.readings[POINT].misfit and not self.readings[COMMA].misfit)
 
-    def styles(self, beside_decimal_commas: bool) -> list[Style]:
+    def styles(self, beside_decimal_commas: bool, has_semicolons: bool) -> list[Style]:
         """The styles in which all its numbers can be read. Two are ambiguous, and none means that it mixes them.
 
-        Without any comma, a point begins a fraction, unless another column of the file has decimal commas.
+        Without any comma, a point begins a fraction, unless another column of the file has decimal commas. A file that
+        `has_semicolons` between its fields is likely to have them, so there 1.234 beside 999 is ambiguous. In any other
+        file, 1.234 beside 1,5 is.
         """
-        if not (self.with_comma or (beside_decimal_commas and (self.with_point or self.readings[POINT].misfit))):
+        point = self.readings[POINT]
+        is_doubtful = beside_decimal_commas or (
+            has_semicolons and point.has_integers and not self.readings[COMMA].misfit
+        )
+        if not (self.with_comma or (is_doubtful and self.with_point) or (beside_decimal_commas and point.misfit)):
             return [PLAIN]
+        if point.misfit and point.has_fractions and not has_semicolons:
+            return []
         return [style for style, reading in self.readings.items() if not reading.misfit]
 
     def reading(self, style: Style) -> _Reading:

@@ -34,7 +34,7 @@ from ..formula_marks import unmarked
 from .form import FileForm
 from .json_records import ObjectConverter
 from .lookalikes import Lookalikes
-from .numbers import COMMA, fits_64_bits, is_integer
+from .numbers import COMMA, PLAIN, fits_64_bits, is_integer
 from .records import Record, Records
 from .table import TargetColumn
 
@@ -175,7 +175,7 @@ class RowMaker:
         for place, column in self._numbers.items():
             fields = texts[place :: self.width]
             if not _are_integers(fields, column):
-                numbers = None if column.style is COMMA else _reals_of(fields)
+                numbers = None if column.style is COMMA or _doubts_points(column) else _reals_of(fields)
                 if numbers is None:
                     return None
                 reals[place] = numbers
@@ -247,6 +247,11 @@ def _number(value: Value, column: TargetColumn) -> Value:
     if plain is None:
         return _no_number(text, column)
     if not is_integer(plain):
+        if "." in text and _doubts_points(column) and COMMA.plain(text):
+            raise DataError(
+                f"the point of {text} in the integer column {column.name!r} may begin a fraction or separate thousands "
+                "(give --types decimal-point or decimal-comma)"
+            )
         return float(plain)
     if len(plain) > _SAFE_DIGITS:
         is_exact = fits_64_bits(plain) and (not is_for_floats(column.kind) or float(plain) == int(plain))
@@ -255,6 +260,11 @@ def _number(value: Value, column: TargetColumn) -> Value:
                 f"{reprlib.repr(value)} would be rounded in the column {column.name!r} (a TEXT column keeps all digits)"
             )
     return plain if isinstance(value, str) else value
+
+
+def _doubts_points(column: TargetColumn) -> bool:
+    """Whether 1.234 may mean 1234 in this column."""
+    return "INT" in column.kind and column.style is PLAIN and not column.takes_texts
 
 
 def _no_number(text: str, column: TargetColumn) -> Value:

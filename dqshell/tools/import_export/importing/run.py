@@ -246,11 +246,12 @@ class Import:
 
 def _way_for(error: NoNumber, how: str) -> str:
     """Name the options with which such a text goes into a column for numbers."""
-    kind, purpose = "text", "To store such texts as they are"
-    if error.column.style is PLAIN and (COMMA.plain(error.text) or POINT.plain(error.text)):
-        kind, purpose = "decimal-comma" if COMMA.plain(error.text) else "decimal-point", "To read it as a number"
-    way = f"{purpose}, {how} `{shell_command('--types', f'{error.column.name}={kind}')}`."
-    return f"{way} If the text stands for NULL, give it to --null." if kind == "text" else way
+    styles = {"decimal-comma": COMMA, "decimal-point": POINT} if error.column.style is PLAIN else {}
+    kinds = [kind for kind, style in styles.items() if style.plain(error.text)]
+    options = " or ".join(f"`{shell_command('--types', f'{error.column.name}={kind}')}`" for kind in kinds or ["text"])
+    if kinds:
+        return f"To read it as a number, {how} {options}."
+    return f"To store such texts as they are, {how} {options}. If the text stands for NULL, give it to --null."
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:

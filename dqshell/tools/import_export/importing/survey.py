@@ -117,6 +117,7 @@ class Survey:
         separators = find_separators(text.head, form, self._width, self._console)
         signs = Signs(text, separators.column)
         reader = choose_reader(text, form, separators, signs)
+        form.delimiter = separators.column
         form.is_like_list = separators.column == "|"
         form.has_gaps = form.format == "tsv" or _quotes_needlessly(text.head, separators.column)
         whole_sample = self._sample(reader, text.head)
