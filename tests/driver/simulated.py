@@ -10,6 +10,7 @@ import errno
 import re
 import sqlite3
 import struct
+from collections import defaultdict
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
@@ -411,4 +412,5 @@ def sim(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SimulatedCl
         # The watcher looks at real intervals, so it would act by chance. The fixture `threads` has one that does not.
         monkeypatch.setattr("dqshell.driver.sessions.background._watcher.add", lambda *_, **__: None)
         monkeypatch.setattr("dqshell.driver.routing.lost_locks._of_this_process", {})
+        monkeypatch.setattr("dqshell.driver.routing.cluster_cache._unwritten", defaultdict(list))
         yield cluster

@@ -29,7 +29,6 @@ def test_vacuum(one_node):
     desk = one_node
     desk.prepare('dqshell shop "CREATE TABLE old (a); DROP TABLE old"')
     desk.check("vacuum", "dqshell shop VACUUM", most_words=60)
-    desk.prepare("dqshell shop VACUUM 2>&1 | tail -n 1 | sh -e")
     desk.check("size-after-vacuum", "dqshell size")
 
 
