@@ -159,9 +159,15 @@ def test_8_a_point_before_three_digits_is_not_guessed_at(table):
     assert table("(id INT, v REAL)").refusal('1,1.125\n2,2.375\n3,"1,5"\n')
     text, t = "name;n\na;1.234\nb;12.500\nc;999\n", table()
     assert t.load(text, "-H", *t.refusal(text, "-H")[1]) == [["a", 1234], ["b", 12500], ["c", 999]]
-    t = table("(name TEXT, n INTEGER)")
+    assert table("(name TEXT, n REAL)").refusal(text, "-H")
+    t, text = table("(name TEXT, n INTEGER)"), text.replace(";", ",")
     assert (t.run(text, "-H").code, t) == (1, [])
     assert t.load(text, "-H", "--types", "n=decimal-comma") == [["a", 1234], ["b", 12500], ["c", 999]]
+
+
+def test_8_another_value_may_show_the_notation(table):
+    assert table().load("v;w\n1.125;0.5\n3;12.75\n", "-H") == [[1.125, 0.5], [3, 12.75]]
+    assert table("(id INT, p REAL)").load('1,"1.234,50"\n2,"2,50"\n3,1.200\n') == [[1, 1234.5], [2, 2.5], [3, 1200.0]]
 
 
 @pytest.mark.parametrize(("field", "value"), [("n/a", "n/a"), ("1.234,50", 1234.5), ("1,234.50", 1234.5)])

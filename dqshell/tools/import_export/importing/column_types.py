@@ -63,11 +63,8 @@ def choose_types(
         }
     # An empty text is a missing number, unless the file has another way to write that.
     has_gaps = plan.form.has_gaps and plan.null is None and not (has_nulls or plan.form.is_export)
-    beside_commas = any(
-        numbers.has_decimal_commas and not (place in detected and numbers.is_text)
-        for place, numbers in undecided.items()
-    )
-    choice = _Choice(plan, beside_commas, has_gaps)
+    numeric = [numbers for place, numbers in undecided.items() if not (place in detected and numbers.is_text)]
+    choice = _Choice(plan, numeric, has_gaps)
     for place, numbers in undecided.items():
         choose = choice.new_column if place in detected else choice.numeric_column
         choose(columns[place], numbers)
@@ -126,16 +123,18 @@ def _look_at_values(
 class _Choice:
     """Decides one column after another, and collects what is to be said, so that one message covers all of them."""
 
-    def __init__(self, plan: ImportPlan, beside_decimal_commas: bool, has_gaps: bool) -> None:
+    def __init__(self, plan: ImportPlan, numeric: Sequence[ColumnNumbers], has_gaps: bool) -> None:
         self._plan = plan
-        self._beside_decimal_commas = beside_decimal_commas
+        self._beside_decimal_commas = any(numbers.has_decimal_commas for numbers in numeric)
+        # Semicolons hint at decimal commas, unless some column shows that the file has decimal points.
+        self._has_semicolons = plan.form.delimiter == ";" and not any(one.has_decimal_points for one in numeric)
         self._has_gaps = has_gaps
         self._obstacles: list[str] = []  # why columns with numbers are TEXT
         self._doubts: list[str] = []
         self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
 
     def new_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
-        styles = numbers.styles(self._beside_decimal_commas, self._plan.form.delimiter == ";")
+        styles = numbers.styles(self._beside_decimal_commas, self._has_semicolons)
         reading = numbers.reading(styles[0] if styles else POINT)
         column.kind = "TEXT"
         if not numbers.has_numbers:
@@ -156,7 +155,7 @@ class _Choice:
 
     def numeric_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         """Choose only the style. A column without a type may mix styles, because it also takes texts."""
-        styles = numbers.styles(self._beside_decimal_commas, self._plan.form.delimiter == ";")
+        styles = numbers.styles(self._beside_decimal_commas, self._has_semicolons)
         if len(styles) == 1:
             column.style = styles[0]
         elif styles or not column.holds_numbers:

@@ -109,7 +109,7 @@ class ColumnNumbers:
     def __init__(self) -> None:
         self.readings = {style: _Reading(style) for style in (POINT, COMMA)}
         self.with_comma = self.with_point = ""
-        self.has_numbers = self.has_empty_text = self.begins_with_number = False
+        self.has_numbers = self.has_empty_text = self.begins_with_number = self.has_both_marks = False
 
     def see(self, texts: Sequence[str]) -> None:
         """Take in more values. Only one of each shape is examined: 12.5 stands for 47.1, but not for 07.1 or 47.0."""
@@ -129,6 +129,7 @@ class ColumnNumbers:
             return
         if _is_number(text):
             self.begins_with_number |= not self.is_text
+            self.has_both_marks |= "," in text and "." in text
             self.has_numbers = True
             self.with_comma = self.with_comma or (text if "," in text else "")
             self.with_point = self.with_point or (text if "." in text else "")
@@ -144,6 +145,10 @@ class ColumnNumbers:
     def has_decimal_commas(self) -> bool:
         return bool(self.with_comma and self.readings[POINT].misfit and not self.readings[COMMA].misfit)
 
+    @property
+    def has_decimal_points(self) -> bool:
+        return bool(self.readings[COMMA].misfit and not self.readings[POINT].misfit)
+
     def styles(self, beside_decimal_commas: bool, has_semicolons: bool) -> list[Style]:
         """The styles in which all its numbers can be read. Two are ambiguous, and none means that it mixes them.
 
@@ -157,7 +162,7 @@ class ColumnNumbers:
         )
         if not (self.with_comma or (is_doubtful and self.with_point) or (beside_decimal_commas and point.misfit)):
             return [PLAIN]
-        if point.misfit and point.has_fractions and not has_semicolons:
+        if point.misfit and point.has_fractions and not (has_semicolons or self.has_both_marks):
             return []
         return [style for style, reading in self.readings.items() if not reading.misfit]
 

@@ -128,11 +128,8 @@ class Survey:
             form.skip_lines = sample[0].line - 1
         columns = self._columns(names) if sample or not self._needs_header else []
 
-        # In an export, in a pipe from a program, and with --null, such a line is a row without values.
-        skips = ONLY_SEPARATORS in signs and self._source.has_marks and form.has_nulls and not form.is_export
+        skips = bool(sample) and self._skips_separators(signs)
         doubts = separators.column == "\t" and form.quote is None and not signs.has_backslash  # in the rest of a pipe
-        if skips and sample:
-            self._console.caveat("lines that have only separators are left out, like blank lines")
 
         def open_records(file: Readable) -> Records:
             records = reader(file)
@@ -148,10 +145,19 @@ class Survey:
             with text.surveyed("numbers") as file:
                 yield open_records(file)
 
-        looks_ahead = self._known is None or (signs.has_comma_number and not form.is_export)
+        may_have_commas = signs.has_comma_number or separators.column == ";"
+        looks_ahead = self._known is None or (may_have_commas and not form.is_export)
         choose_types(columns, plan, self._existing, surveyed if looks_ahead else None, self._console)
         found_header = has_header and not plan.header
         return Layout(open_records(text.whole()), columns, self._known is None, found_header=found_header)
+
+    def _skips_separators(self, signs: Signs) -> bool:
+        """Whether a line such as `,,` is blank. In an export, in a pipe, and with --null, it is a row of NULLs."""
+        form = self._form
+        skips = ONLY_SEPARATORS in signs and self._source.has_marks and form.has_nulls and not form.is_export
+        if skips:
+            self._console.caveat("lines that have only separators are left out, like blank lines")
+        return skips
 
     def _of_json(self, text: Text) -> Layout:
         def open_records(file: Readable, listener: Listener) -> Records:
