@@ -61,16 +61,12 @@ def choose_types(
         undecided = {
             place: found for place, found in undecided.items() if not _has_commas(table, columns[place], found)
         }
-    # An empty text is a missing number, unless the file has another way to write that.
-    has_gaps = plan.form.has_gaps and plan.null is None and not (has_nulls or plan.form.is_export)
     numeric = [numbers for place, numbers in undecided.items() if not (place in detected and numbers.is_text)]
-    choice = _Choice(plan, numeric, has_gaps)
+    choice = _Choice(plan, numeric, has_nulls)
     for place, numbers in undecided.items():
         choose = choice.new_column if place in detected else choice.numeric_column
         choose(columns[place], numbers)
-    choice.conclude(console)
-    if commas := [columns[place].name for place in undecided if columns[place].style is COMMA]:
-        console.notice(f"the numbers in the {named_columns(commas)} are read with a decimal comma")
+    choice.conclude([columns[place] for place in undecided], console)
 
 
 def _obey(column: TargetColumn, wanted: str, is_new: bool, is_export: bool) -> None:
@@ -123,12 +119,13 @@ def _look_at_values(
 class _Choice:
     """Decides one column after another, and collects what is to be said, so that one message covers all of them."""
 
-    def __init__(self, plan: ImportPlan, numeric: Sequence[ColumnNumbers], has_gaps: bool) -> None:
+    def __init__(self, plan: ImportPlan, numeric: Sequence[ColumnNumbers], has_nulls: bool) -> None:
         self._plan = plan
         self._beside_decimal_commas = any(numbers.has_decimal_commas for numbers in numeric)
         # Semicolons hint at decimal commas, unless some column shows that the file has decimal points.
         self._has_semicolons = plan.form.delimiter == ";" and not any(one.has_decimal_points for one in numeric)
-        self._has_gaps = has_gaps
+        # An empty text is a missing number, unless the file has another way to write that.
+        self._has_gaps = plan.form.has_gaps and plan.null is None and not (has_nulls or plan.form.is_export)
         self._obstacles: list[str] = []  # why columns with numbers are TEXT
         self._doubts: list[str] = []
         self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
@@ -170,8 +167,8 @@ class _Choice:
         for way, kind in zip(self._ways, kinds, strict=True):
             way[column.name] = kind
 
-    def conclude(self, console: Console) -> None:
-        """Raise InterfaceError if a column is in doubt. Otherwise, say why columns with numbers are TEXT."""
+    def conclude(self, columns: Sequence[TargetColumn], console: Console) -> None:
+        """Raise InterfaceError if a column is in doubt. Otherwise, say what was decided that may surprise."""
         if self._doubts:
             ways = [",".join(map("=".join, (self._plan.named_types | way).items())) for way in self._ways]
             options = "".join(f"\n  {shell_command('--types', way)}" for way in ways)
@@ -180,6 +177,8 @@ class _Choice:
                 f"dqshell cannot tell whether {self._doubts[0]}, so nothing was imported",
                 advice=f"Give `import` one of these options{others}:{options}",
             )
+        if commas := [column.name for column in columns if column.style is COMMA]:
+            console.notice(f"the numbers in the {named_columns(commas)} are read with a decimal comma")
         if self._obstacles:
             console.notice(
                 "a column is TEXT unless all its values are numbers, and "
