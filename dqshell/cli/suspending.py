@@ -22,11 +22,15 @@ import os
 import signal
 from collections.abc import Callable
 from contextlib import ExitStack
+from typing import TYPE_CHECKING
 
 from ..driver.node.cut_results import is_discarding
 from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors.classes import Cancelled, reason_of
 from ..system import clock, interrupts
+
+if TYPE_CHECKING:
+    from subprocess import Popen
 
 _NOTICE_AFTER_SECONDS = 0.5
 _HARM = "a query that stays open can crash the node"
@@ -39,6 +43,7 @@ class SuspendHandler:
         self._notice = notice
         self._asked = 0.0  # the time of the Ctrl-Z that is still to be obeyed; 0.0 for none
         self._is_explained = False  # whether the user was told why this Ctrl-Z is delayed
+        self._pager: Popen[bytes] | None = None  # Ctrl-Z has stopped it, so Ctrl-C is ours for now
 
     def install(self) -> None:
         if signal.getsignal(signal.SIGTSTP) == signal.SIG_DFL:  # a signal that is ignored stays ignored
@@ -48,6 +53,7 @@ class SuspendHandler:
     def _on_stop(self, *_: object) -> None:
         if not self._asked:
             self._asked, self._is_explained = clock.monotonic(), False
+            self._pager = interrupts.lend_terminal(None)
             self._suspend()
 
     def _on_continue(self, *_: object) -> None:
@@ -82,6 +88,7 @@ class SuspendHandler:
                 signal.raise_signal(signal.SIGTSTP)  # returns when we are resumed
                 signal.signal(signal.SIGTSTP, self._on_stop)
             self._asked = 0.0
+            interrupts.lend_terminal(self._pager)
 
     def _end_reads(self, keepers: list[Keeper]) -> str:
         """Store the open results, and end the transactions that only read. Returns why that failed, or ""."""

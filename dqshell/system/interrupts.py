@@ -98,12 +98,14 @@ def on_signal(_number: int = 0, _frame: FrameType | None = None) -> None:
         note()
 
 
-def lend_terminal(process: Popen[bytes] | None) -> None:
+def lend_terminal(process: Popen[bytes] | None) -> Popen[bytes] | None:
     """Leave Ctrl-C to a child process that may use the terminal, until it has ended. None takes Ctrl-C back earlier.
 
     The handler cannot ask whether the process still runs, because the same Ctrl-C may have ended it. So the waits do.
+    Returns the process that had it before.
     """
-    _signals.owner = process
+    previous, _signals.owner = _signals.owner, process
+    return previous
 
 
 def _take_terminal_back() -> None:
