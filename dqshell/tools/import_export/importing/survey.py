@@ -105,7 +105,7 @@ class Survey:
         sample = self._without_title([Sampled.of(*record) for record in records.first if record[1]])
         margin = 0 if records.is_ours else self._margin(sample)
         names, has_header = self._names_in([Sampled(line, fields[margin:]) for line, fields in sample])
-        if sample:
+        if sample and (has_header or not records.is_ours):  # our export may begin with rows of NULLs
             records.drop_above(sample[0].line + has_header)
         columns = self._columns(names) if sample or not self._needs_header else []
         choose_types(columns, self._plan, self._existing, None, self._console)
