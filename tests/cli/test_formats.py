@@ -117,7 +117,7 @@ def test_long_results_look_as_in_sqlite3_too(mode: str, servers: str, database: 
     setup = filled([*NUMBERS, "'plain'"], rows=60) + texts
     script = (
         f".mode {mode}\n.headers on\nSELECT * FROM t ORDER BY id;\nSELECT * FROM u;\n"
-        "SELECT u.*, t.* FROM u, t LIMIT 5000;\n"
+        "SELECT u.*, t.id AS a, t.v AS b, t.note AS c FROM u, t LIMIT 5000;\n"
     )
     sqlite3(tmp_path / "t.db", setup)
     assert within("-s", servers, database, stdin=setup).code == 0

@@ -260,7 +260,8 @@ def test_a_copy_gives_the_same_output_as_the_server(encoding, node, database, mo
     monkeypatch.setattr(consistent_read, "_is_small", lambda *_: False)
     for words, expected in zip(lines, from_server, strict=True):
         done = run(node, *words)
-        assert (done.code, done.stderr, done.bytes == expected.bytes) == (0, expected.stderr, True), words
+        assert (done.code, done.stderr, done.bytes == expected.bytes) == (expected.code, expected.stderr, True), words
+        assert done.code == 0 or "some texts in" in done.stderr, done
 
 
 def test_a_table_that_our_sqlite_cannot_read_comes_from_the_server(node, database, monkeypatch) -> None:

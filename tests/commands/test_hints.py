@@ -22,6 +22,7 @@ OPTIONS = {
 NOT_OPTIONS_OF_COMMANDS = (
     "cluster.maintenance.rolling.unfinished._SUDO_WITH_AGENT",  # of sudo
     "commands.framework.catalog._ENTRIES",  # the list of commands
+    "commands.framework.options.SQLITE3_CSV",  # of the format
     "commands.framework.options.sqlite3_options",  # belongs to the parser of SQL commands
     "commands.kube.export._to_etcd",  # of etcd and the API server
     "commands.prompt.",  # of dot-commands

@@ -49,7 +49,7 @@ LINES = {
     "restore": "restore d.db {database} --force",
     "restore --dry-run": "restore d.db {database} --force --dry-run",
     "sql": "sql {database} 'CREATE TABLE u(n); DROP TABLE u; SELECT * FROM t'",
-    "import": "import {database} t.csv --table t",
+    "import": "import {database} t.csv --table t --columns n",
     "sessions": "sessions controller",
     "sessions --remove": "sessions controller --remove a",
     "sessions --expire": "sessions controller --expire 1",
@@ -298,7 +298,9 @@ def check_fresh(site: Site, setting: str) -> None:
         patch.setattr(Session, "doubt", lambda session, *_: "no majority" if session.database != "controller" else "")
         for case in cases(setting, READERS):
             done = site.run(case, True, options="--wait 0")
-            assert (done.code, "out of date" in done.stderr) == (4, True), (case, done)
+            # That SQL writes, too, unless a switch of the session has ended the script before it.
+            code = 1 if case.use == "sql" and done.stdout else 4
+            assert (done.code, "out of date" in done.stderr) == (code, True), (case, done)
 
 
 def check_leaders(site: Site, setting: str) -> None:

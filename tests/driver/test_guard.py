@@ -216,7 +216,11 @@ def kill(victim: Victim, killer: Killer, fatal: str, database: str) -> None:
 
     The database's name is not the beginning of another's: servers before 1.15.1 may take the one for the other.
     """
-    with Session(victim.cluster.addresses, database, create=True, limits=LIMITS, unsafe=True) as session:
+    with (
+        pytest.MonkeyPatch.context() as patch,
+        Session(victim.cluster.addresses, database, create=True, limits=LIMITS, unsafe=True) as session,
+    ):
+        patch.setattr("dqshell.driver.node.cut_results.SILENCE", 1.0)  # some of these queries never end
         session.run("CREATE TABLE t (n)")
         victim.run(session, (*killer.before, fatal, *killer.after))
     wait_until(lambda: not victim.is_well, f"{fatal} does not kill the server")

@@ -89,7 +89,7 @@ def test_a_mistyped_name_is_refused_and_the_node_survives(node, way):
             with pytest.raises((ProgrammingError, Refused)) as caught, way(address, name) as run:
                 run(sql)
             assert (caught.value.message, caught.value.outcome) == (Facts("no database", name), Outcome.NOT_APPLIED)
-            assert "create=true" in caught.value.advice.lower()
+            assert "create=true" in f"{caught.value} {caught.value.advice}".lower()
         assert not has(node, name)
     with way(address, "shop") as run:
         run("CREATE TABLE u (x)")

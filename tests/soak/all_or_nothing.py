@@ -131,6 +131,7 @@ class AllOrNothing(RuleBasedStateMachine):
         output = console()
         with self.world.accident(accident):
             has_succeeded = Interpreter(self.session, output).run(".dump t")
+        self.session.transaction.is_scripted = False  # the other statements come from the library
         if has_succeeded:
             assert output.environment.stdout.getvalue().count("INSERT INTO") == len(self._seen())
         else:

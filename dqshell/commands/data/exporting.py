@@ -33,6 +33,7 @@ from ...tools.import_export.importing.table import TargetTable
 from ...tools.import_export.marks import EXACT, HEADERLESS, set_mark
 from ..framework.call import Call
 from ..framework.options import (
+    SQLITE3_CSV,
     choose,
     fresh_option,
     is_to_be_run,
@@ -133,7 +134,7 @@ def export(
     if path is None:
         settings = call.console.settings
         if format is None and not call.console.on_terminal:
-            choose(settings, "csv --lf")
+            choose(settings, SQLITE3_CSV)
     else:
         call.values["format"] = None  # -f is the format of the file, not that of the console
         settings = settings_for(path, format or "")

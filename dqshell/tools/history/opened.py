@@ -326,7 +326,7 @@ class FileNode:
             yield from _encode_files(name, self.file, 0)
             return
         if self.lacks:  # the copy would pass for a complete one
-            reason = "damage has left the database incomplete, so only `dqshell backup --directory` can copy it"
+            reason = "damage has left the database incomplete, so only the subcommand `backup` can copy it"
             yield messages.encode(messages.Failure(_SQLITE_ERROR, reason))
             return
         [(size,)] = self.connection.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")

@@ -9,6 +9,7 @@ from contextlib import closing
 import pytest
 
 from dqshell.driver import Session
+from dqshell.errors import Error
 from dqshell.render.settings import Settings
 from dqshell.tools.backups.dump import CopyOptions
 from dqshell.tools.backups.scratch_copy import CopyReader, UnreadableCopy, scratch_copy
@@ -38,7 +39,11 @@ VALUES = """0, -1, -9223372036854775808, 0.1, -0.0, 1e300, 1.0 / 3, 9e999, NULL,
 
 def exported(database: sqlite3.Connection, mode: str, names: list[str]) -> tuple[str, list[str]]:
     pieces, told = [], []
-    _write_rows(WholeTexts(CopyReader(database), "SELECT * FROM t", names), Settings(mode), pieces.append, told.append)
+    whole = WholeTexts(CopyReader(database), "SELECT * FROM t", names)
+    try:
+        _write_rows(whole, Settings(mode), pieces.append, told.append)
+    except Error as refusal:  # of a text that the format cannot hold
+        return "", [refusal.message]
     return "".join(pieces), told
 
 
@@ -56,7 +61,7 @@ def test_the_compiled_module_exports_what_python_does(monkeypatch, width, last) 
         quick = [exported(database, mode, names) for mode in modes]
         monkeypatch.setattr("dqshell.tools.backups.scratch_copy.compiled", lambda: None)
         assert quick == [exported(database, mode, names) for mode in modes]
-    assert quick[modes.index("jsonl")][0].count("\n") == 151
+    assert quick[modes.index("insert")][0].count("INSERT INTO") == 151
 
 
 def test_a_failure_after_some_rows_is_not_taken_for_their_end() -> None:

@@ -170,7 +170,7 @@ def encoding_advice(error: WrongEncoding) -> str:
         return "Correct that line. Other lines are in UTF-8, so --encoding cp1252 would garble them."
     # Windows-1252 is the likely one only if neither the user nor a byte order mark has chosen another encoding.
     likely = "cp1252" if error.encoding == "utf-8" else "NAME"
-    return f"If the whole file is in another encoding, name it to `dqshell import`, as in `--encoding {likely}`."
+    return f"If the whole file is in another encoding, name it to the import subcommand, as in `--encoding {likely}`."
 
 
 def _codec_name(encoding: str) -> str:
