@@ -99,7 +99,7 @@ class Creation:
         """
         if not self._is_chosen:
             return False
-        is_harmful = self._link.kind.may(MIXES_DATABASES)
+        is_harmful = self._link.kind.may(MIXES_DATABASES) and not self._link.network.is_file
         if self._known is None and is_harmful:
             self._known = Databases(settings.databases())
         if self.is_settled or self._known is None:

@@ -183,11 +183,13 @@ def session_on(node: FileNode, database: str, listener: Listener, *, readonly: b
 
     One that may write is `unsafe`, which turns off the checks for statements that crash servers: there is no server.
     """
+    network = Network(dial_=node.dial)
+    network.is_file = True
     return Session(
         [node.address],
         database,
         limits=Limits(silence=None),
-        network=Network(dial_=node.dial),
+        network=network,
         listener=listener,
         readonly=readonly,
         unsafe=not readonly,
