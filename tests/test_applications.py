@@ -39,7 +39,7 @@ def engine_with(cluster, database, tmp_path):
     engines = []
 
     def make(query):
-        url = f"dqlite://{cluster.addresses[0]}/{database}?busy-timeout={LIMIT}&{query}"
+        url = f"dqlite://{cluster.addresses[0]}/{database}?create=true&busy-timeout={LIMIT}&{query}"
         engines.append(sa.create_engine(f"sqlite:///{tmp_path}/file?timeout={LIMIT}" if query == "SQLite" else url))
         Base.metadata.create_all(engines[-1])
         return engines[-1]

@@ -32,7 +32,7 @@ MANY = ROWS.format(30_000)  # more than the system's buffers hold
 @pytest.fixture
 def writer(cluster: Sandbox, database: str) -> Iterator[Connection]:
     """A connection in a write transaction. After the test, somebody else must be able to write."""
-    connection = driver.connect(cluster.addresses, database, wait=60)
+    connection = driver.connect(cluster.addresses, database, create=True, wait=60)
     with connection:
         connection.execute("CREATE TABLE t (n)")
     connection.execute("INSERT INTO t VALUES (1)")

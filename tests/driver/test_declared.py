@@ -47,7 +47,7 @@ SCHEMA = [
 
 @pytest.fixture(scope="module")
 def session(cluster: Sandbox) -> Iterator[Session]:
-    with Session(cluster.addresses, "declared.db", unsafe=True) as session:
+    with Session(cluster.addresses, "declared.db", create=True, unsafe=True) as session:
         for sql in SCHEMA:
             session.run(sql)
     with Session(cluster.addresses, "declared.db") as session:

@@ -336,7 +336,9 @@ def test_a_name_that_is_too_long_crashes_the_node(launcher: list[str]) -> None:
     """It needs a new node, because one that an earlier test has restarted may only close the connection."""
     with closing(Victim(launcher)) as victim:
         victim.assert_well()
-        with Session(victim.cluster.addresses, "x" * 600, limits=Limits(step=1.0, wait=0.5), unsafe=True) as session:
+        with Session(
+            victim.cluster.addresses, "x" * 600, create=True, limits=Limits(step=1.0, wait=0.5), unsafe=True
+        ) as session:
             victim.run(session, ("SELECT 1",))
         wait_until(lambda: victim.pid is None, "the node has not crashed")
 

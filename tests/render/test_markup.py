@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from tabulate import tabulate_formats
 
 from dqshell.render.formulas import marked
 from dqshell.render.renderer import open_renderer
@@ -83,6 +84,9 @@ MARKUP = "*a* _b_ -c- [d|e] {f} <g> ''h'' &amp; \\\n!! i"
 
 @pytest.mark.parametrize("mode", ["asciidoc", "jira", "mediawiki", "moinmoin", "textile", "youtrack"])
 def test_a_wiki_gets_no_sign_of_a_name_or_a_value(mode: str) -> None:
+    if mode not in tabulate_formats:
+        pytest.skip("this release of tabulate lacks the format")
+
     def signs(text: str) -> str:
         return re.sub(r"&#\d+;|[\w ]", "", text)
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture
 def session(cluster: Sandbox, database: str) -> Iterator[Session]:
-    with Session(cluster.addresses, database) as session:
+    with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT, loud AS (upper(name)))")
         session.run("CREATE VIEW names AS SELECT name FROM people")
         session.run("CREATE INDEX by_name ON people (name)")

@@ -75,4 +75,5 @@ def test_the_dead_ends(one_node):
     desk.type(".quit")
     desk.check("database-missing", "dqshell -e .tables", "dqshell backup nightly.db")
     desk.prepare("rm .local/state/dqshell/databases")
-    desk.check("database-unknown", "dqshell store .tables", "dqshell databases")
+    consent = r"\s+On\s+this\s+release[^.]*\."  # only where a second database may crash the nodes
+    desk.check("database-unknown", "dqshell store .tables", "dqshell databases", varying=[(consent, "")])
