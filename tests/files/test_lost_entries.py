@@ -76,7 +76,7 @@ def test_a_backup_remembers_what_it_lacks():
         done = within("-q", *words)
         assert (done.code, done.stderr) == (1, Facts("part.db", "lacks", "damaged"))
     done = within("library", ".backup copy.db", "--directory", "bad")
-    assert (done.code, done.stderr, os.path.exists("copy.db")) == (1, Facts("backup --directory"), False)
+    assert (done.code, done.stderr, os.path.exists("copy.db")) == (1, Facts("subcommand `backup`"), False)
 
     assert within("backup", "library", "whole.db", "--directory", "good").code == 0
     assert "lacks" not in json.loads(Path("whole.db.json").read_text())  # which older releases would reject
