@@ -68,6 +68,12 @@ CHANGES = [
         "not committed yet (0.2 ms, 127.0.0.1:9001)... write lock held for ... s",
         "The prompt shows the write lock.",
     ),
+    Change(
+        "docs/guides/scripts.md",
+        '; dqshell sandbox pause 3\n$ dqshell demo "INSERT',
+        '\n$ dqshell demo ".shell dqshell sandbox pause 3" "INSERT',
+        "This is no break. On a busy machine, the leader steps down before a new dqshell has started, in any version.",
+    ),
 ]
 
 # The tests that no such change can mend, each with the reason. They must fail. Name them as pytest does.
