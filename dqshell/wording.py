@@ -91,6 +91,11 @@ def did_you_mean(names: Sequence[str]) -> str:
     return f"Did you mean {' or '.join(names)}?" if names else ""
 
 
+def by_word(hints: dict[str, str]) -> dict[str, str]:
+    """A table of hints, with each hint under each of the words in its key."""
+    return {word: hint for words, hint in hints.items() for word in words.split()}
+
+
 def readable_size(size: float) -> str:
     """A number of bytes: "512 bytes", "2.1 KB"."""
     for unit, factor in _SIZE_UNITS:

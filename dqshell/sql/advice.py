@@ -48,7 +48,7 @@ _NEAR_DATABASE = 'near "database": syntax error'
 # For the habits of other databases, by the server's text in lower case.
 _ADVICE_BY_ERROR = {
     'near "ilike": syntax error': "SQLite has no ILIKE. Its LIKE ignores the case of ASCII letters.",
-    'unrecognized token: ":"': "SQLite has no :: for types. Write `CAST(VALUE AS TYPE)`.",
+    'unrecognized token: ":"': "For VALUE::TYPE, write `CAST(VALUE AS TYPE)`. For :'name', write :name.",
     "no such function: now": "Write datetime('now'), which is in UTC.",
     _NEAR_DATABASE: "To create a database, open its name with `.use NAME`, or give the name on the command line. "
     "Then run a CREATE TABLE in it.",

@@ -13,17 +13,12 @@ Nothing here is ever run. advice.py adds these hints to errors, and commands/pro
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 
 from ..shell_command import shell_command
 from ..sqltext.tokens import spans, tokens
+from ..wording import by_word
 
 PSQL_HELP = ".help backslash lists psql's commands that work."
-
-
-def _by_word(hints: Mapping[str, str]) -> dict[str, str]:
-    """Each hint under each of the words in its key."""
-    return {word: hint for words, hint in hints.items() for word in words.split()}
 
 
 _NO_USERS = "dqlite has no users or privileges. `.show` shows the connection."
@@ -34,7 +29,7 @@ _TRIGGERS = "`SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger';` 
 _WATCH = "`.watch SECONDS STATEMENT` repeats a statement."
 
 # Hints for backslash commands of psql, pgcli and mysql that dqshell lacks, or has only in another form.
-_INSTEAD_OF_COMMAND = _by_word(
+_INSTEAD_OF_COMMAND = by_word(
     {
         "gexec": "To run generated SQL, type `.mode list` and `.once FILE`, then the query, and then `.read FILE`. "
         "Each generated statement must end with a semicolon.",
@@ -81,7 +76,7 @@ _IN_STATEMENT = (
 _MISSING_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview")  # psql's ways to end a statement that dqshell lacks
 
 # Hints for SHOW. The first word of the statement that is a key here chooses the hint.
-_INSTEAD_OF_SHOW = _by_word(
+_INSTEAD_OF_SHOW = by_word(
     {
         "PROCESSLIST": "dqlite cannot list its clients or their statements. `.nodes` shows which nodes answer.",
         "STATUS ENGINE ENGINES": "`.health` checks the cluster, and `.nodes` shows each node.",

@@ -171,7 +171,7 @@ def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> Non
 
 def test_a_mistyped_command_is_not_told_that_an_address_is_bad_sql() -> None:
     done = within("-s", NOBODY, "transfr", "--yes", "n2.invalid:9001")
-    assert (done.code, done.first) == (2, Facts("'transfr' is not a command", "'n2.invalid:9001' is not SQL"))
+    assert (done.code, done.first) == (2, "error: 'transfr' is not a command")
     assert f"Type: dqshell -s {NOBODY} --yes transfer n2.invalid:9001" in done.stderr
     assert within("-s", NOBODY, "library", "SELECT:1", "--param", ":1=2").code == 3, "which is SQL"
 
@@ -269,28 +269,6 @@ def test_a_very_long_line_and_a_very_long_error_are_no_problem(cluster: Sandbox,
     assert (done.code, done.stdout) == (1, "")
 
 
-@pytest.mark.parametrize(
-    ("words", "meant"),
-    [
-        (["status"], "nodes"),
-        (["list"], "nodes"),
-        (["members"], "nodes"),
-        (["switchover"], "transfer"),
-        (["failover"], "transfer"),
-    ],
-)
-def test_the_commands_of_other_tools_are_known(words: list[str], meant: str, cluster: Sandbox) -> None:
-    done = within("-s", cluster.addresses[0], *words)
-    assert (done.code, done.first) == (2, Facts(f"error: '{words[0]}' is neither", "command", "database"))
-    assert f"Did you mean {meant}?" in done.stderr
-
-
-@pytest.mark.parametrize(("words", "meant"), [(["member", "list"], "nodes"), (["endpoint", "health"], "health")])
-def test_their_commands_of_two_words_are_known(words: list[str], meant: str) -> None:
-    done = within(*words)
-    assert (done.code, done.stderr.splitlines()[-1]) == (2, f"hint: Type: dqshell {meant}")
-
-
 def test_swapped_arguments_are_noticed(cluster: Sandbox, tmp_path: Path) -> None:
     (tmp_path / "copy.db").write_bytes(b"SQLite format 3\0")
     servers = ("-s", ",".join(cluster.addresses))
@@ -329,7 +307,7 @@ def test_the_options_of_sqlite3_mean_what_they_mean_there(
 def test_options_that_mean_something_else_here_are_explained(cluster: Sandbox) -> None:
     servers = ("-s", cluster.addresses[0], "library")
     for words, hint in (
-        (("-c", "select 1"), "library -e 'select 1'"),
+        (("-c", "select 1"), "-e in place of -c"),
         (("-f", "file.sql"), "--read file.sql"),
         (("-separator", ";"), "-e '.separator X'"),
         (("-F", ";"), "Replace X with"),

@@ -115,7 +115,7 @@ def test_the_format_of_other_tools_may_stand_before_the_command(run, node):
     for line in "-o json nodes", "--output json --wait 9 nodes":
         assert json.loads(run(line).stdout)[0]["address"] == node.address
     assert run("-o json shop 'SELECT 1 AS a'").stdout == run("-f json shop 'SELECT 1 AS a'").stdout
-    assert "Type: dqshell nodes -f tsv" in run("-o tsv nodes").stderr
+    assert "Did you mean --format?" in run("-o tsv nodes").stderr
     assert split("kube -o yaml get pods".split()) == ("kube get", ["-o", "yaml", "pods"])
 
 

@@ -1,4 +1,4 @@
-"""What people guess names the line to type, and that line works."""
+"""What people guess gets an error with a hint, and creates no database."""
 
 from __future__ import annotations
 
@@ -17,8 +17,6 @@ from tests.limits import LIMIT
 def run(cluster, database, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    (tmp_path / "mig.sql").write_text("INSERT INTO books VALUES ('Emma');\n")
-    (tmp_path / "books.csv").write_text("Emma\n")
 
     def run(line, stdin="", **more):
         words = shlex.split(line.replace("DB", database).replace("NODE", cluster.addresses[0]))
@@ -28,100 +26,10 @@ def run(cluster, database, tmp_path, monkeypatch):
     return run
 
 
-@pytest.mark.sampled(8)
-@pytest.mark.parametrize(
-    ("guess", "line"),
-    [
-        ("nodes --endpoints=NODE --tsv", "nodes -s NODE -f tsv"),
-        ("DB --file mig.sql", "DB --read mig.sql"),
-        ("-q DB mig.sql", "-q DB --read mig.sql"),
-        ("get nodes", "nodes"),
-        ("help recovery", "recover --help"),
-        ("cordon 2 --timeout 9", "--timeout 9 drain 2"),
-        ("DB backup copy.db", "backup DB copy.db"),
-        ("backup DB -o copy", "backup DB copy"),
-        ("export DB 'select * from books' out.csv", "export --query 'select * from books' -o out.csv DB"),
-        ("nodes --endpoints=http://NODE", "nodes -s NODE"),
-        ("DB --tsv --bail 'SELECT 1'", "DB -f tsv -bail 'SELECT 1'"),
-        ("DB --command 'SELECT 1'", "DB -e 'SELECT 1'"),
-        ("'SELECT 1' -d DB", "DB 'SELECT 1'"),
-        ("nodes --no-headers", "nodes -f list"),
-        ("query DB 'SELECT 1'", "DB 'SELECT 1'"),
-        ("DB describe books", "DB 'describe books'"),
-        ("ready", "health"),
-    ],
-)
-def test_the_line_that_is_named_works(guess, line, run, cluster, database):
-    done = run(guess)
-    line = line.replace("DB", database).replace("NODE", cluster.addresses[0])
-    assert (done.code, done.stderr.splitlines()[-1]) == (2, f"hint: Type: dqshell {line}")
-    assert run(f"{line} --dry-run" if "drain" in line else line).code == 0
-
-
-@pytest.mark.parametrize(
-    ("guess", "line"),
-    [("transfer --to a.invalid:9001", "transfer a.invalid:9001"), ("shop restore copy.db", "restore copy.db shop")],
-)
-def test_the_line_that_is_named_means_the_same(guess, line):
-    assert within(*guess.split(), DQSHELL_DATABASE="shop").stderr.endswith(f"hint: Type: dqshell {line}\n")
-
-
-@pytest.mark.parametrize(
-    "guess", ["shop .dump -o dump.sql", "export shop books --input books.csv", "remove a.invalid:9001 b.invalid:9001"]
-)
-def test_no_line_is_named_that_would_do_something_else(guess):
-    done = within(*guess.split())
-    assert (done.code, "Type:" in done.stderr) == (2, False)
-
-
-@pytest.mark.parametrize(
-    "guess",
-    [
-        # A node is not a server, and the next leader is not the node to take out.
-        "rolling-restart --host a.invalid:9001",
-        "transfer --host a.invalid:9001",
-        "add a.invalid --port 9001",
-        "drain --to a.invalid:9001",
-        "leader a.invalid:9001",
-        # A place to write is not one to read or to run.
-        "shop .schema --file mig.sql",
-        "backup shop copy.db .",
-        "archive node1 --dir copies",
-        "shop dump mig.sql",
-        "dump --leader shop --file mig.sql",
-        # These only look like one of ours.
-        "kube delete pvc data --keep-volumes",
-        "archive node1 copies --without-keys",
-        "shop --safe",
-        "revert copy.db shop",
-        "maintenance off",
-        "kube delete pod web -A",
-        # No statement is dropped, and no other word becomes a statement, a database or a node.
-        "shop --password 'SELECT 1'",
-        "shop -p secret 'SELECT 1'",
-        "rollback mig.sql",
-        "drop tables",
-        "cluster restore mig.sql",
-    ],
-)
-def test_a_doubtful_guess_is_left_out(guess, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "mig.sql").touch()
-    done = within(*shlex.split(guess))
-    assert (done.code, "Type:" in done.stderr, "Did you mean" in done.stderr) == (2, False, False)
-
-
 @pytest.mark.parametrize("word", [".move", ".rename", ".revoke", ".reset"])
 def test_another_word_is_not_taken_for_a_dangerous_dot_command(word):
     hint = within("-s", NOBODY, "shop", word).stderr.split("hint: ")[1]
     assert (".remove" in hint, ".restore" in hint) == (False, False)
-
-
-def test_the_line_for_a_snapshot_names_the_only_known_database(run, database, tmp_path):
-    assert run("DB 'SELECT * FROM books'", DQSHELL_CREATE="").code == 0  # from now on, its name is known here
-    assert run("snapshot save x.db").stderr.endswith(f"hint: Type: dqshell backup {database} x.db\n")
-    assert run("backup DB x.db").code == 0
-    assert (tmp_path / "x.db").exists()
 
 
 def test_help_shows_no_empty_default():
@@ -159,7 +67,7 @@ def test_a_migration_without_statements_succeeds_on_a_new_database(run, cluster,
 
 
 def test_an_unknown_word_without_sql_fails_if_no_node_answers():
-    assert within("-s", NOBODY, "--wait", "0", "handover").code == 3
+    assert within("-s", NOBODY, "--wait", "0", "quite_another").code == 3
 
 
 @pytest.mark.parametrize("phrase", ["describe", "desc", "show columns from", "show create table", "show index from"])
@@ -191,7 +99,7 @@ def test_a_mistyped_name_gets_the_nearest_one(sql, name, run):
         ("DB 'CREATE DATABASE other'", "run a CREATE TABLE"),
         ("DB 'SELECT * FROM information_schema.tables'", ".tables"),
         ("DB 'SELECT $1'", "--param '$1=VALUE'"),
-        ("DB -o out.txt 'SELECT 1'", "dqshell export --help"),
+        ("DB -o out.txt 'SELECT 1'", "`export`"),
         ("DB .undo", "history"),
         ("export DB 'select * from books'", "--query"),
     ],

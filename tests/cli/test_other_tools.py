@@ -1,114 +1,220 @@
-"""What users of other tools type names a line of ours, and the parser accepts that line. No node is asked."""
+"""The words of other tools: a few are aliases, and the others get a hint that names our word."""
 
 from __future__ import annotations
 
+import json
+import re
 import shlex
+import subprocess
+import sys
 
 import pytest
 
-from dqshell.commands.framework.catalog import COMMANDS, split
+from dqshell.commands.framework.catalog import ALIASES, COMMANDS, split
+from dqshell.commands.framework.other_tools import _OUR_OPTIONS, FOREIGN_COMMANDS
+from dqshell.commands.framework.unknown_words import unknown_at_prompt
 from tests.addresses import NOBODY
-from tests.cli.program import dqshell, within
-
-GUESSES = {
-    # psql
-    "-h db.invalid -p 9001 shop": "-s db.invalid:9001 shop",
-    "-h localhost shop": "-s localhost:PORT shop",
-    "--host db.invalid --port 9001 shop": "-s db.invalid:9001 shop",
-    "--host=db.invalid --port=9001 --dbname=shop": "shop -s db.invalid:9001",
-    f"--port {NOBODY.partition(':')[2]} nodes": f"-s {NOBODY} nodes",
-    "-d shop -c 'SELECT 1'": "shop -e 'SELECT 1'",
-    "-d shop -f mig.sql": "shop --read mig.sql",
-    "shop -At -c 'SELECT 1'": "shop -f list -e 'SELECT 1'",
-    "shop -x 'SELECT 1'": "shop -f vertical 'SELECT 1'",
-    "-v ON_ERROR_STOP=1 -d shop -f mig.sql": "shop --read mig.sql",
-    "shop -F , -c 'SELECT 1'": "shop -f csv -e 'SELECT 1'",
-    "shop -F, -c 'SELECT 1'": "shop -f csv -e 'SELECT 1'",
-    "shop -tAc 'SELECT 1'": "shop -f list -e 'SELECT 1'",
-    "shop -c '\\dt'": "shop -e '\\dt'",
-    "shop -f -": "shop --read -",
-    "-v id=7 -d shop -f mig.sql": "shop --param id=7 --read mig.sql",
-    "-U admin shop": "shop",
-    "shop --single-transaction --read mig.sql": "shop --transaction --read mig.sql",
-    "-l": "DATABASE .databases",
-    "-V": "--version",
-    "-?": "--help",
-    "-s db.invalid:9001 --version": "--version",
-    # mysql
-    "-h db.invalid -P 9001 -D shop -e 'SELECT 1'": "shop -s db.invalid:9001 -e 'SELECT 1'",
-    "-u root -p shop": "shop",
-    "shop --password=secret": "shop",
-    "shop -N -B -e 'SELECT 1'": "shop -f tabs -e 'SELECT 1'",
-    "shop --skip-column-names -f csv": "shop -f csv",
-    "use shop": "shop",
-    "show tables": "DATABASE .tables",
-    "shop show tables": "shop 'show tables'",
-    "shop SELECT 1": "shop 'SELECT 1'",
-    # sqlite3 and sqlite-utils
-    "shop --read-only": "shop --readonly",
-    "tables shop": "shop .tables",
-    "shop schema books": "shop '.schema books'",
-    "query shop 'SELECT 1'": "shop 'SELECT 1'",
-    "run shop mig.sql": "shop --read mig.sql",
-    # etcdctl
-    "snapshot save x.db": "backup DATABASE x.db",
-    "snapshot restore x.db": "restore x.db DATABASE",
-    "snapshot status x.db": "backup --verify x.db",
-    "member list -w table": "nodes -f table",
-    "member list --write-out=json": "nodes -f json",
-    "member remove 2": "remove 2",
-    "member promote 2": "assign 2 voter",
-    "member add n4 --peer-urls=http://db.invalid:9001": "add --help",
-    "endpoint status --cluster": "nodes",
-    "endpoint health --cluster": "health",
-    "endpoint hashkv": "compare DATABASE",
-    "move-leader 2": "transfer 2",
-    "alarm list": "health",
-    "--cacert ca.pem nodes": "--ca ca.pem nodes",
-    "--command-timeout 5s nodes": "--timeout 5s nodes",
-    # patronictl
-    "switchover --leader a.invalid:1 --candidate b.invalid:1": "transfer --expect-leader a.invalid:1 b.invalid:1",
-    "failover --force": "transfer",
-    "list -W": "nodes --watch",
-    "leader --host db.invalid:9001": "leader -s db.invalid:9001",
-    # kubectl
-    "--context prod nodes": "-C prod nodes",
-    "nodes --context=prod": "nodes -C prod",
-    "nodes --no-headers": "nodes -f list",
-    "get nodes -o wide": "nodes -f table",
-    "get pods -A": "kube get pods -A",
-    "describe node 1": "describe 1",
-    "drain 1 --ignore-daemonsets": "drain 1",
-    "config view": "config",
-    "config get-contexts": "profiles",
-    # rqlite and LXD
-    "-H db.invalid -p 4001 shop": "-s db.invalid:4001 shop",
-    "connect shop": "shop",
-    "cluster list": "nodes",
-    "cluster remove 2": "remove 2",
-    "nodes list": "nodes",
-    "sandbox list": "sandbox status",
-}
+from tests.cli.program import dqshell, surroundings, within
+from tests.driver.nodes import leader_of
+from tests.facts import Facts
+from tests.limits import LIMIT
 
 
-@pytest.mark.sampled(16)
-@pytest.mark.parametrize(("guess", "line"), GUESSES.items(), ids=range(len(GUESSES)))
-def test_a_guess_names_a_line_that_is_understood(guess: str, line: str) -> None:
-    done = within(*shlex.split(guess))
-    assert (done.code, done.stdout, done.stderr.splitlines()[-1]) == (2, "", f"hint: Type: dqshell {line}")
-    words = shlex.split(line)
-    if words[-1] in ("--help", "--version"):
-        assert dqshell(*words).code == 0
-    else:
-        name, rest = split(words)
-        COMMANDS[name].load().make_context(name, rest)
+def hint_for(line):
+    done = within(*shlex.split(line))
+    assert (done.code, done.stdout) == (2, ""), done
+    return done.stderr.partition("hint: ")[2]
 
 
-@pytest.mark.parametrize("guess", ["backup --no-verify x.db", "drain 1 --proof"])
-def test_the_opposite_of_an_option_is_not_suggested(guess: str) -> None:
-    done = within(*guess.split())
-    assert (done.code, "Did you mean" in done.stderr) == (2, False)
+@pytest.mark.parametrize("alias", ["list", "members", "member list", "member -q list"])
+def test_an_alias_lists_the_nodes(alias, cluster):
+    done = within("-s", cluster.addresses[0], *alias.split(), "-f", "json")
+    assert sorted(node["address"] for node in json.loads(done.stdout)) == sorted(cluster.addresses)
 
 
-def test_a_command_that_reads_files_says_why_it_takes_no_servers() -> None:
-    assert "reads a node's files" in within("history", "-s", "db.invalid:9001").stderr
+def test_status_checks_the_health_on_the_command_line_and_at_the_prompt(cluster, database):
+    for words in ["status"], [database, ".status"]:
+        assert within("-s", cluster.addresses[0], *words).stdout.startswith("green")
+    assert within("-s", NOBODY, "--wait", "0", "status").code == 3
+
+
+def test_switchover_moves_the_leadership(fresh_cluster, database):
+    cluster = fresh_cluster(3)
+    variables = {"DQSHELL_SERVERS": ",".join(cluster.addresses), "DQSHELL_DATABASE": database}
+    assert within("CREATE TABLE t (a)", **variables).code == 0
+    old = leader_of(cluster)
+    assert (within("plan", "switchover", **variables).code, leader_of(cluster)) == (0, old)
+    assert within("switchover", "--yes", **variables).code == 0
+    assert leader_of(cluster) != old
+
+
+def test_one_line_of_the_help_names_all_aliases():
+    [line] = [line for line in dqshell("--help").stdout.splitlines() if "switchover" in line]
+    assert line == Facts(*(word for pair in ALIASES.items() for word in pair))
+    assert dqshell("help", "switchover").stdout.startswith("Usage: dqshell transfer")
+
+
+def test_sql_for_a_database_with_the_name_of_an_alias_is_not_ignored(fresh_cluster, tmp_path):
+    variables = {"DQSHELL_SERVERS": fresh_cluster(1).addresses[0], "XDG_STATE_HOME": str(tmp_path)}
+    variables["DQSHELL_CREATE"] = ""  # so that the name of the database is remembered
+    assert dqshell("members", stdin="", **variables).code == 0
+    assert dqshell("members", "SELECT 1", **variables).stderr == Facts("put `sql` before")
+    assert dqshell("sql", "--yes", "members", "CREATE TABLE t (a)", **variables).code == 0
+    done = dqshell("members", stdin="INSERT INTO t VALUES (1);", **variables)
+    assert (done.code, done.stderr) == (2, Facts("put `sql` before"))
+    assert dqshell("sql", "members", stdin="INSERT INTO t VALUES (1); SELECT a FROM t;", **variables).stdout == "1\n"
+    words = [sys.executable, "-m", "dqshell", "members"]
+    subprocess.run(words, stdin=subprocess.DEVNULL, env=surroundings(**variables), check=True, timeout=LIMIT)
+
+
+@pytest.mark.parametrize(
+    ("line", "meant"),
+    [
+        ("failover", "transfer"),
+        ("move-leader 2", "transfer"),
+        ("member remove 2", "remove"),
+        ("member promote 2", "assign NODE voter"),
+        ("endpoint health", "health"),
+        ("endpoint status", "nodes"),
+        ("snapshot save x.db", "backup"),
+        ("snapshot restore x.db", "restore"),
+        ("cluster restore m2", "undrain"),
+        ("context add prod", "config"),
+        ("get nodes", "nodes"),
+        ("show tables", "DATABASE .tables"),
+        ("shop tables", ".tables"),
+        ("bakup shop x.db", "backup"),
+        ("help recovery", "--help"),
+        ("nodes --endpoints=a.invalid:1", "--servers"),
+        ("transfer --endpoints a.invalid:1", "--servers"),
+        ("-h a.invalid -p 9001 shop", "--servers"),
+        ("member list -w table", "--format"),
+        ("--context prod nodes", "--cluster"),
+        ("shop --file mig.sql", "--read"),
+        ("switchover --leader a.invalid:1", "--expect-leader"),
+        ("switchover --force", "--yes"),
+        ("list -W", "--watch"),
+    ],
+)
+def test_the_hint_names_our_word(line, meant):
+    assert hint_for(line).startswith(f"Did you mean {meant}?")
+
+
+@pytest.mark.parametrize(
+    ("line", "facts"),
+    [
+        ("-d shop", ["DATABASE as an argument"]),
+        ("switchover --candidate a.invalid:1", ["VOTER as an argument"]),
+        ("backup shop -o x.db", ["FILE as an argument"]),
+        ("shop -c 'SELECT 1'", ["-e in place of -c"]),
+        ("shop -c 'SELECT\n1'", ["-e in place of -c"]),
+        ("shop -f mig.sql", ["--read mig.sql"]),
+        ("shop -tAc 'SELECT 1'", ["-f list"]),
+        ("-U admin shop", ["no users"]),
+        ("-h localhost shop", ["-s HOST:PORT"]),
+        ("shop backup x.db", ["backup --help"]),
+        ("shop mig.sql", ["--read FILE"]),
+        ("--expect-leader a.invalid:1 transfer", ["must follow"]),
+        ("history -s a.invalid:1", ["reads a node's files"]),
+    ],
+)
+def test_the_hint_says_what_differs(line, facts):
+    assert hint_for(line) == Facts(*facts)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        # A node is not a server, and the next leader is not the node to take out.
+        "rolling-restart --host a.invalid:9001",
+        "transfer --server a.invalid:9001",
+        "drain --to a.invalid:9001",
+        # A place to write is not one to read, and no option stands for its opposite.
+        "archive node1 --dir copies",
+        "backup --no-verify x.db",
+        "drain 1 --proof",
+        "kube delete pvc data --keep-volumes",
+        # These only look like one of ours.
+        "pause a.invalid:9001",
+        "member update 2",
+        "snapshot list",
+        "user add bob",
+        "role remove admin",
+        "move a.invalid:9001",
+    ],
+)
+def test_no_hint_leads_to_something_else(line):
+    assert not re.search(r"Did you mean|as an argument|(add|remove) --help", hint_for(line))
+
+
+def test_the_tables_name_only_what_exists():
+    for meant in filter(None, FOREIGN_COMMANDS.values()):
+        name, rest = split(meant.split())
+        flags = [flag for option in COMMANDS[name].load().options for flag in option.opts]
+        assert name != "sql" or "DATABASE" in meant or meant == "--version", meant
+        assert all(word in (*flags, "--version") for word in rest if word.startswith("-")), meant
+    flags = {flag for entry in COMMANDS.values() for option in entry.load().options for flag in option.opts}
+    assert set(_OUR_OPTIONS.values()) <= flags
+
+
+def test_the_hints_for_a_variable_of_psql_lead_to_the_result(cluster, database):
+    start = "-s", cluster.addresses[0], database
+    assert within(*start, "CREATE TABLE t (a)").code == 0
+    assert within(*start, "-v", "who=Ann", "SELECT :'who'").stderr == Facts("--param who=Ann", "write :who")
+    assert within(*start, "--param", "who=Ann", "SELECT :'who'").stderr == Facts("write :name")
+    assert within(*start, "--param", "who=Ann", "SELECT :who").stdout == "Ann\n"
+
+
+@pytest.mark.parametrize("sql", ["-- why\nSELECT 7", "--a=b\nSELECT 7", "/* why */ SELECT 7", "\n-- why\nSELECT 7;\n"])
+def test_sql_may_begin_with_a_comment(sql, cluster, database):
+    servers = "-s", cluster.addresses[0]
+    assert within(*servers, database, "CREATE TABLE t (a)").code == 0
+    assert within(*servers, database, sql).stdout == "7\n"
+    assert within(*servers, sql, DQSHELL_DATABASE=database).stdout == "7\n"
+
+
+def test_the_value_of_an_option_may_have_a_line_end(cluster, database):
+    start = "-s", cluster.addresses[0], database, "CREATE TABLE IF NOT EXISTS t (a)"
+    assert within(*start, "--param=a=--x\ny", "--execute=SELECT\nhex(:a)").stdout == "2D2D780A79\n"
+
+
+def test_a_directory_is_no_database_and_its_only_one_needs_no_name(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(1)
+    home, variables = str(cluster.nodes[0].home), {"DQSHELL_SERVERS": cluster.addresses[0]}
+    assert within("shop", "CREATE TABLE t (a); INSERT INTO t VALUES (7)", **variables).code == 0
+    for words in [home, "CREATE TABLE t (a)"], [home, "shop", ".tables"], ["size", home], ["history", home]:
+        done = within(*words, **variables)
+        assert (done.code, done.stderr) == (2, Facts("is a directory", "--directory")), words
+    copy = str(tmp_path / "copy.db")
+    assert within("--directory", home, "SELECT a FROM t").stdout == "7\n"
+    assert within("size", "--directory", home).stdout == Facts("t|table")
+    assert within("backup", "--directory", home, copy).code == 0
+    assert within(copy, "SELECT a FROM t").stdout == "7\n"
+
+    assert within("other", "CREATE TABLE t (a)", **variables).code == 0
+    for words in ["SELECT a FROM t"], ["size"], ["backup", f"{copy}2"]:
+        done = within(*words, "--directory", home)
+        assert (done.code, done.stderr) == (2, Facts("holds several", "shop", "other")), words
+
+
+def test_a_folder_may_have_the_name_of_a_database(cluster, database, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / database).mkdir()
+    assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (a)").code == 0
+
+
+@pytest.mark.parametrize("guess", ["completion", "completion bash"])
+def test_tab_is_set_up(guess, monkeypatch):
+    monkeypatch.setenv("SHELL", "/bin/bash")
+    line = within(*guess.split()).stderr.rpartition(":\n")[2]
+    script = f'dqshell() {{ "$0" -m dqshell; }}\n{line}complete -p dqshell'
+    subprocess.run(["bash", "-c", script, sys.executable], env=surroundings(), check=True, timeout=LIMIT)
+
+
+@pytest.mark.parametrize(
+    ("word", "command"),
+    [("promote", ".assign NODE voter"), ("/nodes", ".nodes"), ("status", ".health"), ("reinit", ""), ("move", ".mode")],
+)
+def test_the_prompt_has_the_same_hints(word, command, shell):
+    advice = unknown_at_prompt(word, shell.interpreter.commands).advice
+    assert "".join(re.findall(r"Did you mean (.*)\?", advice)) == command

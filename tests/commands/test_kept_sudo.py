@@ -78,10 +78,6 @@ def test_an_installation_that_sudo_does_not_find_is_named_by_its_path(monkeypatc
         assert shell_command("dqshell", "nodes") == f"sudo {words} nodes"
 
 
-def test_the_correction_of_a_command_line_has_sudo() -> None:
-    assert "Type: sudo " in within("nodes", "--tsv", "-s", NOBODY, SUDO_COMMAND=TYPED).stderr
-
-
 def test_an_anonymous_report_has_no_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("dqshell.monitoring.report.Report.page", lambda *_: [shell_command("dqshell", "nodes")])
     done = within("report", "--anonymous", "-s", NOBODY, SUDO_COMMAND=TYPED, LXD_DIR="/srv/acme")

@@ -38,8 +38,8 @@ def test_servers_are_read_from_a_plain_path(home, cluster, database):
 
 
 def test_a_suggested_command_reaches_the_servers_of_the_file():
-    line = within("-s", "home/cluster.yaml", "ready").stderr.partition("Type: dqshell")[2]
-    assert within(*shlex.split(line)).stdout.startswith("green")
+    line = within("-s", "home/cluster.yaml", "size").stderr.partition("dqshell size DATABASE")[2].splitlines()[0]
+    assert within("health", *shlex.split(line)).stdout.startswith("green")
 
 
 def test_no_file_takes_the_place_of_an_address(cluster):

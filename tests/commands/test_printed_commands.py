@@ -52,7 +52,6 @@ NO_COMMANDS = {
     "cluster/maintenance/rolling/restart.py": ["process {pid}"],
     "cluster/status/absences.py": ["{with_command}"],
     "commands/framework/unknown_words.py": ["Did you mean"],  # at the beginning of a hint, it fits any terminal
-    "commands/sql/run.py": ["Did you mean"],
     "commands/sql/resuming.py": ["the shell command at"],
     "monitoring/local_node.py": ["{cure} {restart}", "{_restart_command("],  # whole sentences
     "monitoring/metrics.py": ["Whether dqshell health"],

@@ -25,6 +25,7 @@ from ..framework.parsing import ORDER
 
 if TYPE_CHECKING:
     from ...driver import Session
+    from ...tools.history.log import Log
     from ...tools.recovery.data_places import DataPlace
 
 
@@ -36,14 +37,40 @@ def configured_database(call: Call) -> str | None:
 
 
 def chosen_database(call: Call, word: str | None, *usage: str) -> str:
-    """The database that `word` names, or else the configured one. Raises InterfaceError, which suggests `usage`."""
+    """The database that `word` names, or else the configured one, or the only one of --directory.
+
+    Raises InterfaceError, which suggests `usage`.
+    """
     database = configured_database(call) if word is None else call.database_named(word)
+    if database is None and call.values.get("directory"):
+        database = _only_database_in(call.values["directory"])
     if database is None:
         advice = f"Type:\n  {shell_command('dqshell', *usage)}\n{call.which_databases()}"
         raise InterfaceError("name the database, because none is configured", advice=advice)
     if not call.at_prompt:
         call.environment.choices.opened = database  # so that suggested commands can name the same one
     return database
+
+
+def _only_database_in(directory: str) -> str:
+    from ...tools.history.log import open_newest  # only a command that reads files needs these
+    from ...tools.recovery.data_places import find_data
+
+    with find_data([directory]) as places, open_newest(places) as log:
+        return only_database(log)
+
+
+def only_database(log: Log) -> str:
+    """The name of the one database in a data directory. Raises ConfigurationError if it has several, or none."""
+    names = list(log.databases())
+    if not names:
+        raise ConfigurationError(f"{log.place.shown} holds no database")
+    if len(names) > 1:
+        raise ConfigurationError(
+            f"no database given, and {log.place.shown} holds several: {', '.join(names)}",
+            advice="Name one of them as the first argument.",
+        )
+    return names[0]
 
 
 def is_database(call: Call, word: str) -> bool:

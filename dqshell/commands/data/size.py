@@ -2,21 +2,16 @@
 
 from __future__ import annotations
 
-import os
-
 import click
 
-from ...errors import InterfaceError
 from ...errors.facts import ExitCode
-from ...shell_command import shell_command
 from ...sql.executor import check_reads
-from ...tools.backups.compressed import check_head, is_sqlite_file, why_not_sqlite_file
 from ...tools.history.opened import session_on
 from ..framework.call import Call
 from ..framework.options import show_options
 from ..framework.parsing import DIRECTORY, Command, ValueKind
 from ..sql.offline import open_offline
-from .arguments import configured_database
+from .arguments import chosen_database, configured_database
 from .measuring import show_size
 
 
@@ -48,26 +43,15 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> E
     dqshell copies the database to this machine, as for a backup, and measures the copy.
     """
     console = call.console
-    database = database or None
-    is_named = database is not None
-    if directory is not None:
-        check_head(directory, directory)
-    is_file = directory is not None and is_sqlite_file(directory)  # it holds only one database, which needs no name
-    if database is None and not is_file:
-        database = configured_database(call)
-    if database is None and not is_file:
-        problem = "name the database"
-        if directory is not None and not os.path.isdir(directory):
-            problem = f"{why_not_sqlite_file(directory)}. For a node's data, {problem}"
-        usage = shell_command("dqshell", "size", "DATABASE")
-        raise InterfaceError(problem, advice=f"Type:\n  {usage}\n{call.which_databases()}")
+    is_named = bool(database)
     if directory is not None:
         with (
-            open_offline(console, directory, database or "", None) as data,
-            session_on(data.node, database or "file", console) as session,
+            open_offline(console, directory, database or configured_database(call) or "", None) as data,
+            session_on(data.node, data.database or "file", console) as session,
         ):
             show_size(session, console, is_on_files=True)
         return ExitCode.FAILED if data.is_damaged else ExitCode.OK
+    database = chosen_database(call, database or None, "size", "DATABASE")
     with call.session(database, is_asked_for=is_named) as session:
         show_size(session, console)
         check_reads(session, console)

@@ -16,6 +16,7 @@ settings that dqshell finds by itself for an application on this machine, as for
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from functools import cached_property
@@ -33,7 +34,7 @@ from ...errors import ConfigurationError, Error, InterfaceError, Refused
 from ...errors.classes import Cancelled
 from ...output.console import Console, Verbosity
 from ...render.settings import Settings
-from ...shell_command import shell_command
+from ...shell_command import exact_command, shell_command
 from ...system.environment import Environment
 from .command_target import CommandTarget
 from .options import choose, choose_format, is_to_be_run
@@ -346,6 +347,13 @@ class Call:
         directory = values.get("directory")
         if not isinstance(directory, str):
             directory = None
+        if not (directory or is_guess) and _is_directory(word):
+            name = self.environment.choices.command if "directory" in values else "sql"
+            command = exact_command("dqshell", *name.split(), "--directory", word)
+            raise ConfigurationError(
+                f"{word!r} is a directory, not the name of a database",
+                advice=f"To read a node's data directory, begin the command like this:\n  {command}",
+            )
         if not (cluster or directory):  # only these tell that it is an application with models
             return word
         if is_to_be_run(word):  # it is SQL or a dot-command
@@ -490,6 +498,15 @@ class PromptCall(Call):
 
     def leadership_moved(self) -> None:
         self._session.reconnect("leadership was transferred")
+
+
+def _is_directory(word: str) -> bool:
+    """Whether a word in the place of a database means a directory: it is the path of one, or names a node's data.
+
+    A folder may also just have the same name as a database.
+    """
+    is_path = os.path.isdir(word) and ("/" in word or os.path.exists(f"{word}/metadata1"))
+    return is_path and not Databases(settings.databases()).has_anywhere(word)
 
 
 def run_at_prompt(command: Command, shell: Shell, *words: str, **values: object) -> object:

@@ -218,6 +218,9 @@ _ENTRIES = (
 )
 COMMANDS = {entry.name: entry for entry in _ENTRIES}
 
+# The first words of patronictl, etcdctl and systemctl, and the command that each runs.
+ALIASES = {"status": "health", "list": "nodes", "members": "nodes", "member list": "nodes", "switchover": "transfer"}
+
 
 def plannable() -> list[str]:
     """The commands that may follow `plan`."""
@@ -231,14 +234,20 @@ def _has_dry_run(command: Command) -> bool:
 def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
     """The command, and the other words. The first word that is not an option is either the command or a database.
 
-    For `plan` and another command, the result is that command with --dry-run.
+    For an alias, the result is its command. For `plan` and another command, it is that command with --dry-run.
     """
     name, rest = take_word(arguments, options_of(sql_options))
+    if any(alias.startswith(f"{name} ") for alias in ALIASES):
+        inner, others = take_word(rest, options_of(sql_options))
+        if f"{name} {inner}" in ALIASES:
+            return ALIASES[f"{name} {inner}"], others
+    name = ALIASES.get(name, name)
     if name not in COMMANDS:
         return "sql", list(arguments)
     if name == "plan":
         inner, others = take_word(rest, options_of(sql_options))
         inner = inner.removeprefix(".")
+        inner = ALIASES.get(inner, inner)
         if inner in plannable():
             return inner, ["--dry-run", *others]
     elif any(one.startswith(f"{name} ") for one in COMMANDS):

@@ -35,6 +35,7 @@ from ...sql.switches import RunOptions
 from ...system.progress import ignore
 from ...wire.values import Value
 from ...wording import mistyped
+from .catalog import ALIASES as PROGRAM_ALIASES
 from .catalog import COMMANDS as PROGRAM_COMMANDS
 from .options import VERBS, dot_option
 from .parsing import PathKind, Values, given_options, long
@@ -289,8 +290,8 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists the commands.")
 
 
-# The same as in sqlite3.
-_ALIASES = {"h": "headers", "indices": "indexes"}
+# Those of sqlite3, and those of the command line.
+_ALIASES = {"h": "headers", "indices": "indexes", **PROGRAM_ALIASES}
 
 _ALTERNATIVE_HINTS = {
     "export": " Or send the next result to a file with `.once FILE`.",
@@ -305,7 +306,6 @@ _ADVICE_FOR_MISSING_COMMANDS = {
     ),
     **dict.fromkeys(("demote", "promote"), "To change the role of a node, type:\n  .assign NODE voter|standby|spare"),
     "open": "The databases belong to the cluster: .use switches to another one.",
-    "status": ".show shows the connection, and .nodes the cluster.",
     "undo": "ROLLBACK undoes an open transaction. For a committed change, the subcommand `history` writes the SQL "
     "that undoes it.",
     "views": r".tables lists the views with the tables, and \dv lists only them.",

@@ -17,7 +17,7 @@ from ...errors.facts import EXIT_CODE_MEANINGS
 from ...manual import man_command
 from ...output.wrapping import wrapped
 from ...wording import listed
-from .catalog import COMMANDS, Action, CommandEntry
+from .catalog import ALIASES, COMMANDS, Action, CommandEntry
 from .dot_command import DotCommandSpec
 from .options import connection_options, sql_options
 from .parsing import is_among, long, options_of
@@ -142,6 +142,7 @@ def overview(width: int) -> str:
         entries = [entry for entry in COMMANDS.values() if entry.group == group and " " not in entry.name]
         _write_section(page, group, [(entry.name, entry.help) for entry in entries])
     page.write_paragraph()
+    page.write_text(f"Aliases: {_aliases()}")
     seldom_used = ", ".join(entry.name for entry in COMMANDS.values() if entry.group == _SELDOM_USED_GROUP)
     page.write_text(f"{_SELDOM_USED_GROUP}: {seldom_used}. {_END}")
     page.write_paragraph()
@@ -151,6 +152,14 @@ def overview(width: int) -> str:
     page.write(f"  {completion_line('bash')}\n")
     _write_section(page, "Exit codes", [(f"{code:>3}", meaning) for code, meaning in ALL_EXIT_CODES.items()])
     return page.getvalue()
+
+
+def _aliases() -> str:
+    """The aliases in one line: "status=health, list|members=nodes"."""
+    by_command: dict[str, list[str]] = {}
+    for alias, command in ALIASES.items():
+        by_command.setdefault(command, []).append(alias)
+    return ", ".join(f"{'|'.join(aliases)}={command}" for command, aliases in by_command.items())
 
 
 def explanation(entry: CommandEntry, width: int) -> str:

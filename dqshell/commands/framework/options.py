@@ -130,8 +130,11 @@ def _check_parameter_name(name: str) -> None:
 def is_to_be_run(word: str) -> bool:
     """Whether this is SQL or a dot-command rather than the name of a database.
 
-    A single word such as "commit" may be a name, so of single words, only _ONE_WORD_STATEMENTS count as SQL.
+    A single word such as "commit" may be a name, so of single words, only _ONE_WORD_STATEMENTS count as SQL. No name
+    has a line end, or begins with a comment.
     """
+    if "\n" in word or (word.startswith("/*") and "*/" in word):
+        return True
     if word.startswith("."):
         return word[1:2].isalpha()
     verb, *more = word.upper().replace(";", " ").replace("(", " ").split() or [""]
@@ -147,26 +150,18 @@ def is_address(word: str) -> bool:
     return has_host_and_port and not any(map(str.isspace, word)) and not is_to_be_run(f"{host} {port}")
 
 
-def is_for_other_shell(word: str) -> bool:
-    """Whether this is a command of psql or mysql, which is run like SQL."""
-    return word.startswith("\\") or word.upper().startswith(("SHOW ", "DESC ", "DESCRIBE "))
-
-
-def is_script(word: str) -> bool:
-    """Whether this value of -f names a script, as in psql, rather than a format."""
-    return word.endswith(".sql") or word == "-" or (("." in word or "/" in word) and os.path.exists(word))
-
-
 def _read_certificate(text: str) -> str:
     """Check the value of -c, which other shells use for a command to run. Raises ValueError."""
-    if (is_to_be_run(text) or is_for_other_shell(text)) and not os.path.exists(text):
-        raise ValueError("a certificate", 'Put SQL after the database, or use `-e "SQL"`.')
+    line = " ".join(text.split())  # a certificate may be given as text, whose line ends do not make it SQL
+    is_command = line.startswith("\\") or line.upper().startswith(("SHOW ", "DESC ", "DESCRIBE "))
+    if (is_command or is_to_be_run(line)) and not os.path.exists(text):
+        raise ValueError("a certificate", "To run SQL, write -e in place of -c.")
     return text
 
 
 def _read_mode(text: str) -> str:
     """Check the value of -f, which psql uses for a script. Raises ValueError."""
-    if is_script(text):
+    if text.endswith(".sql") or text == "-" or (("." in text or "/" in text) and os.path.exists(text)):
         raise ValueError("a format", f"To run a script, use `{shell_command('--read', text)}`.")
     return text
 
@@ -188,7 +183,8 @@ format_option = click.option(
 directory_option = click.option(
     "--directory",
     type=DIRECTORY,
-    help="read a node's data directory, or a copy of it, instead of a running cluster",
+    help="read a node's data directory, or a copy of it, instead of a running cluster. If it holds only one "
+    "database, you need not name that",
 )
 yes_option = click.option("-y", "--yes", is_flag=True, help="answer all questions with yes")
 dry_run_option = click.option("--dry-run", is_flag=True, help="show what would be done, without doing it")

@@ -1,242 +1,154 @@
-"""Map the commands and options of psql, mysql, etcdctl, patronictl, kubectl and rqlite to ours.
+"""Say what dqshell has in place of a command or an option of psql, sqlite3, mysql, patronictl, etcdctl or kubectl.
 
-People often type what they know from another tool. The error then suggests the right command line, which suggestions.py
-builds from the guesses that are made here:
+People often type what they know from another tool. The error then has one hint from the tables here:
 
-    member list                   nodes                    (our_command)
-    snapshot save copy.db         backup DATABASE copy.db  (our_command)
-    --host 10.0.0.1 --port 9001   -s 10.0.0.1:9001         (with_servers)
-    -f migration.sql              --read migration.sql     (with_our_meanings)
+    snapshot save copy.db    Did you mean backup?
+    nodes --endpoints X      Did you mean --servers?
+    -d shop                  Give DATABASE as an argument, without -d.
 
-Nothing here is ever run. But the user may copy the line without reading it, so it is better to suggest nothing
-than something harmful.
+A hint names our word, and never a whole command line, because the other words may mean something else here, too. The
+few words of other tools that are simply run are the `ALIASES` of catalog.py.
 """
 
 from __future__ import annotations
 
-import os
 import re
-from collections.abc import Callable, Container, Sequence
-from itertools import pairwise
+from collections.abc import Collection
 
-from ...wording import mistyped
-from .catalog import COMMANDS, Action
-from .options import is_address, is_for_other_shell, is_script, is_to_be_run
-from .unknown_words import FOREIGN_COMMANDS, probable_command
+from ...wording import by_word, did_you_mean, mistyped
 
-DATABASE = "DATABASE"  # in a suggested line, the user has to put a name in its place
+# Our command for the first word or the first two words of a command line; "" if we have nothing that does the same.
+# Each is so short that "hint: Did you mean ...?" fits into 40 columns.
+FOREIGN_COMMANDS = {
+    **dict.fromkeys(("ls", "member", "node", "topology", "show", "cluster", "cluster-info", "info"), "nodes"),
+    **dict.fromkeys(("failover", "move-leader", "stepdown", "handover"), "transfer"),
+    **dict.fromkeys(("endpoint", "check", "ping", "alarm", "ready"), "health"),
+    **dict.fromkeys(("maintenance", "cordon", "evacuate"), "drain"),
+    **dict.fromkeys(("uncordon", "cluster restore"), "undrain"),  # in LXD, the latter ends an evacuation
+    **dict.fromkeys(("snapshot", "save"), "backup"),
+    **dict.fromkeys(("snapshot status", "verify"), "backup --verify"),
+    **dict.fromkeys(("shell", "connect", "open", "query", "exec", "use"), "sql DATABASE"),
+    **dict.fromkeys(("context", "show-config"), "config"),
+    **{name: f"DATABASE .{name}" for name in ("databases", "schema", "tables")},
+    **dict.fromkeys(("pause", "resume", "reinit", "alarm disarm", "member update", "snapshot list"), ""),
+    "delete node": "remove",
+    "demote": "assign NODE standby",
+    "endpoint hashkv": "compare",
+    "endpoint status": "nodes",
+    "promote": "assign NODE voter",
+    "restart": "rolling-restart",
+    "snapshot restore": "restore",
+    "undo": "history --undo",
+    "version": "--version",
+}
+# These first words only lead in, as in `member remove 2` or `show tables`. The second word says what is to be done.
+LEADING_WORDS = ("cluster", "endpoint", "get", "member", "node", "show")
 
-# First words, and ours for them. `*` stands for the arguments that follow.
-_PHRASES = {
-    "alarm list": "health",
-    "check config": "config check",
-    "cluster restore": "undrain *",  # in LXD, it ends an evacuation
-    "cluster-info": "nodes",
-    "config current-context": "config",
-    "config get-contexts": "profiles",
-    "config view": "config",
-    "delete node": "remove *",
-    "demote": "assign * standby",
-    "describe node": "describe *",
-    "endpoint hashkv": f"compare {DATABASE}",
-    "handover": "transfer *",
-    "nodes list": "nodes",
-    "promote": "assign * voter",
-    "ready": "health",
-    "restart": "rolling-restart --help",
-    "sandbox list": "sandbox status",
-    "show-config": "config",
-    "snapshot restore": f"restore * {DATABASE}",
-    "snapshot save": f"backup {DATABASE} *",
-    "snapshot status": "backup --verify *",
-    "stepdown": "transfer --away-from *",
-    "undo": "history --help",
-    "wait": "leader --wait 60",
+# Our option for each of other tools. It is named only to the user of a command that has it.
+_OUR_OPTIONS = by_word(
+    {
+        "--addr --endpoint --endpoints --host --hosts --hostname --url -p -P --port": "--servers",
+        "--context --profile --scope": "--cluster",
+        "--cacert --ca-cert --certificate-authority --ssl-ca": "--ca",
+        "--client-certificate --ssl-cert": "--cert",
+        "--client-key --ssl-key": "--key",
+        "--command-timeout --connect-timeout --dial-timeout --request-timeout": "--timeout",
+        "-o -w --output --output-format --write-out --mode --tsv --no-headers": "--format",
+        "-i --file --input --script --source": "--read",
+        "--command --query --sql": "--execute",
+        "--single-transaction": "--transaction",
+        "--data-dir --datadir": "--directory",
+        "--leader --master --primary": "--expect-leader",
+        "--force": "--yes",
+        "-W": "--watch",
+        "-t": "--table",
+    }
+)
+# The options of other tools for what is an argument here, by the name of that argument.
+_ARGUMENTS = {
+    "DATABASE": "-d -D --db --dbname --database".split(),
+    "VOTER": "--candidate --to --member --node".split(),
+    "NODE": "--id --member --node".split(),
+    "FILE": "-o --file --output".split(),
 }
 
-# Options without a value, and ours for them. "" if dqshell has no use for one.
-FLAGS = {
-    **dict.fromkeys(("-x", "--expanded", "-E"), "-f vertical"),
-    **dict.fromkeys(("-w", "-W"), "--watch"),
-    **dict.fromkeys(("-B", "-N", "--skip-column-names"), "-f tabs"),
-    **dict.fromkeys(("-A", "--no-align", "-t", "--tuples-only", "-At", "-tA"), "-f list"),
-    **dict.fromkeys(("--no-header", "--no-headers", "--noheader"), "-f list"),
-    **dict.fromkeys(("-X", "--no-psqlrc", "--force", "--ignore-daemonsets", "-p"), ""),
-    "--read-only": "--readonly",
-    "--single-transaction": "--transaction",
-}
 
-_RUNS_SQL = ("connect", "exec", "execute", "open", "query", "run", "shell", "use")  # before a database
-_RUNS_SCRIPT = (*_RUNS_SQL, "apply", "load", "migrate", "read", "source")  # before a file
-_VERIFIES = ("check", "validate", "verify")
-_LOOKS = ("check", "get", "list", "ls", "show")
-_SUBJECTS = ("cluster", "endpoint", "member", "members", "node")  # other tools group their commands under these
-_DOT_COMMANDS = ("databases", "indexes", "schema", "tables")
+def _first(command: str, x: str = "") -> str:
+    """The hint to run this dot-command before the SQL. `x` is what an X in the command stands for.
 
-_HOST = ("-h", "-H", "--host", "--hostname")
-_PORT = ("-p", "-P", "--port")
-
-
-def our_command(words: Sequence[str], databases: Callable[[], Sequence[str]] = list) -> list[str]:
-    """The command and arguments that these words probably stand for; empty if there is no good guess.
-
-    A wrong guess must not create a database: in `test restore x.db`, "test" may be no database at all. So if the
-    guessed command could create one that is named like the first word, that word must be among the known `databases`.
-    By default, none is known.
+    The hint gives the SQL an -e, too. As a plain argument, the SQL would run before any -e, and with -e, stdin is not
+    read.
     """
-    if ours := our_phrase(words):
-        return ours
-    first, *rest = words
-    if not rest:
-        return [FOREIGN_COMMANDS[first]] if FOREIGN_COMMANDS.get(first) in COMMANDS else []
-    if first == "help":  # help recovery
-        topic = probable_command(rest[0]).partition(" ")[0]
-        return [topic, "--help"] if topic in COMMANDS else ["--help"]
-    if first in _SUBJECTS:  # member remove 2; cluster list
-        if rest[0] == "restore":  # it may mean a node or a backup
-            return []
-        return rest if rest[0] in COMMANDS else our_command(rest)
-    if first in _VERIFIES and os.path.isfile(rest[-1]):
-        from ...tools.backups.compressed import is_sqlite_file
-
-        return ["backup", "--verify", rest[-1]] if is_sqlite_file(rest[-1]) else []
-    ours = _as_sql(*words) or _as_command(*words)
-    if first in ours and _may_create_database(ours) and first not in databases():
-        return []
-    return ours
+    hint = f"Make `{command}` the first line of the input, or use `-e '{command}' -e SQL`."
+    return f"{hint} Replace X with {x}." if x else hint
 
 
-def _may_create_database(words: Sequence[str]) -> bool:
-    if words[0] in COMMANDS:
-        return Action.CREATE in COMMANDS[words[0]].may
-    return "--read" in words
+ECHO_OF_PSQL = "If you want to echo statements as in psql, make `.echo on` the first line of the input."
+_NO_USE = "Leave it out, because dqshell has no such setting."
+
+# For options that the command `sql` lacks. An option of sqlite3 stands here with one dash, although it may have two.
+SQL_OPTION_HINTS = by_word(
+    {
+        "-echo -a --echo-all --echo-queries": _first(".echo on"),
+        "-separator -F --field-separator": _first(".separator X", "the text that separates the columns"),
+        "-newline -R --record-separator": _first(
+            ".separator | X", "the text that ends each row. The | separates the columns"
+        ),
+        "-z --field-separator-zero": _first(r".separator \0"),
+        "-0 --record-separator-zero": _first(r".separator | \0"),
+        "-nullvalue": _first(".nullvalue X", "the text to show for NULL"),
+        "-eqp -eqpfull -scanstats": _first(".eqp on"),
+        "-stats": _first(".timer on"),
+        "-P --pset": _first(r"\pset NAME VALUE"),
+        "-cmd": "Make the command the first line of the input, or use `-e COMMAND -e SQL`.",
+        "-init": "Use `--read FILE -e SQL`, or `--read FILE --read -` to go on with stdin. At the prompt, type "
+        "`.read FILE`.",
+        "-V -version": "Type `--version`, with two dashes, and without other words.",
+        "-safe": "The closest option is `--readonly`, which protects the cluster and its data. Unlike sqlite3's "
+        "option, it still lets .shell run programs, and .output write files.",
+        "-ifexists": "`--no-create` keeps dqshell from creating a missing database.",
+        "-interactive": "Leave it out. The prompt opens if stdin is a terminal, and no SQL is given.",
+        "-memtrace -pcachetrace -vfstrace --echo-hidden": "`--trace FILE` records each request to a node, and its "
+        "answer.",
+        "-L --log-file": "`--log FILE` appends all messages to a file. For the results, redirect the output with >.",
+        "-b --echo-errors": "Leave it out. An error in a script always names the line of its statement.",
+        "-l --list": "Give the dot-command `.databases` in place of the SQL, after the name of any database.",
+        "-u -U --user --username -w -W --no-password --password": "Leave it out, because dqlite has no users and no "
+        "passwords. TLS needs `--cert` and `--key`.",
+        "-n --no-readline": "For a prompt without line editing, begin the command with `TERM=dumb`.",
+        "-S --single-line": "Leave it out, and end each statement with a semicolon, or give each with its own `-e`.",
+        "--single-step": "Leave it out, and type the statements at the prompt, one by one.",
+        "--set --variable": "`--param NAME=VALUE` gives a value to :NAME in the SQL. ON_ERROR_STOP is on by default.",
+        "-A -t -N --no-align --tuples-only --skip-column-names": "`-f list` writes only the rows, without alignment.",
+        "-B": "`-f tabs` separates the columns by tabs.",
+        "-x -E --expanded": "`-f vertical` writes one column per line.",
+        "-o --output": "To write the results to a file, use > FILE. The command `export` writes a table to a file.",
+        "-noheaders": "Write `-noheader`.",
+        "-append -backslash -deserialize -escape -heap -lookaside -maxsize -mmap -multiplex -no-rowid-in-view -no-utf8 "
+        "-noinit -nonce -pagecache -screenwidth -sorterref -threadsafe -unsafe-testing -utf8 -vfs -zip "
+        "-T --table-attr -X --no-psqlrc": _NO_USE,
+    }
+)
 
 
-def _as_sql(first: str, second: str, *rest: str) -> list[str]:
-    """A database and what is to be run on it, if the words seem to mean that."""
-    if all(file.endswith(".sql") for file in (second, *rest)):
-        scripts = _as_scripts([second, *rest])
-        if first in _RUNS_SCRIPT:  # run migration.sql
-            return [DATABASE, *scripts]
-        return [] if probable_command(first) else [first, *scripts]  # shop migration.sql
-    if first in _RUNS_SQL:  # query shop "SELECT 1"
-        if rest and all(file.endswith(".sql") for file in rest):  # run shop migration.sql
-            return [second, *_as_scripts(rest)]
-        return [second, *rest]
-    if first in _DOT_COMMANDS:  # schema shop
-        first, second = second, first
-    if second in _DOT_COMMANDS:  # shop schema books; show tables
-        return [DATABASE if first in _LOOKS else first, " ".join([f".{second}", *rest])]
-    is_about_node = any(word.isdecimal() or is_address(word) for word in rest)
-    is_unquoted = second.lower() in ("select", "show") or (second.lower() == "describe" and not is_about_node)
-    if is_unquoted and rest and first not in FOREIGN_COMMANDS:  # shop show tables
-        return [first, " ".join([second, *rest])]
-    return []
+def instead_of_option(flag: str, known: Collection[str], arguments: str) -> str:
+    """The hint for an unknown option; "" if there is none.
 
-
-def _as_scripts(files: Sequence[str]) -> list[str]:
-    return [word for file in files for word in ("--read", file)]
-
-
-def _as_command(first: str, second: str, *rest: str) -> list[str]:
-    """One of our commands and its arguments, if the words seem to mean that."""
-    if first in _LOOKS:
-        shown = FOREIGN_COMMANDS.get(second, second)
-        if shown in ("config", "health", "history", "leader", "models", "nodes", "profiles", "size"):  # show members
-            return [shown, *rest]
-        return ["kube", "get", second, *rest] if first == "get" else []
-    if meant := probable_command(first):
-        is_mistyped = first not in FOREIGN_COMMANDS and bool(mistyped(first.lower(), [meant]))
-        if meant == "remove" and set(first.lower()) - set(meant):  # `remote` is another word, and a removal is final
-            return []
-        # Other tools have other arguments, except for a node, as in `cordon 2`.
-        names_node = meant in ("drain", "transfer", "undrain") and second not in ("on", "off")
-        return [*meant.split(), second, *rest] if is_mistyped or names_node else []
-    if second not in COMMANDS or second == "dump":  # the dump of other tools writes SQL
-        return []
-    kinds = [argument.type.name for argument in COMMANDS[second].load().positional]
-    if "DATABASE" in kinds:  # shop backup copy.db
-        place = kinds.index("DATABASE")
-        return [second, *rest[:place], first, *rest[place:]]
-    return [second] if second == "nodes" and not rest else []
-
-
-def our_phrase(words: Sequence[str]) -> list[str]:
-    """Our command and arguments for the command of another tool that these words begin with; empty if unknown."""
-    for length in (2, 1):
-        if ours := _PHRASES.get(" ".join(words[:length])):
-            before, star, behind = ours.partition("*")
-            arguments = () if ours.endswith("--help") else words[length:]
-            if ours.startswith("undrain") and any(map(os.path.isfile, arguments)):  # cluster restore copy.db
-                return []
-            if ours.startswith("assign"):
-                arguments = arguments or ["NODE"]
-            if star or not arguments:
-                return [*before.split(), *arguments, *behind.split()]
-    return []
-
-
-def with_single_letters(words: Sequence[str]) -> list[str]:
-    """The words with `-t -A -c` in place of psql's `-tAc`, so that each option can be replaced."""
-    separate: list[str] = []
-    for word in words:
-        if word not in FLAGS and re.fullmatch(r"-(?=.*[AXtx])[1AXqtx]+[cf]?", word):
-            separate += [f"-{letter}" for letter in word[1:]]
-        else:
-            separate.append(word)
-    return separate
-
-
-def with_servers(words: Sequence[str], known: Container[str]) -> list[str]:
-    """The words with -s in place of the options for a host and a port. The command has the `known` flags itself."""
-    words = [part for word in words for part in _without_equals(word)]
-    port_at = _place(words, [flag for flag in _PORT if flag not in known], r"\d+")
-    # -h and -H are options of ours, too. So without a port, they name a host only if the next word clearly is one.
-    host_at = _place(words, _HOST, r"[\w.:\[\]][\w.:\[\]-]*")
-    if host_at is not None and port_at is None and words[host_at] in known and not is_host(words[host_at + 1]):
-        host_at = None
-    places = [place for place in (host_at, port_at) if place is not None]
-    if not places:
-        return words
-    address = "127.0.0.1" if host_at is None else words[host_at + 1]
-    if not is_address(address):
-        address += ":PORT" if port_at is None else f":{words[port_at + 1]}"
-    words[min(places) : min(places) + 2] = ["-s", address]
-    if len(places) == 2:
-        del words[max(places) : max(places) + 2]
-    return words
-
-
-def is_host(word: str) -> bool:
-    """Whether this can hardly be anything but a machine."""
-    return is_address(word) or re.fullmatch(r"localhost|[\d.]{7,}", word) is not None
-
-
-def _without_equals(word: str) -> list[str]:
-    flag, equals, value = word.partition("=")
-    return [flag, value] if equals and flag in (*_HOST, *_PORT) else [word]
-
-
-def _place(words: Sequence[str], flags: Container[str], value: str) -> int | None:
-    """Where the first of these flags stands, with a value that matches this pattern."""
-    places = range(len(words) - 1)
-    return next((place for place in places if words[place] in flags and re.fullmatch(value, words[place + 1])), None)
-
-
-def with_our_meanings(words: Sequence[str]) -> list[str]:
-    """Replace options that were typed with the meaning that another tool gives them: `-c SQL` becomes `-e SQL`."""
-    words = [part for word in words for part in (("-F", ",") if word == "-F," else (word,))]
-    for place, (flag, value) in enumerate(pairwise(words)):
-        if flag == "-c" and (is_to_be_run(value) or is_for_other_shell(value)):
-            words[place] = "-e"
-        elif flag == "-f" and is_script(value):
-            words[place] = "--read"
-        elif flag == "-F" and value == ",":
-            words[place : place + 2] = ["-f", "csv"]
-        elif flag in ("-v", "--set", "--variable") and re.match(r"[a-z]\w*=", value):  # psql's own are in capitals
-            words[place] = "--param"
-    if (stop_at := _place(words, ("-v", "--set"), r"ON_ERROR_STOP=(1|on)")) is not None:  # dqshell stops by default
-        del words[stop_at : stop_at + 2]
-    if words[-1:] == ["--cluster"]:  # for etcdctl, it means all members
-        words.pop()
-    return words
+    `known` has the flags of the command, and `arguments` its arguments as its help shows them. A command with --execute
+    runs SQL. One that has --cluster but lacks --servers reads files.
+    """
+    if flag in ("-s", "--servers") and "--cluster" in known:
+        return "This command reads a node's files, and connects to no server."
+    if "--execute" in known and (hint := SQL_OPTION_HINTS.get(flag) or SQL_OPTION_HINTS.get(flag[1:])):
+        return hint
+    names = re.findall("[A-Z]+", arguments)
+    for name in names:
+        if flag in _ARGUMENTS.get(name, ()):
+            return f"Give {name} as an argument, without {flag}."
+    near = [name for name in known if name == _OUR_OPTIONS.get(flag)] or mistyped(flag, known)
+    if not near and len(flag) > 2 and flag != "--dir":  # --dir may mean a place to write, unlike --directory
+        near = [name for name in known if name.startswith(flag)]
+    # `--host X` may mean only the node X. With --servers, a restart would hit all nodes.
+    if {"NODE", "VOTER", "ADDRESS"}.intersection(names) and flag != "--endpoints":
+        near = [name for name in near if not name.startswith("--server")]
+    return did_you_mean(near)

@@ -23,7 +23,6 @@ import click
 from ...errors import Error, InterfaceError
 from ...errors.classes import Cancelled
 from ...shell_command import shell_command
-from ...wording import did_you_mean, mistyped
 from .result import CommandResult
 
 if TYPE_CHECKING:
@@ -147,35 +146,18 @@ class Command(click.Command):
             return [*before, "--format", *behind]
         return []
 
-    @property
-    def takes_a_node(self) -> bool:
-        return any(argument.type.name in ("NODE", "VOTER", "ADDRESS") for argument in self.positional)
-
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
-        """The error for an unknown option, with the likeliest advice.
+        """The error for an unknown option, with the likeliest advice."""
+        from .other_tools import instead_of_option  # only a mistake needs it
 
-        The `known` options show which command this is. One with --execute runs SQL. One that has --cluster but lacks
-        --servers reads files.
-        """
         known = [flag for option in self.options for flag in option.opts]
-        near = mistyped(flag, known)
-        if not near and len(flag) > 2 and flag != "--dir":  # --dir may mean a place to write, unlike --directory
-            near = [name for name in known if name.startswith(flag)]
-        if self.takes_a_node:  # `--server X` may mean only the node X; with --servers, a restart would hit all nodes
-            near = [name for name in near if not name.startswith("--server")]
-        if flag in ("-s", "--servers") and "--cluster" in known:
-            advice = f"This command reads a node's files, and connects to no server. See `{command} --help`."
-        elif flag in ("-o", "--output") and "--execute" in known:
-            advice = (
-                "To write the results of SQL to a file, use > FILE. The option -o belongs to other commands, such as "
-                f"export:\n  {shell_command('dqshell', 'export', '--help')}"
-            )
-        elif near:
-            advice = did_you_mean(near)
+        if hint := instead_of_option(flag, known, self.arguments):
+            advice = hint
         elif command.startswith("."):
             advice = f"Options: {', '.join(map(long, self.options))}."
         elif "--execute" in known:  # this is `dqshell sql`, whose name users usually leave out
-            advice = f"`{shell_command('dqshell', 'sql', '--help')}` lists all options."
+            usage = shell_command("dqshell", "sql", "--help")
+            advice = f"An option of a command must follow the name of that command. `{usage}` lists those for SQL."
         else:
             advice = f"`{command} --help` lists all options."
         return InterfaceError(f"{command} has no option {flag}", advice=advice)

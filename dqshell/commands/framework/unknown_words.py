@@ -5,11 +5,12 @@ a prompt on a new database. If there is no such database, commands/sql/run.py as
 says what the user probably meant:
 
     helth             Did you mean health?
-    switchover        Did you mean transfer?      (a command of patronictl)
+    failover          Did you mean transfer?      (a command of patronictl; see other_tools.py)
     10.0.0.1:9001     is a server, not a database
     SELCT * FROM t    Did you mean SELECT?
 
-`unknown_at_prompt` does the same for the first word of a line at the prompt.
+`mistaken_words` does the same if a word follows that is no SQL, and `unknown_at_prompt` for the first word of a line at
+the prompt.
 """
 
 from __future__ import annotations
@@ -22,29 +23,17 @@ from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...shell_command import shell_command
 from ...wording import similar
-from .catalog import COMMANDS
+from .catalog import ALIASES, COMMANDS
 from .options import VERBS, is_address, is_to_be_run
+from .other_tools import FOREIGN_COMMANDS, LEADING_WORDS
 
 _DIGITS = "0123456789"
 _CLAUSES = {"*", "=", "FROM", "INTO", "WHERE"}
 _OTHER_VERBS = {"ATTACH", "DESC", "DESCRIBE", "SHOW", "TRUNCATE", "USE"}
 INVISIBLE = "The input has an invisible character, as text from a web page or a chat often has. Delete it."
 
-# Commands of patronictl, etcdctl and similar tools, and ours for each; "" if we have nothing that does the same.
-# Each is so short that "hint: Did you mean ...?" fits into 40 columns.
-FOREIGN_COMMANDS = {
-    **dict.fromkeys(("status", "list", "ls", "members", "member", "topology", "show", "cluster", "info"), "nodes"),
-    **dict.fromkeys(("switchover", "failover", "move-leader", "stepdown"), "transfer"),
-    **dict.fromkeys(("endpoint", "check", "ping", "alarm"), "health"),
-    **dict.fromkeys(("maintenance", "cordon", "evacuate"), "drain"),
-    "uncordon": "undrain",
-    "promote": "assign NODE voter",
-    **dict.fromkeys(("snapshot", "save"), "backup"),
-    **dict.fromkeys(("shell", "connect", "open", "query", "exec"), "sql DATABASE"),
-    "version": "--version",
-    **{name: f"DATABASE .{name}" for name in ("databases", "tables")},
-    **dict.fromkeys(("pause", "resume", "reinit"), ""),
-}
+NO_GUESS = "Begin with a command, or give a database and then SQL in quotes. `dqshell --help` lists all commands."
+
 # Other words that are typed at a prompt.
 _HINTS = {
     **dict.fromkeys(("clear", "cls"), "Ctrl-L clears the screen."),
@@ -60,7 +49,10 @@ _HINTS = {
 
 def probable_command(word: str) -> str:
     """The command of the command line that an unknown word probably means, or ""."""
-    return FOREIGN_COMMANDS.get(word.lower()) or _closest_command(word.lower(), COMMANDS)
+    word = word.lower()
+    if word in FOREIGN_COMMANDS:
+        return FOREIGN_COMMANDS[word]
+    return _closest_command(word, [*COMMANDS, *ALIASES])
 
 
 def _closest_command(word: str, commands: Iterable[str]) -> str:
@@ -141,6 +133,47 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
     return ConfigurationError(f"{word!r} is neither a command nor a database", advice=advice)
 
 
+def mistaken_words(words: Sequence[str]) -> ConfigurationError | None:
+    """The error for arguments of which the first is no command, and the second no SQL.
+
+    Returns None if the second may simply be mistyped SQL, as in `shop comit`, which the server explains better.
+    """
+    first, second = words[:2]
+    message = f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL"
+    if first in ("completion", "completions"):
+        return ConfigurationError(f"{first!r} is not a command", advice=how_to_complete(second))
+    if meant := _meant_by_phrase(first, second):
+        phrase = f"{first} {second}" if first in LEADING_WORDS else first
+        return ConfigurationError(f"{shortened(phrase)!r} is not a command", advice=f"Did you mean {meant}?")
+    if os.path.isfile(second) or second.endswith(".sql"):
+        return ConfigurationError(
+            f"{shortened(first)!r} is not a command, and {shortened(second)!r} is a file name, not SQL",
+            advice="To run a script, use `--read FILE`. The command `import` loads a table, and `restore` loads a "
+            "backup.",
+        )
+    if second in COMMANDS and "DATABASE" in COMMANDS[second].load().arguments:  # shop backup copy.db
+        usage = shell_command("dqshell", second, "--help")
+        return ConfigurationError(
+            f"the command {second!r} must come first, before {shortened(first)!r}",
+            advice=f"To see the order of its arguments, run:\n  {usage}",
+        )
+    if FOREIGN_COMMANDS.get(second, "").startswith("DATABASE ."):  # shop tables
+        return ConfigurationError(message, advice=f"Did you mean .{second}?")
+    names_command = any(word in (*COMMANDS, *ALIASES, *FOREIGN_COMMANDS, *LEADING_WORDS) for word in words)
+    if names_command or is_address(second) or len(words) > 2:
+        return ConfigurationError(message, advice=NO_GUESS)
+    return None
+
+
+def _meant_by_phrase(first: str, second: str) -> str:
+    """The command that a line with these first two words probably means, or ""."""
+    if f"{first} {second}" in FOREIGN_COMMANDS:
+        return FOREIGN_COMMANDS[f"{first} {second}"]
+    if first in LEADING_WORDS:
+        return second if second in (*COMMANDS, *ALIASES) else FOREIGN_COMMANDS.get(second, "")
+    return "--help" if first == "help" else probable_command(first)
+
+
 def _probable_database(word: str, known: Sequence[str]) -> str:
     """The known database of which this word is probably a misspelling, or ""."""
     others = [name for name in known if name.rstrip(_DIGITS) != word.rstrip(_DIGITS)]  # shop2 is no mistake for shop
@@ -169,7 +202,7 @@ def _advice_at_prompt(word: str, commands: Collection[str]) -> str:
     name = word.lower()
     if name in _HINTS:
         return _HINTS[name]
-    command = name if name in commands else FOREIGN_COMMANDS.get(name, "")
+    command = name if name in commands else ALIASES.get(name) or FOREIGN_COMMANDS.get(name, "")
     if command.partition(" ")[0] not in commands:
         if verb := _closest(word.upper(), sorted(VERBS)):
             return f"Did you mean {verb}?"

@@ -41,6 +41,7 @@ from ...tools.recovery.packed import PackedFolder
 from ...tools.recovery.recovery import NodeDirectory
 from ...tools.recovery.unknown_schema import cannot_read
 from ...wording import listed
+from ..data.arguments import only_database
 from ..framework.dot_command import DotCommandSpec, Shell
 from ..prompt.catalog import COMMANDS, ClusterCommand
 from ..recovery.ways_to_members import ways_to_members
@@ -78,7 +79,8 @@ OFFLINE_COMMANDS = {name: _for_files(name, command) for name, command in COMMAND
 def open_offline(console: Console, path: str, database: str, at: str | None) -> Iterator[OfflineDatabase]:
     """Open a database from a data directory or an SQLite file. Raises Error.
 
-    With `at`, which is an entry of the log or a time, the database is opened as it was then.
+    With `at`, which is an entry of the log or a time, the database is opened as it was then. If the path has only one
+    database, `database` may be empty.
 
     The path may hold several data directories (`places`), of which the newest log is used. `address` is only the name
     under which the `FileNode` appears to the session.
@@ -97,10 +99,7 @@ def open_offline(console: Console, path: str, database: str, at: str | None) -> 
             places = during(places, at, at)
         console.progress(f"reading {path}")
         log = stack.enter_context(open_newest(places))
-        if not database:
-            known = ", ".join(log.databases()) or "none"
-            advice = f"Put its name before the SQL. Known databases: {known}."
-            raise ConfigurationError("no database given", advice=advice)
+        database = database or only_database(log)
         if at is None:
             index = log.last
             address = os.path.basename(log.place.shown.rstrip("/"))

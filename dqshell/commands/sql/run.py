@@ -53,10 +53,18 @@ from ...sql.script_file import check_script
 from ...sqltext.parameters import parameter_names
 from ..framework import parsing
 from ..framework.call import Call, Quit, open_console
-from ..framework.catalog import COMMANDS
+from ..framework.catalog import ALIASES, COMMANDS
 from ..framework.options import is_address, is_to_be_run, sql_options
+from ..framework.other_tools import ECHO_OF_PSQL
 from ..framework.parsing import ORDER, ValueKind
-from ..framework.unknown_words import how_to_complete, is_no_sql, mistaken_database, probable_command, resembles_sql
+from ..framework.unknown_words import (
+    NO_GUESS,
+    is_no_sql,
+    mistaken_database,
+    mistaken_words,
+    probable_command,
+    resembles_sql,
+)
 from .interpreter import Interpreter
 
 if TYPE_CHECKING:
@@ -90,7 +98,7 @@ def sql(call: Call, *words: str) -> int:
     """Run SQL on DATABASE: at a prompt, from arguments, from files, or from standard input.
 
     You can usually leave out the word "sql". You need it if the database has the name of a command, or if it is new and
-    has a name similar to a command.
+    has a name similar to a command. An argument with a line end in it is SQL, even if it begins with a comment.
 
     Examples:
       dqshell library
@@ -200,7 +208,7 @@ def _is_server(call: Call, words: Sequence[str]) -> bool:
 
 def _check_behind_server(words: Sequence[str]) -> None:
     """Raise ConfigurationError if a command, rather than a database, follows the servers at the beginning."""
-    if words[1:] and words[1] in COMMANDS:
+    if words[1:] and words[1] in (*COMMANDS, *ALIASES):
         raise ConfigurationError(
             f"before a command, the address {words[0]!r} needs -s",
             advice=f"Type:\n  {shell_command('dqshell', '-s', *words)}",
@@ -215,8 +223,6 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
         if call.chosen["servers"]:
             advice = f"Name it as the first argument, or in DQSHELL_DATABASE. {call.which_databases()}"
         if word := next(filter(is_no_sql, call.values["execute"]), ""):  # psql -e DATABASE
-            from ..framework.other_options import ECHO_OF_PSQL
-
             advice = (
                 f"{word!r} was read as SQL, because it follows -e. If it is the database, leave out -e.\n{ECHO_OF_PSQL}"
             )
@@ -227,12 +233,7 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
             advice=f"Put the database's name before the SQL or dot-command. {call.which_databases()}",
         )
     if words[1:] and is_address(words[1]):
-        advice = "See `dqshell --help`."
-        if meant := probable_command(words[0]):
-            advice = f"Did you mean {meant}?"
-        raise ConfigurationError(
-            f"{shortened(words[0])!r} is not a command, and {words[1]!r} is not SQL", advice=advice
-        )
+        raise ConfigurationError(f"{words[1]!r} is a server, not SQL", advice="Name the servers with -s.")
 
 
 def _is_offline(call: Call, words: Sequence[str]) -> bool:
@@ -272,9 +273,7 @@ def _check_for_a_file(call: Call, word: str) -> None:
     from ...tools.backups.compressed import why_not_sqlite_file
 
     advice = "If you mean a database of a cluster, name the cluster with -s or -C."
-    if os.path.isdir(word):
-        advice = "To open a node's data directory, name it with --directory, and then the database."
-    elif os.path.isfile(word) and not os.access(word, os.R_OK):
+    if os.path.isfile(word) and not os.access(word, os.R_OK):
         advice = f"Try sudo. {advice}"
     raise ConfigurationError(why_not_sqlite_file(word), advice=advice)
 
@@ -302,7 +301,7 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
     output.prompt_color = call.chosen.text("prompt_color") or "none"
     with open_offline(output, path, database, values["at"]) as data:
         readonly = bool(data.readonly) or _is_prompt(call, statements) or call.readonly
-        with session_on(data.node, database or os.path.basename(path), output, readonly=readonly) as session:
+        with session_on(data.node, data.database or os.path.basename(path), output, readonly=readonly) as session:
             output.attend(session)
             interpreter = _interpreter(call, statements, session, OFFLINE_COMMANDS)
             interpreter.is_on_files = True
@@ -346,24 +345,9 @@ def _check_for_a_command(call: Call, words: Sequence[str]) -> None:
         if call.chosen["servers"] is None:  # otherwise the cluster is asked whether it has such a database
             error = mistaken_database(words[0])
     elif is_no_sql(words[1]):
-        from ..framework.suggestions import mistaken_words
-
-        if words[0] in ("completion", "completions"):
-            raise ConfigurationError(f"{words[0]!r} is not a command", advice=how_to_complete(words[1]))
-        error = mistaken_words(words, call.values["typed"], lambda: _usual_databases(call))
+        error = mistaken_words(words)
     if error is not None:
         raise error
-
-
-def _usual_databases(call: Call) -> list[str]:
-    """For a suggested line: the configured database, or else those that are known of the cluster."""
-    names = [call.database] if call.database else []
-    if not names:
-        with suppress(Error):
-            search = Search(call.target.addresses, call.target.network, cluster=call.target.cluster)
-            with search.run(_LEADER_SEARCH_SECONDS, at_most=_LEADER_SEARCH_SECONDS):
-                names = call.known_databases().names(search.members)
-    return names
 
 
 def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = False, is_idle: bool = False) -> None:
@@ -375,7 +359,7 @@ def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = 
 
                              the database is missing       the cluster cannot be asked
         the name is suspect  the error about the name      the error about the name
-        `is_idle`            the error `nothing_to_do`     the error of the cluster
+        `is_idle`            an error: there is no SQL     the error of the cluster
         `is_prompt`          a notice                      nothing
         any other run        nothing                       nothing
 
@@ -411,10 +395,8 @@ def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = 
         needs_database = "DATABASE" in probable_command(name) or (resembles_sql(name) and not call.database)
         raise error.amended(advice=f"{error.advice}\n{others}") if needs_database else error
     if is_idle:
-        from ..framework.suggestions import nothing_to_do
-
-        call.environment.choices.opened = None  # the suggested command must not get this name as its database
-        raise nothing_to_do(name, others)
+        message = f"{name!r} is neither a command nor a database, and no SQL was given"
+        raise ConfigurationError(message, advice=f"{NO_GUESS}\n{others}")
     call.console.notice(f"there is no database {name!r} yet; the first CREATE makes it. {others}")
 
 
