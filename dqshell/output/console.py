@@ -247,10 +247,18 @@ class Console(Listener):
         """Whether a table of our own may be laid out in another way, to fit the terminal."""
         return self.on_terminal and self.settings.mode in ("auto", "table", "box")
 
-    def show(self, columns: Sequence[str], rows: Sequence[Sequence[Cell]], red: str = "") -> None:
+    def show(
+        self,
+        columns: Sequence[str],
+        rows: Sequence[Sequence[Cell]],
+        red: str = "",
+        names: Collection[str] = (),
+        optional: Collection[str] = (),
+    ) -> None:
         """Show a small table of our own. `red` is a pattern for what a terminal shows in red.
 
-        JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and lists as text.
+        JSON keeps booleans, nulls and lists. Other modes show yes, no, nothing, and lists as text. If the table is too
+        wide for a terminal, the `optional` columns are left out, and the values in the columns `names` are shortened.
         """
         if self.settings.mode in ("json", "jsonl"):
             objects = [json_line(dict(zip(columns, row, strict=True))) for row in rows]
@@ -265,7 +273,8 @@ class Console(Listener):
         if self.fits_tables and rows:
             cells = [[safe(str(cell)) for cell in row] for row in (columns, *texts)]
             if table_width(cells) > self.environment.width:
-                self.write(in_red("".join(f"{line}\n" for line in fitted(cells, self.environment.width)), red))
+                lines = fitted(cells, self.environment.width, names, optional)
+                self.write(in_red("".join(f"{line}\n" for line in lines), red))
                 return
         settings = copy(self.settings)
         settings.nullvalue = ""  # our own tables have no NULL that must be told from the text "NULL"

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.commands.data import measuring
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.sql.references import references
 from dqshell.tools.backups import dump
@@ -20,6 +21,7 @@ from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
+from tests.memory import Shell, console
 from tests.snapshots import launcher as with_snapshots
 
 FILLED = """
@@ -211,3 +213,25 @@ def test_the_disk_space_comes_back_when_size_says(launcher) -> None:
         assert log_megabytes() > largest + 30  # the small entries have added 33 MB, and no restart has helped
         write(1300)
         assert log_megabytes() < 45  # only the small entries are left
+
+
+def test_long_names_take_one_line_on_a_terminal_and_stay_whole_for_programs(cluster, database):
+    parent, child = "instances_snapshots_devices", "instances_snapshots_devices_config"
+    index = "storage_volumes_unique_storage_pool_id_node_id_project_id_name_type"
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run(f"CREATE TABLE {parent} (id INTEGER PRIMARY KEY)")
+        session.run(f"CREATE TABLE {child} (instance_snapshot_device_id REFERENCES {parent} ON DELETE CASCADE)")
+        session.run(f"CREATE INDEX {index} ON {child} (instance_snapshot_device_id)")
+        for table in parent, child:
+            session.run(f"INSERT INTO {table} VALUES (1)")
+
+        def shown(command, mode, on_terminal=True):
+            shell = Shell(Interpreter(session, console(on_terminal=on_terminal, mode=mode)))
+            return shell.run(f"{command}\n").splitlines()
+
+        sizes, referrers = shown(".size", "auto"), shown(f".references {parent} 1", "auto")
+        assert (len(sizes), len(referrers)) == (8, 2)  # a header, 3 tables, the index and 3 sums; a header and a table
+        assert max(map(len, sizes + referrers)) < 80
+        assert (child in "".join(sizes), index[-15:] in "".join(sizes)) == (True, True)
+        for mode, on_terminal in ("csv", True), ("json", True), ("list", False):
+            assert index in "".join(shown(".size", mode, on_terminal))

@@ -34,3 +34,27 @@ def test_at_last_each_value_gets_a_line():
         "       refused twice",
         "role   spare",
     ]
+
+
+LINKS = [
+    ("table", "columns", "rows"),
+    ("instances_snapshots_devices_config", "device_id", "1"),
+    ("instances", "project_id", "12"),
+]
+
+
+def test_optional_columns_go_only_if_there_is_no_room_for_them():
+    assert list(fitted(LINKS, 53, optional=["columns"]))[2].split() == ["instances", "project_id", "12"]
+    assert list(fitted(LINKS, 52, optional=["columns"]))[2].split() == ["instances", "12"]
+
+
+def test_a_long_name_loses_its_middle_so_that_its_row_takes_one_line():
+    assert list(fitted(LINKS, 44, names=["table"])) == [
+        "table                      columns     rows",
+        "instances_s...ices_config  device_id   1",
+        "instances                  project_id  12",
+    ]
+
+
+def test_all_values_stay_whole_if_the_names_would_become_too_short():
+    assert list(fitted(LINKS, 26, names=["table"], optional=["columns"])) == list(fitted(LINKS, 26))

@@ -82,7 +82,7 @@ def _show_sizes(console: Console, sizes: DatabaseSizes) -> None:
         short = [
             (name, kind, rows, pages, readable_size(pages * sizes.page_size)) for name, kind, _, rows, pages in lines
         ]
-        console.show(("name", "type", "rows", "pages", "size"), short)
+        console.show(("name", "type", "rows", "pages", "size"), short, names=["name"])
     else:
         full = [(*line, line[-1] * sizes.page_size) for line in lines]
         console.show(("name", "type", "table", "rows", "pages", "bytes"), full)

@@ -159,4 +159,5 @@ def _references(shell: Shell, table: str, *key: str) -> None:
         foreign = referrer.key
         columns = ", ".join(foreign.columns)
         rows.append([foreign.table, columns, foreign.parent, referrer.is_direct, referrer.rows, foreign.on_delete])
-    shell.console.show(("table", "columns", "refers_to", "direct", "rows", "on_delete"), rows)
+    headers = ("table", "columns", "refers_to", "direct", "rows", "on_delete")
+    shell.console.show(headers, rows, names=["table", "refers_to"], optional=["columns", "direct"])
