@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 import subprocess
 import sys
@@ -275,7 +276,7 @@ def test_ctrl_c_is_the_usual_end_of_a_watch_that_nothing_follows(
         assert running.stdout.readline()
         running.interrupt(signal.SIGINT)
         _, done = running.seconds_to_finish()
-    assert (done.code, done.stderr.strip()) == (code, "")
+    assert (done.code, re.sub(r"-- [\d:]{8}", "", done.stderr).strip()) == (code, ""), "it shows only the time"
 
 
 @pytest.mark.parametrize(("later", "code"), [("", 0), (".quit\n", 0), (".print ran\n", 130), (".qiut\n", 130)])

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import re
 import threading
 import time
 from io import StringIO
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
+from dqshell.errors.classes import Cancelled
 from dqshell.system import interrupts
 from tests.addresses import NOBODY
 from tests.driver.nodes import wait_until
@@ -224,11 +227,25 @@ def test_watch_goes_on_until_it_fails(shell: Shell) -> None:
     dropping.start()
     lines = shell.run(".watch 0.1 SELECT 'row', count(*) FROM t;\n").splitlines()
     dropping.join()
-    assert lines.count("row|0") >= 2
-    assert lines[0].startswith("-- ")
+    assert (len(lines) >= 2, set(lines)) == (True, {"row|0"})
     assert "no such table" in shell.errors
     shell.run(".watch 0 SELECT 1\n")
     assert "expected a number of seconds" in shell.errors
+
+
+@pytest.mark.parametrize("mode", ["list", "csv", "tsv", "json", "jsonl", "insert", "html"])
+@pytest.mark.parametrize("watch", [".watch 1 SELECT 7 AS n", "\\watch 1"])
+def test_watch_keeps_its_time_out_of_the_results(shell: Shell, monkeypatch, tmp_path, mode: str, watch: str) -> None:
+    def press(_seconds):
+        raise Cancelled
+
+    monkeypatch.setattr("dqshell.commands.prompt.watching.clock", SimpleNamespace(sleep=press))
+    once = shell.run(f".mode {mode}\nSELECT 7 AS n;\n")
+    assert shell.run(f"{watch}\n") == once
+    assert re.search(r"-- \d\d:\d\d:\d\d", shell.errors)
+    assert shell.run(f".output {tmp_path}/seen\n{watch}\n") == ""
+    shell.run(".output\n")
+    assert (tmp_path / "seen").read_bytes().decode() == once
 
 
 def test_a_command_that_ends_first_after_ctrl_c_is_only_interrupted(shell: Shell, monkeypatch) -> None:

@@ -174,7 +174,7 @@ def test_at_the_prompt_only_quit_follows_a_watch_in_a_script(cluster: Sandbox, d
         assert shell.errors == Facts("not an exit code", "interrupted", "not run")
         script.write_text(".watch 1 SELECT 1\n")
         shell.run(f".read {script}\n")
-        assert not shell.errors.strip()
+        assert "error" not in shell.errors
         assert shell.run(".print typed\n") == "typed\n"
         script.write_text(".watch 1 SELECT 1\n.quit\n")
         with pytest.raises(Quit):

@@ -284,7 +284,7 @@ def _watch(shell: Shell, seconds: str, sql: str) -> None:
 
     dqshell runs STATEMENT every SECONDS seconds, and continues when the leader changes. Any other error ends the
     repetition. dqshell also stops if the outcome of the statement is unknown, or if the statement may have crashed a
-    node.
+    node. The time of each run goes to standard error, so a pipe or a file gets only the results.
 
     Examples:
       .watch 2 SELECT count(*) FROM jobs

@@ -37,13 +37,13 @@ def watch(shell: Shell, seconds: str, sql: str, values: Sequence[Value] | None =
     shell.console.is_watching = True
     try:
         while True:
-            shell.console.line(strftime("-- %H:%M:%S"))
-            shell.console.flush()  # show the last result while the next answer is slow
+            shell.console.narrate(strftime("-- %H:%M:%S"))
             try:
                 watched.run_once()
             except Interrupted:
                 return
             shell.console.done()
+            shell.console.flush()  # the reader of a pipe gets the result before the pause
             clock.sleep(pause)
     except Cancelled:
         shell.console.say("")  # the terminal shows ^C
