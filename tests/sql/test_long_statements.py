@@ -153,6 +153,32 @@ def test_a_connection_that_is_lost_during_the_estimate_takes_its_transaction_alo
     assert typed(session, "ROLLBACK", "SELECT max(x) FROM t")[0] == "1\n"
 
 
+@pytest.mark.parametrize("sql", [LONG, "DELETE FROM t", "UPDATE t SET x = (SELECT max(x) FROM t)"])
+def test_the_loss_of_a_temporary_table_is_told_once_and_about_the_users_statement(session, sql):
+    session.run("CREATE TEMP TABLE mine (x)")
+    session.reconnect("a test")
+    results, messages = typed(session, sql, answers="y\n")
+    assert (results, messages.count("were lost"), "goes on" in messages, sql in messages) == ("", 1, False, True)
+    assert session.temporary.lost
+
+
+def test_a_temporary_table_that_is_lost_during_the_estimate_is_the_only_error(session, proxies, monkeypatch):
+    monkeypatch.setattr(state, "_CHECK_AFTER_IDLE_SECONDS", inf)
+    session.run("CREATE TEMP TABLE mine (x)")
+    session.own_queries.schemas()
+    for wire in proxies[session.node].wires:
+        wire.arm(Cut("server", 0, "rst"))
+    results, messages = typed(session, LONG)
+    assert (results, messages.count("were lost"), "goes on" in messages) == ("", 1, False)
+
+
+def test_a_lost_temporary_table_is_made_again_without_a_word_of_its_loss(session):
+    create = "CREATE TEMP TABLE mine AS SELECT x FROM t"
+    session.run(create)
+    session.reconnect("a test")
+    assert typed(session, create, "SELECT count(*) FROM mine") == ("1000\n", "")
+
+
 def test_an_interrupt_of_the_estimate_says_that_the_transaction_is_lost(session, monkeypatch):
     def interrupt(*_):
         monkeypatch.undo()

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from ...errors.classes import Cancelled, DatabaseError, NotLeader, ProgrammingError, interrupted
+from ...errors.classes import Cancelled, DatabaseError, NotLeader, OperationalError, ProgrammingError, interrupted
 from ...sqltext.statement import ROLLBACK, Statement
 from ...wire.messages import ExecSql, QuerySql
 from ..node.connection import Connection, Unsent
@@ -47,10 +47,16 @@ class OwnQueries:
         self._query = query
 
     def run(self, queries: Sequence[str]) -> list[Rows]:
-        """The rows of each query. Raises the first Error that one of them meets."""
+        """The rows of each query. Raises the first Error that one of them meets.
+
+        While temporary objects are lost, it raises an error that `survives`, so that the caller skips its check. The
+        user's statement then reports the loss itself, unless it is the one that creates the objects again.
+        """
         with self._connection() as connection:
             if connection is not None:
                 return [rows for part in _parts(queries) for rows in self._run_together(connection, part)]
+        if self._state.temporary.lost and not self._state.transaction.is_lost:
+            raise OperationalError("the connection was lost")
         # The session's usual way finds the next leader or the database, or says why nothing can be run.
         return [self._query(sql) for sql in queries]
 
@@ -67,8 +73,8 @@ class OwnQueries:
         """The session's connection, if it is ready for queries. Otherwise None.
 
         The connection is not ready if no database is open on it (`is_bare`), or if the transaction or temporary objects
-        were lost. If the leadership or the transaction is lost inside the `with` block, the error is suppressed, and
-        the caller goes on after the block.
+        were lost. If one of those or the leadership is lost inside the `with` block, the error is suppressed, and the
+        caller goes on after the block.
         """
         state, keeper = self._state, self._keeper
         with keeper:
@@ -89,13 +95,14 @@ class OwnQueries:
 
     @contextmanager
     def _following_failures(self, connection: Connection) -> Iterator[None]:
-        """Drop a connection that has failed. Suppress the error if the leadership or the transaction was lost."""
+        """Drop a connection that has failed. Suppress the error in the cases that `_connection` names."""
+        state = self._state
         try:
             with Unsent(connection):
                 yield
         except DatabaseError as error:
-            self._state.drop_if_closed(error)
-            if not (isinstance(error, NotLeader) or self._state.transaction.is_lost):
+            state.drop_if_closed(error)
+            if not (isinstance(error, NotLeader) or state.transaction.is_lost or state.temporary.lost):
                 raise
 
     def _run_together(self, connection: Connection, queries: Sequence[str]) -> list[Rows]:
