@@ -162,9 +162,11 @@ class SessionKeeper:
     def leave(self) -> None:
         """Take the lock and never release it, so that the background stops using the session, which will be closed.
 
-        If the background has the lock for more than a moment, this returns without it.
+        If the background keeps the lock, it is waiting for a silent node. The session is then abandoned, because
+        closing it would wait for that node, too.
         """
-        self._lock.acquire(timeout=0.1)
+        if not self._lock.acquire(timeout=_STEP_TIMEOUT_SECONDS):
+            self._session().keeper.is_abandoned = True
 
     def confirm_reads(self) -> None:
         """Show a notice if the rows that were read may be stale. The session stays usable while voters are asked."""

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from contextlib import suppress
 from itertools import count
+from threading import Event, Thread
 from time import monotonic
 from unittest.mock import Mock
 
 import pytest
 
+from dqshell.driver import Session
 from dqshell.errors.classes import Cancelled
 from dqshell.repl.background import SessionKeeper
 from dqshell.system import interrupts
+from tests.addresses import NOBODY
 from tests.interrupt import Interrupt, listening
+from tests.limits import LIMIT
 
 
 @pytest.mark.parametrize("times", [1, 2])
@@ -52,3 +56,25 @@ def test_an_interrupt_is_noticed_before_the_wait_is_announced() -> None:
     with keeper.using(), pytest.raises(Cancelled), Interrupt(2), keeper.using(told.append):
         pytest.fail("the session has two users")
     assert not any(told)
+
+
+def test_leaving_does_not_wait_for_a_check_that_a_silent_node_holds_up() -> None:
+    session = Session([NOBODY], "db")
+    keeper = SessionKeeper(lambda: session, print)
+    has_begun, is_answered = Event(), Event()
+
+    def check() -> None:
+        with keeper.using(), session.keeper:
+            has_begun.set()
+            is_answered.wait(LIMIT)
+            has_begun.clear()
+
+    background = Thread(target=check)
+    background.start()
+    assert has_begun.wait(LIMIT)
+    keeper.leave()
+    session.close()
+    still_waits = has_begun.is_set()
+    is_answered.set()
+    background.join()
+    assert still_waits

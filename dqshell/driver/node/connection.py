@@ -62,6 +62,9 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 
+# This query ends at once, and its result is too small to be cut off. So it need not be awaited before a close.
+SCHEMA_VERSION = "PRAGMA schema_version"
+
 Meanwhile = Callable[[], bool]
 
 _P = ParamSpec("_P")
@@ -455,7 +458,8 @@ class Connection(Exchange, ABC):
             return  # room can be made only after the database is opened
         make_room(self, queries)
         only_asks = all(self._only_asks(request) for request, _ in requests)
-        self._send(b"".join(encoded), None, bool(queries), only_asks)
+        has_queries = any(sql != SCHEMA_VERSION for sql in queries)
+        self._send(b"".join(encoded), None, has_queries, only_asks)
         self._awaiting = False
         self._ahead.extend(encoded)
 

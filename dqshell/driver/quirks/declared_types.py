@@ -43,7 +43,7 @@ from ...system import clock
 from ...wire.messages import QuerySql
 from ...wire.rows import Page, Rows, join_rows
 from ...wire.values import Params
-from ..node.connection import Connection, make_room
+from ..node.connection import SCHEMA_VERSION, Connection, make_room
 from ..node.crashes import suspecting
 from ..node.exchange import Patience
 from ..node.wide_rows import LARGEST_PAGE_BYTES
@@ -56,8 +56,6 @@ if TYPE_CHECKING:
     from .value_triggers import ValueTriggers
 
 _log = logging.getLogger(__name__)
-
-SCHEMA_VERSION = "PRAGMA schema_version"
 
 FIRST_LOOK = (SCHEMA_VERSION, *queries_for("main"))
 """The queries about the schema that each new connection begins with."""

@@ -55,13 +55,14 @@ class Keeper:
     """The lock on one session's connection, and the background work that ends that session's open reads.
 
     Whoever uses the connection does so inside `with keeper`. `when_free` is called once, when the outermost `with`
-    ends.
+    ends. A session that `is_abandoned` is closed only by the end of the process, which still reads unread results.
     """
 
     def __init__(self, state: State, idle: IdleTransaction) -> None:
         self.idle = idle
         self._state = state
         self.when_free: Callable[[], None] | None = None
+        self.is_abandoned = False
         self._lock = RLock()
         self._depth = 0  # how many nested `with keeper` blocks the owner of the lock has entered
         self._interrupt: BaseException | None = None  # was raised during `drop`, and is raised at the next `with`

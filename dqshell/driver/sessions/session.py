@@ -279,6 +279,8 @@ class Session:
     def close(self) -> None:
         """Close the connection. The server rolls back an open transaction."""
         self._check_process()
+        if self.keeper.is_abandoned:
+            return
         with self.keeper:
             self._end_once()
             self._state.drop("the session was closed", quietly=True)

@@ -20,8 +20,8 @@ from ...system import clock
 from ...system.interrupts import note, raise_if_interrupted
 from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
-from ..node.connection import Connection
-from ..quirks.declared_types import SCHEMA_VERSION, DeclaredTypes
+from ..node.connection import SCHEMA_VERSION, Connection
+from ..quirks.declared_types import DeclaredTypes
 from ..quirks.releases import KEEPS_TRANSACTIONS
 from ..routing.link import Link
 from ..routing.lost_locks import how_to_release
@@ -40,6 +40,7 @@ _log = logging.getLogger(__name__)
 GIVEN_UP = "the rest of a result was given up"
 
 _CHECK_AFTER_IDLE_SECONDS = 1.0  # seconds of idle time after which a connection is checked before use
+_CHECK_BEFORE_OWN_QUERIES_SECONDS = 0.1  # the same, if the prompt's own queries come next; a paste has no such pauses
 
 
 class Reads:
@@ -101,7 +102,11 @@ class State:
 
         Looking for an end or an error on the wire costs nothing. After an idle time, also ask the node something that
         only a leader answers.
+
+        That question comes sooner before the prompt's own queries. If the node has fallen silent, the question can be
+        abandoned without harm, whereas the result of a query would have to be awaited (see node/cut_results.py).
         """
+        idle = _CHECK_BEFORE_OWN_QUERIES_SECONDS if self.link.listener.is_checking else _CHECK_AFTER_IDLE_SECONDS
         if self.rows is not None:
             self.give_up(self.rows)
             self.rows = None
@@ -110,7 +115,7 @@ class State:
             return
         if not connection.is_valid():
             self.lose(NotSent("the connection was closed", node=connection.address), was_idle=True)
-        elif clock.monotonic() - connection.last_used >= _CHECK_AFTER_IDLE_SECONDS:
+        elif clock.monotonic() - connection.last_used >= idle:
             connection.is_checking = True  # the running query is our own, and not the user's
             try:
                 self._check_after_pause(connection)

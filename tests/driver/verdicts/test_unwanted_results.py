@@ -10,6 +10,7 @@ from time import sleep
 import pytest
 
 from dqshell.driver import Limits
+from dqshell.driver.node.connection import SCHEMA_VERSION
 from dqshell.driver.node.cut_results import is_discarding
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.routing.link import Link
@@ -376,6 +377,19 @@ def test_the_prompt_tells_a_check_that_goes_on_from_the_users_query(sim, session
     interrupt(sim, session, MANY_ROWS, 1, END, pages=1)
     threads.run_for(1)
     assert sim.told.notices == [Facts("cannot cancel" if checker == "nobody" else "was not sent")]
+
+
+@pytest.mark.parametrize("pause", [0.2, 2])
+def test_a_node_that_is_silent_before_the_prompts_checks_gets_nothing_to_wait_for(sim, session, threads, pause):
+    session.run(SELECT).fetchall()
+    sim.told.works_on = sim.told.is_checking = True
+    sim.clock.elapsed += pause
+    sim.fail(SCHEMA_VERSION, held_up(CTRL_C, FOR_EVER))
+    with pytest.raises(Interrupted):
+        session.own_queries.run([FINITE])
+    assert not is_discarding()
+    finish_all()
+    assert (sim.clock.elapsed < pause + 1, sim.told.notices, sim.told.warnings) == (True, [], [])
 
 
 @pytest.mark.parametrize(("is_awaited", "is_stuck"), [(True, True), (True, False), (False, True)])
