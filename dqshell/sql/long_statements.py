@@ -32,11 +32,8 @@ def ask_if_long(statement: Statement, params: Sequence[Value], session: Session,
     except Error as error:
         if isinstance(error, (Interrupted, NoLeader)) or session.transaction.is_lost:
             raise error.amended(statement=statement.sql) from None
-        if not error.survives:  # the connection is lost
-            console.caveat(
-                "dqshell could not estimate how long the statement will run, and goes on without an estimate. The "
-                f"error was: {error.message}"
-            )
+        if not error.survives:  # if the cause lasts, the statement itself reports it
+            console.caveat("dqshell could not estimate the work of the statement, because the connection was lost")
         return
     if work is not None:
         console.confirm(_question(work))

@@ -140,7 +140,7 @@ def test_an_estimate_that_fails_leaves_the_transaction_open_and_no_snapshot(sess
 
 
 def test_it_asks_right_after_a_transfer(cluster, session):
-    assert within("-s", cluster.addresses[0], "--yes", "transfer").code == 0
+    assert within("-s", cluster.addresses[0], "--yes", "transfer", "--database", session.database).code == 0
     session._state.link.connection.last_used = monotonic() + 60  # so that no check after a pause finds it out first
     assert typed(session, LONG) == ("", Facts("[y/N]"))
 
@@ -158,7 +158,12 @@ def test_the_loss_of_a_temporary_table_is_told_once_and_about_the_users_statemen
     session.run("CREATE TEMP TABLE mine (x)")
     session.reconnect("a test")
     results, messages = typed(session, sql, answers="y\n")
-    assert (results, messages.count("were lost"), "goes on" in messages, sql in messages) == ("", 1, False, True)
+    assert (results, messages.count("were lost"), "could not estimate" in messages, sql in messages) == (
+        "",
+        1,
+        False,
+        True,
+    )
     assert session.temporary.lost
 
 
@@ -169,7 +174,7 @@ def test_a_temporary_table_that_is_lost_during_the_estimate_is_the_only_error(se
     for wire in proxies[session.node].wires:
         wire.arm(Cut("server", 0, "rst"))
     results, messages = typed(session, LONG)
-    assert (results, messages.count("were lost"), "goes on" in messages) == ("", 1, False)
+    assert (results, messages.count("were lost"), "could not estimate" in messages) == ("", 1, False)
 
 
 def test_a_lost_temporary_table_is_made_again_without_a_word_of_its_loss(session):
