@@ -10,7 +10,9 @@ only voter, although it is not the cluster's leader, so it has probably lost its
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import errno
+import os
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -22,9 +24,12 @@ from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
 from ..system.atomic_file import explained
+from ..tools.recovery.data_owner import why_running
 from ..tools.recovery.disk import dropped_files
 from .context import CommandContext
 from .scope import STEP_TIMEOUT_SECONDS
+
+_MAX_READINGS = 3  # of a directory that changes meanwhile
 
 
 def add_local_causes(findings: HealthFindings, context: CommandContext, view: View, directory: str | None) -> None:
@@ -89,6 +94,22 @@ def _causes_in_directory(
     with find_data([directory]) as places, explained("read", directory, sudo=True):
         for place in places:
             if place.path:
-                found += causes(place, view, application, installed_version, progress, ask)
+                read = partial(causes, place, view, application, installed_version, progress, ask)
+                found += _undisturbed(place.path, read)
     progress("")
     return found
+
+
+def _undisturbed(directory: str, read: Callable[[], Iterable[Finding]]) -> list[Finding]:
+    """The findings of a reading during which the node has not started. Raises OSError.
+
+    A node that starts renames and deletes its open segments, which would look like damage. The files of a node that
+    runs already may change, because they are held open for the reading.
+    """
+    for _ in range(_MAX_READINGS):
+        changed = os.stat(directory).st_mtime_ns
+        is_running = bool(why_running(directory, ()))
+        found = list(read())
+        if is_running or os.stat(directory).st_mtime_ns == changed:
+            return found
+    raise OSError(errno.EBUSY, "its files keep changing, as if the node were starting again and again", directory)
