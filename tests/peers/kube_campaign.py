@@ -147,8 +147,20 @@ class Trial:
             done = self.cluster.kubectl.run(*words)
             # The test in a patch may fail, and its volume may be erased already. `_wrong_policies` judges the effect.
             assert done.returncode == 0 or re.search("request is invalid|NotFound", done.stderr), done.stderr
+        elif words[:2] == ["delete", "pod"]:
+            self._delete_pods(words)
         else:
             self.cluster.kubectl(*words)
+
+    def _delete_pods(self, words: Sequence[str]) -> None:
+        """Wait by the uid. kubectl watches the name, and waits forever if a StatefulSet is quick to reuse it."""
+        pods = of_kind(self.workload.read(), "Pod").values()
+        uids = {pod["metadata"]["uid"] for pod in pods if pod["metadata"]["name"] in words}
+        self.cluster.kubectl(*words, "--wait=false")
+        wait_until_none(
+            lambda: [name for name, one in self.workload.read().items() if one["metadata"]["uid"] in uids],
+            "after the deletion",
+        )
 
     def _unused_volumes(self) -> set[str]:
         """Name the only volumes that a command may erase: no claim or pod has them, and neither has the backup."""
