@@ -84,6 +84,7 @@ class Application:
     manages: ClassVar[bool] = False  # it controls dqlite's members: a change by others is reverted, or breaks it
     re_adds_members: ClassVar[bool] = False  # if a member of its own list is missing in dqlite, it adds it again
     keeps_role: ClassVar[bool] = False  # each member has a copy of its dqlite role, which only the application updates
+    waits_for_pending: ClassVar[bool] = False  # a member that has not finished joining holds up an upgrade, too
     default_failure_domain: ClassVar[int] = 0  # that of a node for which nobody has set one
     has_heartbeats: ClassVar[bool] = False  # `member` fills in `ListedMember.silence`
     versions_that_may_differ: ClassVar[tuple[str, ...]] = ()  # keys of `ListedMember.version` that need not be equal

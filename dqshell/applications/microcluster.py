@@ -67,6 +67,7 @@ class Microcluster(Application):
     local_list = _TRUSTSTORE
     manages = True  # it reverts or breaks if another program changes dqlite's members
     has_heartbeats = True
+    waits_for_pending = True  # its query leaves out the role 'pending', but the table has 'PENDING'
     keeps_lost = True  # it can remove only members that dqlite lists, so a recovery keeps lost ones as spares
     missing_effect = "may refuse new members for as long as it lists that member"
     # A removal ends with calls to all members in the truststore. If a call fails, the next heartbeat cleans up.

@@ -18,6 +18,8 @@ from tests.certificates import make
 from tests.cli.program import within
 from tests.cli.test_metrics import samples
 from tests.config.machines import cluster_yaml, write
+from tests.facts import Facts
+from tests.screens.commands import command_in
 
 GHOST = "ghost.invalid:7443"
 
@@ -90,11 +92,29 @@ def test_a_member_whose_role_a_heartbeat_has_emptied_is_still_missed(microcluste
 
 
 def test_a_pending_member_is_one_problem(microcluster):
-    sql = "INSERT INTO core_cluster_members (name, address, certificate, role, schema_external) VALUES (?, ?, '', ?, 1)"
+    sql = "INSERT INTO core_cluster_members (name, address, certificate, role) VALUES (?, ?, '', ?)"
     microcluster.run(sql, "new one", GHOST, "PENDING")
     [problem] = microcluster.health()["problems"]
     assert re.search("is pending.* cluster remove --force 'new one'$", problem)
     assert microcluster.metrics()["dqlite_product_members_pending"] == 1
+
+
+@pytest.mark.parametrize("role", ["PENDING", ""])
+def test_the_wait_for_a_member_that_never_joined_is_ended_as_advised(microcluster, role):
+    def versions_that_microcluster_compares():
+        sql = "SELECT DISTINCT schema_external, api_extensions FROM core_cluster_members WHERE NOT role='pending'"
+        with Session(microcluster.addresses, microcluster.database) as session:
+            return [tuple(row) for page in session.run(sql).pages for row in page]
+
+    columns = "name, address, certificate, role, schema_external, api_extensions"
+    microcluster.run(f"INSERT INTO core_cluster_members ({columns}) VALUES ('m4', ?, '', ?, 1, '[]')", GHOST, role)
+    assert len(versions_that_microcluster_compares()) == 2
+    upgrade, removal = microcluster.health()["problems"]
+    assert (upgrade, removal) == (Facts("upgrade is half done: m4", "first"), Facts("cluster remove --force m4"))
+    _, *words = shlex.split(command_in(upgrade, "UPDATE"))
+    assert microcluster.dqshell(*(microcluster.database if word == "db.bin" else word for word in words)).code == 0
+    assert versions_that_microcluster_compares() == [(2, "[1]")]
+    assert microcluster.health()["problems"] == [removal]
 
 
 @pytest.mark.parametrize(

@@ -215,6 +215,7 @@ def test_an_evacuated_member_is_a_warning(lxd):
 
 
 def test_failure_domains_are_those_of_the_table(lxd):
+    assert lxd.health()["warnings"] == []
     lxd.run("UPDATE nodes SET failure_domain_id = 2")
     assert lxd.health()["warnings"] == [Facts("all voters are in the same failure domain, rack2", "can stop")]
     lxd.run("UPDATE nodes SET failure_domain_id = id")

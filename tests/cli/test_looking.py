@@ -73,14 +73,12 @@ def test_a_dot_command_is_suggested_only_if_it_means_the_same():
             assert writer.dqshell_command(needs_a_shell) == " ".join(["dqshell", *needs_a_shell])
 
 
-@pytest.mark.parametrize(("domain", "with_minor", "warns"), [(0, False, False), (0, True, True), (7, False, True)])
-def test_a_terminal_is_warned_only_of_a_failure_domain_that_was_set(domain, with_minor, warns):
+@pytest.mark.parametrize(("domain", "warnings"), [(0, []), (7, [Facts("same failure domain, 7")])])
+def test_only_a_failure_domain_that_was_set_is_warned_of(domain, warnings):
     cluster = voters(3)
     for node in cluster.nodes:
         node.failure_domain = domain
-    health = Health(cluster.view, {}, None)
-    [warning] = health.warnings
-    assert (("warning", warning) in health.remarks(with_minor=with_minor)) is warns
+    assert Health(cluster.view, {}, None).warnings == warnings
 
 
 def test_a_person_is_not_told_that_a_replaced_node_does_not_answer():

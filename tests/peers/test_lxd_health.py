@@ -37,6 +37,17 @@ class Cluster(LxdMembers):
         assert done.code == 6, done
         return next(line for line in done.stdout.splitlines() if line.startswith("problem: ") and words in line)
 
+    def awaited(self, words, on=1):
+        """The first answer of `health` that has these words. While members start or elect, the next one may differ."""
+        answers = []
+
+        def has_them():
+            answers.append(self.dqshell("health", on=on).stdout)
+            return words in answers[-1]
+
+        wait_until(has_them, f"health does not say {words!r}")
+        return answers[-1]
+
     def follow(self, message, containing=""):
         """Type the command that a message suggests."""
         command = command_in(message, containing)
@@ -126,8 +137,9 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
     members.kill(1)  # the first member would found a cluster if its directory were empty
     segment = min((first.home / "database/global").glob("0*-0*"), key=lambda path: path.name)
     segment.write_bytes(segment.read_bytes()[:-16] + b"\xff" * 16)
-    wait_until(lambda: "needs a new copy of the data" in members.dqshell("health").stdout, "no cure for the damage")
-    members.follow(members.problem("needs a new copy of the data").removesuffix(" && systemctl restart lxd --no-block"))
+    cure = "needs a new copy of the data, which the leader can send. The command"
+    [problem] = [line for line in members.awaited(cure).splitlines() if line.startswith("problem: ") and cure in line]
+    members.follow(problem.removesuffix(" && systemctl restart lxd --no-block"))
     first = members.start(1)
     wait_until(members.can_lose_a_member, "it is no voter again")
 
@@ -146,7 +158,10 @@ def test_each_problem_is_mended_by_its_command(members, free_port):
 def test_health_agrees_with_lxd_about_the_states_of_members(members):
     first = members.running[1]
     assert {member["failure_domain"] for member in members.listed().values()} == {"default"}
-    assert "all voters are in the same failure domain, default" in members.dqshell("health").stdout
+    assert "warning" not in members.dqshell("health").stdout
+    for name, member in members.listed().items():
+        first.lxc("cluster", "edit", name, input=json.dumps({**member, "failure_domain": "cellar"}))
+    assert "all voters are in the same failure domain, cellar" in members.dqshell("health").stdout
     for name, member in members.listed().items():
         first.lxc("cluster", "edit", name, input=json.dumps({**member, "failure_domain": f"rack-{name}"}))
     assert len({member["failure_domain"] for member in members.listed().values()}) == 3
@@ -205,9 +220,9 @@ def test_a_replaced_certificate_is_found_on_its_member_and_cured_as_advised(memb
     process = lxd_daemon(members.home, 2)  # it makes new ones, and may never get ready
     try:
         wait_until((home / "server.key").exists, "LXD has made no new certificate")
-        wait_until(lambda: "is not one that" in members.dqshell("health", on=2).stdout, "it was not noticed")
-        said = members.dqshell("health", on=2).stdout
+        said = members.awaited("is not one that", on=2)
         assert said == Facts("server.crt", "m2 is listed with", "back", "systemctl restart lxd")
+        assert "has damage" not in said
     finally:
         process.kill()
         process.wait()

@@ -81,9 +81,9 @@ def judge(view: View, membership: Membership) -> MemberFindings:
     elif membership.application is not None and membership.application.member_tables:
         found.application, found.members = membership.application, membership.members
         found.named += [member.name for member in found.members]
+        _compare_versions(found, membership.application, membership, view)  # first, because it may block other cures
         _compare_with_dqlite(found, membership.application, view)
         _compare_with_this_machine(found, membership.application, view)
-        _compare_versions(found, membership.application, membership, view)
         _check_certificates(found, membership.application)
         _check_heartbeats(found, membership.application, view)
         _check_phases(found, membership.application)
@@ -196,7 +196,7 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
         found.unchecked.append(f"the members' versions: dqshell does not know where {application.title} keeps them")
         return
     newest = max(members, key=lambda member: list(member.version.values()))
-    for member in members:
+    for member in found.members if application.waits_for_pending else members:
         versions = ", ".join(
             f"{name} {own} instead of {newest.version[name]}"
             for name, own in member.version.items()
@@ -205,13 +205,23 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
         if not versions:
             continue
         found.behind.append(member)
-        cure = f"Upgrade and restart {application.title} on {member.name}."
-        if node := _node_of(member, view):
-            cure = advise_restart(view, node, cure, is_fault_seen=True)
-        sql = application.upgrade_sql(membership.tables, member, newest)
-        if sql and not _answers(member, view):
-            cure += f" If {member.name} is gone for good, run:\n  {application.dqshell(application.database, sql)}"
         text = f"an upgrade is half done: {_named(member)} is behind {newest.name}, with {versions}"
+        sql = application.upgrade_sql(membership.tables, member, newest)
+        end_wait = application.dqshell(application.database, sql)
+        node = _node_of(member, view)
+        if sql and (member.is_pending or node is None or node.role is None):
+            # Another finding advises the member's removal. As a `subject`, the member gets both steps.
+            cure = (
+                f"The upgraded members wait for {member.name}, and may refuse to remove it meanwhile. If {member.name} "
+                f"is gone for good, or has failed to join, end that wait first. Run:\n  {end_wait}"
+            )
+            found.problems.append(Finding(text, cure, subject=member.address))
+            continue
+        cure = f"Upgrade and restart {application.title} on {member.name}."
+        if node is not None:
+            cure = advise_restart(view, node, cure, is_fault_seen=True)
+        if sql and not _answers(member, view):
+            cure += f" If {member.name} is gone for good, run:\n  {end_wait}"
         found.problems.append(Finding(text, cure, member.address))
 
 

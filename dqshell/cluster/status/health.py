@@ -542,13 +542,11 @@ def _about_failure_domains(view: View) -> Iterator[Finding]:
     voters = view.voters
     default = view.application.default_failure_domain if view.application else 0
     domains = {voter.domain for voter in voters}  # None for a voter that does not answer, unless the application tells
-    if len(voters) > 1 and len(domains) == 1 and None not in domains:
-        text = f"all voters are in the same failure domain, {voters[0].domain_name}"
-        if default in domains:
-            text += " (the default). Set failure domains only if your nodes are in different racks or sites"
-        else:
-            text += ", so the failure of one rack or site can stop the cluster"
-        yield Finding(text, is_minor=default in domains)
+    if len(voters) > 1 and len(domains) == 1 and domains.isdisjoint([None, default]):
+        yield Finding(
+            f"all voters are in the same failure domain, {voters[0].domain_name}, so the failure of one rack or site "
+            "can stop the cluster"
+        )
 
 
 def _about_drained_members(view: View) -> Iterator[Finding]:
