@@ -15,6 +15,7 @@ from contextlib import suppress
 from time import time
 
 from ..cluster.status.health_findings import HealthFindings
+from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
 from ..cluster.status.restart_advice import advise_restart
 from ..driver.routing.advice.finding import Finding
@@ -186,7 +187,8 @@ def _join_faults(view: View, node: Node, owner: Owner, directory: str) -> Iterat
     if owner.id != node.id:
         cure = _how_to_make_way(view, node)
         yield (
-            f"cannot join: it has the new id {owner.id:x}, but its address still belongs to the old member {node.id:x}",
+            f"cannot join: it has the new id {id_text(owner.id)}, but its address still belongs to the old member "
+            f"{id_text(node.id or 0)}",
             cure,
         )
     elif age > _MAX_JOIN_SECONDS:
@@ -205,7 +207,7 @@ def _how_to_make_way(view: View, node: Node) -> str:
         )
         return f"{application.removal_effect} {step}".lstrip()
     # By its id, so that a second run cannot remove the new member.
-    remove = shell_command("dqshell", "remove", f"{node.id:x}")
+    remove = shell_command("dqshell", "remove", id_text(node.id or 0))
     return (
         "The node joins as soon as the old member is removed. To remove the old member, stay on this machine, and "
         f"run:\n  {remove}"

@@ -1,8 +1,11 @@
 """Show the nodes of a cluster as a table, and say why none of them leads.
 
 This is the output of `dqshell nodes`. It has a row for each node of the View (the answers of all nodes), dead ones
-included. Programs always get the same columns, those of `_row`. A person gets as many as fit into the terminal, with a
-state such as "leader" or "DOWN", and explanations below the table.
+included. There are three forms:
+
+    a terminal      as many columns as fit, with a state such as "leader" or "DOWN", and explanations below the table
+    a pipe          five of those columns, each as one word, for grep, awk, cut and read; explanations go to stderr
+    a given format  always the same columns, those of `_row`
 """
 
 from __future__ import annotations
@@ -14,6 +17,7 @@ from contextlib import suppress
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
 from ..cluster.status.lookup import connect_to_leader, probe_all_nodes, probe_majority, unconfirmed, why_no_leader
+from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
 from ..cluster.status.target import Target
 from ..driver.routing.advice.next_steps import no_leader_error
@@ -27,8 +31,9 @@ Row = dict[str, Cell]
 # The columns for a person, and the groups of them that are dropped on a narrow terminal, in this order.
 _COLUMNS = ("name", "id", "address", "role", "state", "latency_ms", "failure_domain", "weight", "release")
 _DISPENSABLE = (("failure_domain", "weight"), ("release",), ("latency_ms",), ("id",))
+_FIELDS_IN_A_PIPE = ("id", "address", "role", "state", "name")
 
-_NEEDS_ATTENTION = r"(?<!\S)(DOWN|SILENT|UNUSABLE|REPLACED|CUT OFF|RESTART|DRAINED)(?![^\s,])"  # see `_state`
+_NEEDS_ATTENTION = r"(?<![^\s,])(DOWN|SILENT|UNUSABLE|REPLACED|CUT-OFF|RESTART|DRAINED)(?![^\s,])"  # see `_state`
 
 
 def show_nodes(console: Console, target: Target) -> None:
@@ -38,17 +43,13 @@ def show_nodes(console: Console, target: Target) -> None:
     `target.listed` has the members according to the user's cluster.yaml, which may be outdated.
     """
     view = _probe_past_a_failover(console, target)
-    is_for_a_person = console.is_for_a_person and console.settings.mode not in ("csv", "list", "tabs", "tsv")
-    if is_for_a_person:
-        rows = _rows_for_a_person(view)
-        columns = _fitting_columns(rows, console.environment.width)
+    if console.is_for_a_person and console.settings.mode not in ("csv", "list", "tsv"):
+        _show_table(console, view)
+    elif console.on_terminal or _has_chosen_format(console):
+        rows = [_row(node, view) for node in view.nodes]
+        console.show(list(rows[0]), [list(row.values()) for row in rows], red=_NEEDS_ATTENTION)
     else:
-        rows = [_row(node) for node in view.nodes]
-        columns = list(rows[0])
-    console.show(columns, [[row[column] for column in columns] for row in rows], red=_NEEDS_ATTENTION)
-    if is_for_a_person:
-        for line in _below_the_table(view, columns):
-            console.paragraph(line)
+        _show_in_a_pipe(console, view)
 
     members = view.authority.members if view.authority else []
     for sentence in disagreements(view) + outdated(members, target.listed):
@@ -62,6 +63,34 @@ def show_nodes(console: Console, target: Target) -> None:
         raise _no_leader(view, console)
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
+
+
+def _has_chosen_format(console: Console) -> bool:
+    """Whether -f, `.mode` or `.separator` has replaced the default of a pipe. Any -f sets `always_json`."""
+    settings = console.settings
+    return settings.always_json or (settings.mode, settings.separator) != ("list", "|")
+
+
+def _show_table(console: Console, view: View) -> None:
+    rows = _rows_for_a_person(view)
+    columns = _fitting_columns(rows, console.environment.width)
+    console.show(columns, [[row[column] for column in columns] for row in rows], red=_NEEDS_ATTENTION)
+    for line in _explanations(view):
+        console.paragraph(line)
+    if "release" not in columns:
+        for line in _about_releases(view):
+            console.paragraph(line)
+
+
+def _show_in_a_pipe(console: Console, view: View) -> None:
+    """No field is empty or has a space, so tools that split at tabs and those that split at any space agree."""
+    if console.settings.headers:
+        console.line("\t".join(_FIELDS_IN_A_PIPE))
+    for row in _rows_for_a_person(view):
+        words = ["_".join(str(row[field] or "").split()) for field in _FIELDS_IN_A_PIPE]
+        console.line("\t".join(word or "-" for word in words))
+    for line in _explanations(view):
+        console.notice(line)
 
 
 def _probe_past_a_failover(console: Console, target: Target) -> View:
@@ -88,7 +117,7 @@ def _has_closed_connection(node: Node) -> bool:
     return error is not None and isinstance(error.__cause__ or error, (ConnectionLost, NotSent))
 
 
-def _row(node: Node) -> Row:
+def _row(node: Node, view: View) -> Row:
     """All that is known of a node. The keys and their order are the same for every node, also for a dead one."""
     node_id = None if node.id is None else str(node.id)  # a text, because many programs would round the number
     latency = None if node.latency is None else round(node.latency, 2)
@@ -115,17 +144,16 @@ def _row(node: Node) -> Row:
         "release": release,
         "drained": drained,
         "needs_restart": needs_restart,
+        "name": view.names().get(node.address),
     }
 
 
 def _rows_for_a_person(view: View) -> list[Row]:
-    names = view.names()
     rows = []
     for node in view.nodes:
-        row = _row(node)
-        row["name"] = names.get(node.address)
+        row = _row(node, view)
         if node.id is not None:
-            row["id"] = f"{node.id:x}"
+            row["id"] = id_text(node.id)
         row["state"] = _state(node, view)
         if node.is_drained:
             row["weight"] = None  # a drained node's weight holds the drain marker instead
@@ -143,10 +171,10 @@ def _fitting_columns(rows: Sequence[Row], width: int) -> list[str]:
 
 
 def _state(node: Node, view: View) -> str:
-    """A word or two for a node. Those that need attention are in capitals."""
+    """A node's state, without any space. The words that need attention are in capitals."""
     if node.role is None and view.leader_is_confirmed:
         # It is not in the leader's list. Without a confirmed leader, the list in use may be old, and proves nothing.
-        return "no member"
+        return "non-member"
     if not node.is_online:
         return _absence(node, view)
     if node.restart_reason:
@@ -156,12 +184,12 @@ def _state(node: Node, view: View) -> str:
     else:
         trouble = ""
     if node.is_leader:
-        state = "leader" if view.leader_is_confirmed else "CUT OFF"
-        return f"{state}, {trouble}" if trouble else state
+        state = "leader" if view.leader_is_confirmed else "CUT-OFF"
+        return f"{state},{trouble}" if trouble else state
     # "follower" would be wrong without a leader, and for a node that gets no data or has not got any yet.
     if view.leader is None or node.role in (SPARE, None) or node.awaits_data:
         return trouble or "online"
-    return trouble or ("CUT OFF" if node in view.cut_off else "follower")
+    return trouble or ("CUT-OFF" if node in view.cut_off else "follower")
 
 
 def _absence(node: Node, view: View) -> str:
@@ -177,7 +205,7 @@ def _absence(node: Node, view: View) -> str:
     return "SILENT" if absent.silent else "DOWN"
 
 
-def _below_the_table(view: View, columns: Sequence[str]) -> Iterator[str]:
+def _explanations(view: View) -> Iterator[str]:
     """What a person should know about the nodes, and the table has no room for."""
     yield from _about_errors(view)
     answering = [node for node in view.nodes if node.is_online]
@@ -189,8 +217,9 @@ def _below_the_table(view: View, columns: Sequence[str]) -> Iterator[str]:
     silence = briefly_about(view.absent(node for node in view.nodes if node.role is not None), view)
     if view.leader is not None and silence:  # without a leader, the error says it
         yield silence
-    if "release" in columns:
-        return
+
+
+def _about_releases(view: View) -> Iterator[str]:
     for release, addresses in view.releases.items():
         if len(view.releases) > 1:
             yield f"{', '.join(addresses)}: dqlite {release}"

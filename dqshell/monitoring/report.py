@@ -15,6 +15,7 @@ from functools import cached_property
 from time import gmtime, strftime
 
 from .. import __version__
+from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import once_led, probe_nodes
 from ..config.schema import CLUSTER as KEYS
@@ -196,7 +197,7 @@ class Report:
         for node in self._view.nodes:
             if node.is_online:
                 members = sorted((member.id, member.address, member.role) for member in node.members)
-                text = ", ".join(f"{address} {role_name(role)} ({id:x})" for id, address, role in members)
+                text = ", ".join(f"{address} {role_name(role)} ({id_text(id)})" for id, address, role in members)
                 lists.setdefault(text or "none", []).append(node.address)
         for text, nodes in lists.items():
             yield f"- {_escaped(', '.join(nodes))}: {_escaped(text)}"

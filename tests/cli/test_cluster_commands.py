@@ -38,6 +38,7 @@ KEYS = [
     "release",
     "drained",
     "needs_restart",
+    "name",
 ]
 
 
@@ -77,13 +78,13 @@ def test_where_one_node_answers_the_way_to_them_is_not_doubted(fresh_cluster: Cl
     wait_until(lambda: not leads(cluster.addresses[survivor - 1]), "it leads without a majority")
     done = within("-s", cluster.addresses[survivor - 1], "--timeout", "0.5", "nodes")
     assert done.code == 3
-    assert "no answer within 0.5 s" in done.stdout
+    assert "no answer within 0.5 s" in done.stderr
     assert "TLS" not in done.stderr
 
 
 def test_nodes_in_other_formats_shows_the_same(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
-    as_list = within("-s", cluster.addresses[0], "nodes").stdout.splitlines()
+    as_list = within("-s", cluster.addresses[0], "nodes", "-f", "list").stdout.splitlines()
     assert len(as_list) == 3
     for node, line in zip(cluster.nodes, as_list, strict=True):
         cells = line.split("|")

@@ -151,8 +151,8 @@ def test_there_is_a_way_out(line: str, shell: Shell) -> None:
 
 def test_commands_show_the_cluster(shell: Shell) -> None:
     leader = shell.run(".leader\n").strip()
-    rows = [line.split("|") for line in shell.run(".nodes\n").splitlines()]
-    assert [row[1] for row in rows if row[3] == "yes"] == [leader]
+    rows = [line.split() for line in shell.run(".nodes\n").splitlines()]
+    assert [row[1] for row in rows if row[3] == "leader"] == [leader]
     assert [line.split("|")[1:] for line in shell.run(".cluster\n").splitlines()] == [[row[1], "voter"] for row in rows]
 
 

@@ -74,7 +74,7 @@ def wait_until_reset(leader: Host, returned: Host) -> None:
 
 def test_a_drained_machine_can_go_down(shop: Shop) -> None:
     one, two, three = shop.hosts
-    assert follow(shop, two, "dqshell nodes").out.count("|voter|") == 3
+    assert follow(shop, two, "dqshell nodes").out.count("\tvoter\t") == 3
     assert "can go down" in follow(shop, two, "dqshell drain --yes 127.0.0.1").out
     one.cut_power()
     shop.check(two, three)

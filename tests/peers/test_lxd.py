@@ -73,7 +73,8 @@ def test_what_lxd_takes_back_is_left_to_lxd(lxd: list[Member]) -> None:
     assert (done.code, "lxc cluster remove m3" in done.stderr) == (7, True)
     done = dqshell(lxd[0], "assign", "--yes", lxd[2].address, "spare")
     assert (done.code, "cluster.max_voters" in done.stderr) == (7, True)
-    assert dqshell(lxd[0], "nodes").stdout.count("voter|") >= 3
+    rows = [line.split() for line in dqshell(lxd[0], "nodes").stdout.splitlines()]
+    assert [(role, name) for _, _, role, _, name in rows] == [("voter", "m1"), ("voter", "m2"), ("voter", "m3")]
 
 
 def test_the_name_in_the_certificate_is_checked_not_the_address(lxd: list[Member]) -> None:

@@ -25,6 +25,7 @@ from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
 from ...wire.messages import SPARE, VOTER, ServerInfo, role_name
+from .naming import id_text
 from .node import Node, View, has_own_majority
 
 _OUTDATED_FILE = "The file may be outdated, so dqshell goes by the cluster's own list"
@@ -111,17 +112,18 @@ def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[s
         if id in addresses:
             if addresses[id] != address:
                 found.append(
-                    f"cluster.yaml says that node {id:x} is at {address}, but the cluster lists that node at "
+                    f"cluster.yaml says that node {id_text(id)} is at {address}, but the cluster lists that node at "
                     f"{addresses[id]}. {_OUTDATED_FILE}"
                 )
         elif address in ids:
             found.append(
-                f"cluster.yaml says that {address} has the id {id:x}, but the cluster lists that node with the id "
-                f"{ids[address]:x}. {_OUTDATED_FILE}"
+                f"cluster.yaml says that {address} has the id {id_text(id)}, but the cluster lists that node with the "
+                f"id {id_text(ids[address])}. {_OUTDATED_FILE}"
             )
         else:
             found.append(
-                f"cluster.yaml lists node {id:x} at {address}, which is not a member of the cluster. {_OUTDATED_FILE}"
+                f"cluster.yaml lists node {id_text(id)} at {address}, which is not a member of the cluster. "
+                f"{_OUTDATED_FILE}"
             )
     return found
 
@@ -197,7 +199,7 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
     return about(
         node,
         text,
-        f"It may be the member {old.address}, started with a new address. That member's id is {old.id:x}, which "
+        f"It may be the member {old.address}, started with a new address. That member's id is {id_text(old.id)}, which "
         f"info.yaml writes as {old.id}. If you are sure that it is the same node, register it under the new "
         f"address:\n  {steps}",
         Fact.WRONGLY_LISTED,

@@ -77,6 +77,12 @@ def named_by(
     return _by_beginning_of_id(word, nodes, list(names.values()))
 
 
+def id_text(id: int) -> str:
+    """An id as people see it: in hexadecimal, and with 0x if it would otherwise be read as another, decimal number."""
+    digits = f"{id:x}"
+    return f"0x{digits}" if digits.isdecimal() and id > 9 else digits
+
+
 def is_ip_address(word: str) -> bool:
     """Whether the word is a whole IP address, without a port."""
     from ipaddress import ip_address  # slow to import
@@ -101,7 +107,7 @@ def _exact_names(node: Nameable) -> list[str]:
 
 
 def _forms_of(id: int) -> list[str]:
-    """Tables show ids in hexadecimal, and JSON and info.yaml in decimal."""
+    """JSON and info.yaml have ids in decimal, and tables in hexadecimal, which `.cluster` never marks with 0x."""
     return [str(id), f"{id:x}", f"0x{id:x}"]
 
 

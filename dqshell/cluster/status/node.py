@@ -31,7 +31,7 @@ from ...errors import Error, InterfaceError, NoLeader
 from ...errors.short_form import NodeAnswer
 from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...wording import listed
-from .naming import SELF, is_ip_address, named_by
+from .naming import SELF, id_text, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, majority
 from .this_machine import configured_address, is_on_this_machine
 
@@ -429,9 +429,9 @@ class View:
             if node.id is None:
                 described.append(node.address)
             elif names.get(node.address):
-                described.append(f"{node.address} ({names[node.address]}, id {node.id:x})")
+                described.append(f"{node.address} ({names[node.address]}, id {id_text(node.id)})")
             else:
-                described.append(f"{node.address} (id {node.id:x})")
+                described.append(f"{node.address} (id {id_text(node.id)})")
         return ", ".join(described)
 
 
@@ -468,7 +468,7 @@ def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Seq
         return "" if member.role in (SPARE, STANDBY) else BLANK
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
-        return f"a different node runs at its address, with the id {other:x}"
+        return f"a different node runs at its address, with the id {id_text(other)}"
     if (leader is not None or node.is_stranger) and has_own_majority(node, nodes):
         return "it leads a cluster of its own"
     if node.stands_alone and member.role != SPARE and leader is not None and has_own_majority(leader, nodes):

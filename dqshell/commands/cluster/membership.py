@@ -21,6 +21,7 @@ from ...cluster.planning import plan as plans
 from ...cluster.readiness.roll_call import remove_leftover
 from ...cluster.status.agreement import possible_former_selves
 from ...cluster.status.lookup import find_node
+from ...cluster.status.naming import id_text
 from ...cluster.status.node import Node, View
 from ...cluster.status.probe import probe_nodes
 from ...cluster.status.quorum import DRAINED_WEIGHT, Member
@@ -134,10 +135,13 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
     newcomer = _probe(address, admin)
     if node_id is None:
         node_id = _known_identity(newcomer, admin)
+    else:  # `.cluster` shows a hexadecimal id without 0x, even if it has only digits
+        listed = keys(members) | keys(newcomer.members)
+        node_id = next((known for known, at in listed if at == address and f"{known:x}" == id), node_id)
     existing = next((found for found in members if address == found.address or node_id == found.id), None)
     if existing is not None and (existing.address, existing.id) != (address, node_id):
         raise Refused(
-            f"{existing.address} is already a member, with the id {existing.id:x}",
+            f"{existing.address} is already a member, with the id {id_text(existing.id)}",
             advice=f"If that node is gone for good, remove {existing.address} first.",
         )
     if existing is not None:  # an earlier run may have added the node, and ended before giving it its role
@@ -150,7 +154,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
     admin.show_plan(plan)
     if admin.dry_run:
         return admin.planned(plan, node=address)
-    admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {node_id:x}", admin.summary(plan))
+    admin.approve(plan, f"Add {address} as a {ROLE_NAMES[new]}, with the id {id_text(node_id)}", admin.summary(plan))
     if newcomer.is_online:
         newcomer = _probe_newcomer_again(address, admin)
     admin.perform(plan)

@@ -45,19 +45,23 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
 
     Examples:
       dqshell nodes
+      dqshell nodes | grep leader
       dqshell nodes --watch
       dqshell nodes --watch 5 --exec 'echo "$EVENT_TEXT" | mail -s dqlite root'
       dqshell nodes -f json | jq -r '.[]|select(.role and (.online|not)).address'
 
-    On a terminal, the state of a working node is "leader" or "follower". It is "online" if the node is a spare, or if
-    the cluster has no leader. A state in capital letters needs your attention, and the lines below the table explain
-    why.
+    The state of a working node is "leader" or "follower". It is "online" if the node is a spare, or if the cluster has
+    no leader. A state in capital letters needs your attention, and the lines below the table explain why.
+
+    In a pipe, each node is one line with five fields, separated by tabs: id, address, role, state, and the member's
+    name in an application such as LXD. No field contains a space, and "-" stands for a missing value. The explanations
+    go to standard error. With -f list, csv or json, you get all that is known about each node.
 
     The lines below the table also tell you if the nodes disagree about who leads, or about who is a member.
 
     If you name a server that is not a member of the cluster, that server is listed without a role.
 
-    The output also shows which nodes are drained or must be restarted, and which release of dqlite each node runs.
+    The table also shows which nodes are drained or must be restarted, and which release of dqlite each node runs.
     Nodes do not report their version, so dqshell can only give a range of releases, such as "1.12.0 to 1.18.1".
 
     To be alerted when the cluster changes, combine --watch with --exec. dqshell runs your shell command once for each
@@ -87,7 +91,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
 
 
 @click.command(cls=Command)
-@click.option("--id", is_flag=True, help="print the leader's id instead of its address")
+@click.option("--id", is_flag=True, help="print the leader's id, in decimal, instead of its address")
 @click.option(
     "--is",
     "expected",
