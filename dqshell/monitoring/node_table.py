@@ -66,9 +66,9 @@ def show_nodes(console: Console, target: Target) -> None:
 
 
 def _has_chosen_format(console: Console) -> bool:
-    """Whether -f, `.mode` or `.separator` has replaced the default of a pipe. Any -f sets `always_json`."""
+    """Whether -f, `.mode` or `.separator` has replaced the default of a pipe."""
     settings = console.settings
-    return settings.always_json or (settings.mode, settings.separator) != ("list", "|")
+    return settings.is_mode_chosen or (settings.mode, settings.separator) != ("list", "|")
 
 
 def _show_table(console: Console, view: View) -> None:

@@ -56,6 +56,7 @@ class Settings:
 
     def __init__(self, mode: str = "list") -> None:
         self.mode = "list"  # one of MODES or TABULATE_MODES
+        self.is_mode_chosen = False
         self.unexpanded = ""  # the mode to which psql's \x off returns
         self._headers = False
         self._headers_chosen = False
@@ -126,6 +127,7 @@ class Settings:
         if name in ("insert", "quote") and blobs in ("base64", "text"):
             raise InterfaceError(f"{name} writes blobs as SQL, so it has no --blobs {blobs}")
         self.mode = _BASE_MODES.get(name, name)
+        self.is_mode_chosen = True
         self._set_separators(name)
         if name == "column" and not self._headers_chosen:
             self._headers = True

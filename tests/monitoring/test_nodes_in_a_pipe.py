@@ -71,7 +71,7 @@ def test_only_a_chosen_format_has_all_fields(cluster, database, tmp_path):
     assert fields(run("nodes", "-H"))[0] == ["id", "address", "role", "state", "name"]
     for text in run(database, ".nodes"), run(database, stdin=".nodes\n"), run("nodes", DQSHELL_CONFIG=str(config)):
         assert [row[1] for row in fields(text)] == cluster.addresses
-    for words in ["-f", "list", "nodes"], ["-f", "list", database, ".nodes"], [database, ".mode csv", ".nodes"]:
+    for words in ["-f", "list", "nodes"], ["-f", "list", database, ".nodes"], [database, ".mode list", ".nodes"]:
         assert run("-H", *words).splitlines()[0].replace("|", ",").endswith(",drained,needs_restart,name")
 
 

@@ -18,6 +18,7 @@ from enum import Enum, auto
 
 from ...driver.routing.cluster_identity import same_cluster
 from ...wire.messages import VOTER, role_name
+from ..status.naming import id_text
 from ..status.quorum import Member
 
 
@@ -61,13 +62,16 @@ class MemberDifference:
             return f"{self.address} is no longer a member"
         if self.then is None:
             base = " (hexadecimal)" if self.now.id > 9 else ""
-            return f"{self.address} has joined as a {role_name(self.now.role)}, with the id {self.now.id:x}{base}"
+            role = role_name(self.now.role)
+            return f"{self.address} has joined as a {role}, with the id {id_text(self.now.id)}{base}"
         if self.change is DifferenceKind.DOWN and self.now.replaced:
             return f"{self.address} has lost its data, or a different node has taken its address"
         if self.change is DifferenceKind.DOWN and self.now.unusable:
             return f"{self.now.absence} now"
         what = {
-            DifferenceKind.REPLACED: f"was replaced by another node (id {self.now.id:x} instead of {self.then.id:x})",
+            DifferenceKind.REPLACED: (
+                f"was replaced by another node (id {id_text(self.now.id)} instead of {id_text(self.then.id)})"
+            ),
             DifferenceKind.ROLE: f"was changed from a {role_name(self.then.role)} to a {role_name(self.now.role)}",
             DifferenceKind.DOWN: "does not answer any more",
             DifferenceKind.CUT_OFF: "no longer follows the leader",

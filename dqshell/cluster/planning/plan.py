@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from ...wire.messages import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
+from ..status.naming import id_text
 from ..status.quorum import Member, QuorumState, absences, without_drained
 from .choice import best_leader, leader_class, substitute
 
@@ -107,7 +108,7 @@ class AddStep:
     unusable: bool = False
 
     def __str__(self) -> str:
-        return f"add {self.address} as a spare, with the id {self.id:x}"
+        return f"add {self.address} as a spare, with the id {id_text(self.id)}"
 
     def is_done(self, roles: Mapping[int, int]) -> bool:
         return self.id in roles

@@ -11,6 +11,7 @@ import os
 
 import click
 
+from ...cluster.status.naming import id_text
 from ...cluster.status.target import Target
 from ...config.sandbox import default_directory, sandbox_command
 from ...config.schema import number
@@ -183,7 +184,7 @@ def status(call: Call, *, dir: str | None) -> CommandResult:
     console = call.console
     rows = []
     for node in _open_sandbox(call, dir).status():
-        node_id = f"{node.id:x}" if console.is_for_a_person else str(node.id)  # the same as in `nodes`
+        node_id = id_text(node.id) if console.is_for_a_person else str(node.id)
         role = None if node.role is None else role_name(node.role)
         rows.append((node.number, node_id, node.address, node.pid, node.state, role, node.is_leader))
     return CommandResult.table(("node", "id", "address", "pid", "state", "role", "leader"), rows)

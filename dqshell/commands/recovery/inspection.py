@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 
 import click
 
+from ...cluster.status.naming import id_text
 from ...driver.routing.advice.conflicts import HOW_TO_CHOOSE
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
@@ -178,7 +179,7 @@ def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
         last_entry += "; the newest entries may be uncommitted"
     yield _labelled_line("last entry", last_entry)
     members = [
-        (member.address, ROLE_NAMES[member.role], f"{member.id:x}", inspection.names.get(member.address, ""))
+        (member.address, ROLE_NAMES[member.role], id_text(member.id), inspection.names.get(member.address, ""))
         for member in inspection.members
     ]
     yield from _labelled_rows("members", members)

@@ -32,7 +32,7 @@ class Finding:
     node  its address; "" for the cluster
     fact  its kind, which decides whose step is shown if a node has several findings
 
-    A short report may leave out a finding that `is_minor`, such as one about an application's defaults.
+    A short report may leave out a finding that `is_minor`, such as the lack of a stand-by.
     """
 
     text: str
