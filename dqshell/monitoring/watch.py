@@ -30,7 +30,8 @@ from ..driver import VOTER, Listener
 from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
 from ..driver.routing.witness import Witness
 from ..output.colours import BAD_VERDICT
-from ..output.console import Console, safe
+from ..output.console import Console
+from ..output.messages import safe
 from ..output.wrapping import wrapped
 from ..system import clock
 from ..system.deadline import Deadline

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from ..driver import Session
 from ..driver.sessions.transaction import TransactionState
-from ..output.console import safe
+from ..output.messages import safe
 from ..wording import plural
 
 if TYPE_CHECKING:

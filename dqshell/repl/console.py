@@ -23,7 +23,9 @@ from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
 from ..errors.classes import ANSWERS_NOTHING, GOES_ON, advice_without
-from ..output.console import NO, Console, SeenEnough, safe
+from ..output.asking import NO
+from ..output.console import MODES_FOR_PEOPLE, Console, SeenEnough
+from ..output.messages import safe
 from ..output.recent import RecentStatement
 from ..output.report import InputPlace
 from ..render.renderer import Renderer
@@ -38,9 +40,6 @@ if TYPE_CHECKING:
     from ..cluster.status.node import View
     from ..driver import Session
 
-
-# Modes for people. Output in other modes is often copied, or read by programs.
-_MODES_FOR_PEOPLE = frozenset(("auto", "table", "box", "column", "line", "vertical"))
 
 # Blanks and invisible characters beyond ASCII. SQLite takes them for letters of a name.
 _INVISIBLE = re.compile("[\\xa0\\u2000-\\u200f\\u2028\\u2029\\u202f\\u2060\\u3000]")
@@ -256,7 +255,7 @@ class PromptConsole(Console):
 
     @property
     def has_footer(self) -> bool:
-        return self.settings.mode in _MODES_FOR_PEOPLE and self.on_terminal
+        return self.settings.mode in MODES_FOR_PEOPLE and self.on_terminal
 
     def edited(self, text: str) -> None:
         if self.on_edited is not None:

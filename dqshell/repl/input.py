@@ -21,7 +21,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ..commands.prompt.other_shells import is_of_mysql
-from ..output.console import YES
+from ..output.asking import YES
 from ..sql.script import DotCommand, Item, Script
 from ..sql.script import is_complete as is_complete_sql
 from ..sqltext.splitter import SplitStatement, UnreadableScript

@@ -13,7 +13,7 @@ from __future__ import annotations
 from ..errors import Error, Interrupted
 from ..errors.classes import ANSWERS_NOTHING, GOES_ON, advice_without
 from ..errors.facts import Effect
-from ..output.console import Declined
+from ..output.asking import Declined
 
 
 def not_run(error: Error) -> Error:

@@ -15,7 +15,7 @@ from dqshell.config import servers
 from dqshell.config.file import ConfigFile
 from dqshell.driver import VOTER, Session
 from dqshell.errors import ConfigurationError, Error
-from dqshell.output.console import Verbosity
+from dqshell.output.messages import Verbosity
 from dqshell.render.settings import Settings
 from dqshell.repl.app import Prompt
 from dqshell.repl.background import Background

@@ -32,7 +32,8 @@ from ...driver.routing.lost_locks import LostLocks
 from ...driver.routing.network import SILENCE
 from ...errors import ConfigurationError, Error, InterfaceError, Refused
 from ...errors.classes import Cancelled
-from ...output.console import Console, Verbosity
+from ...output.console import Console
+from ...output.messages import Verbosity
 from ...render.settings import Settings
 from ...shell_command import exact_command, shell_command
 from ...system.environment import Environment

@@ -23,7 +23,8 @@ import click
 from ...config.schema import number
 from ...errors import InterfaceError
 from ...errors.facts import ExitCode
-from ...output.console import Console, safe
+from ...output.console import Console
+from ...output.messages import safe
 from ...output.wrapping import wrapped
 from ...shell_command import shell_command
 from ...tools.history.lines import shorten_pair

@@ -18,7 +18,8 @@ from time import localtime, strftime
 
 from ...errors import Error, Interrupted
 from ...monitoring.screen import Screen, sparkline
-from ...output.console import Console, safe
+from ...output.console import Console
+from ...output.messages import safe
 from ...system import clock
 from ...system.deadline import Deadline
 from ...tools.kube.compaction import Compaction, compaction_of

@@ -13,7 +13,8 @@ from itertools import groupby
 from textwrap import wrap
 from time import localtime, strftime
 
-from ...output.console import Console, safe
+from ...output.console import Console
+from ...output.messages import safe
 from ...output.recent import RecentStatement
 from ...output.report import shortened
 from .queries import with_values

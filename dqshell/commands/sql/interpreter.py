@@ -27,7 +27,8 @@ from ...errors import Error, InterfaceError, Interrupted, Outcome, ProgrammingEr
 from ...errors.bugs import unforeseen
 from ...errors.classes import Cancelled, interrupted, interrupted_behind, partly_done
 from ...errors.facts import CUT_SHORT, Effect, ExitCode, Partial
-from ...output.console import Console, Declined, SeenEnough
+from ...output.asking import Declined
+from ...output.console import Console, SeenEnough
 from ...output.report import InputPlace
 from ...sql.executor import Executor, check_reads
 from ...sql.failures import Failures, InputPosition

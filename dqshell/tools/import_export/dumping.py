@@ -27,7 +27,8 @@ from typing import NamedTuple
 from ...driver import Session
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error, InterfaceError, ProgrammingError
-from ...output.console import Console, safe
+from ...output.console import Console
+from ...output.messages import safe
 from ...output.progress import FileProgress, with_progress
 from ...render.literals import Insert
 from ...render.renderer import Write
