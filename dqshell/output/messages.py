@@ -14,7 +14,6 @@ The driver calls methods such as `waiting` and `stuck`, which its `Listener` doc
 from __future__ import annotations
 
 import os
-import re
 import stat
 from collections.abc import Container
 from threading import current_thread, main_thread
@@ -138,8 +137,6 @@ class MessageConsole(Listener):
         self._log_line("\n".join(explain(error, place)))
         wraps = self.environment.stderr_is_terminal and not self.environment.is_dumb
         text = "\n".join(explain(error, place, self.environment.width, wraps, in_short=not self._verbosity.verbose))
-        if not self.environment.stderr_is_terminal:  # a log keeps "hint: Type:" and its command on one line
-            text = re.sub(r"(?m)^(hint: \w+:)\n ", r"\1", text)
         try:
             if self._verbosity.as_json:
                 text = explain_as_json(error, place)

@@ -172,7 +172,7 @@ def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> Non
 def test_a_mistyped_command_is_not_told_that_an_address_is_bad_sql() -> None:
     done = within("-s", NOBODY, "transfr", "--yes", "n2.invalid:9001")
     assert (done.code, done.first) == (2, "error: 'transfr' is not a command")
-    assert f"Type: dqshell -s {NOBODY} --yes transfer n2.invalid:9001" in done.stderr
+    assert f"Type:\n  dqshell -s {NOBODY} --yes transfer n2.invalid:9001" in done.stderr
     assert within("-s", NOBODY, "library", "SELECT:1", "--param", ":1=2").code == 3, "which is SQL"
 
 
@@ -278,7 +278,7 @@ def test_swapped_arguments_are_noticed(cluster: Sandbox, tmp_path: Path) -> None
     for done, order in ((restore, f"restore {copy} library"), (load, f"import --table t library {copy}")):
         assert done.code == 2
         assert done.first == Facts("error", "wrong order", "there is no file 'library'")
-        assert f"hint: Type: dqshell {order} -s {servers[1]}\n" in done.stderr
+        assert f"hint: Type:\n  dqshell {order} -s {servers[1]}\n" in done.stderr
 
 
 def test_a_file_is_no_database(cluster: Sandbox, tmp_path: Path) -> None:

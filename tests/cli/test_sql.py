@@ -229,7 +229,7 @@ def test_the_first_word_may_be_a_server(servers: str, database: str) -> None:
     assert dqshell(one, "SELECT 7", DQSHELL_DATABASE=database).stdout == "7\n"
     done = dqshell(one, "nodes")
     assert done.code == 2
-    assert f"hint: Type: dqshell -s {one} nodes\n" in done.stderr
+    assert f"hint: Type:\n  dqshell -s {one} nodes\n" in done.stderr
     assert dqshell(one).first == "error: no database given"
 
 
