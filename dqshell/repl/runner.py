@@ -1,9 +1,9 @@
 """Pass the prompt's input to the interpreter, and note how it has ended.
 
 The interpreter (commands/sql/interpreter.py) runs SQL and dot-commands, as it does for a script. `Runner` adds what the
-prompt needs around each input. Before, it translates the words of other shells, such as `help` or MySQL's `DESCRIBE t`
-(a *phrase*), and takes the session from the background threads. Afterwards, it reconnects if necessary, has the names
-for completion read again after a CREATE, and notes whether the rest of a paste must be dropped.
+prompt needs around each input. Before, it translates the words of other shells, such as `help`, and takes the session
+from the background threads. Afterwards, it reconnects if necessary, has the names for completion read again after a
+CREATE, and notes whether the rest of a paste must be dropped.
 
 An *item* is one statement or dot-command. `interpreter.recent` keeps the last statements. One that has failed before it
 was sent is added with `add_unsent`, so that it counts as the last statement, too. `interpreter.left_out` collects the
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
-from ..commands.prompt.other_shells import from_mysql, is_of_mysql
+from ..commands.prompt.other_shells import is_of_mysql
 from ..errors import Error, InterfaceError, Interrupted
 from ..errors.classes import Cancelled
 from ..errors.facts import ExitCode
@@ -66,10 +66,8 @@ class Runner:
             _, *topic = text.strip().rstrip(";").split()  # `help mode;`
             command = "\\help" if len(topic) > 1 else ".help"  # `help create table`
             self.run(" ".join([command, *topic]))
-        elif not is_one_unknown_statement or backslash_ending(text):  # the ordinary case
+        elif not is_one_unknown_statement or backslash_ending(text) or is_of_mysql(sql):  # the ordinary case
             self.run(text)
-        elif is_of_mysql(sql):  # as SQL, a read-only session would refuse DESCRIBE
-            self._work(items, lambda: interpreter.run_phrase(sql, from_mysql(interpreter, sql)))
         else:  # it cannot be SQL, and need not be sent to find out
             interpreter.recent.add_unsent(sql)
             error = unknown_at_prompt(word, interpreter.commands)
@@ -163,20 +161,12 @@ class Runner:
         except Cancelled:
             if interpreter.recent.latest is before:  # otherwise its outcome was reported
                 self._console.error(Interrupted("interrupted while looking for the leader"))
-            if not has_begun:
-                self._give_up(items)
-            return False
-        except Error as error:  # the translation of a phrase has failed
-            self._console.error(error)
-            self._give_up(items)
+            if not has_begun:  # the interpreter has not got the items
+                if items and not isinstance(items[0], DotCommand):
+                    interpreter.recent.add_unsent(items[0].text)
+                interpreter.left_out += items[1:]
             return False
         return goes_on
-
-    def _give_up(self, items: list[Item]) -> None:
-        """Note that the first of these items has failed before the interpreter got it."""
-        if items and not isinstance(items[0], DotCommand):
-            self._interpreter.recent.add_unsent(items[0].text)
-        self._interpreter.left_out += items[1:]
 
     def _reconnect(self, code: ExitCode) -> None:
         """Reconnect before the next statement, if the connection was cut.

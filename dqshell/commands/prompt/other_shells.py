@@ -1,6 +1,6 @@
 """Translate MySQL's commands, and tell completion which arguments the commands of other shells take.
 
-If SQLite rejects a statement as a syntax error, the interpreter asks `from_mysql` for input to run in its place:
+None of these phrases is valid in SQLite. The interpreter asks `from_mysql` for input to run in their place:
 
     SHOW TABLES;               .tables
     SHOW CREATE TABLE books;   .schema books

@@ -25,7 +25,7 @@ from ...sqltext.quoting import fold
 from ...sqltext.schema import MAIN_AND_TEMP
 from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
-from .other_shells import columns_query, from_mysql
+from .other_shells import columns_query, is_of_mysql
 from .psql_words import path_of, plain, psql_words, schema_and_name
 from .sql_help import MANUAL
 from .watching import watch
@@ -311,10 +311,9 @@ def _go(shell: Shell, file: str = "") -> bool:
 
 
 def _repeat(shell: Shell, last: RecentStatement) -> bool:
-    if last.sql.startswith("."):  # a dot-command that takes a statement, and has stopped before running that
+    # A dot-command is the last statement if it takes one, and has stopped before running that.
+    if last.sql.startswith(".") or is_of_mysql(last.sql):
         return shell.run(last.sql)
-    if translation := from_mysql(shell, last.sql):
-        return shell.run(translation)
     shell.execute(last.sql, last.values)
     return True
 

@@ -23,7 +23,7 @@ from ...config.schema import CLUSTER
 from ...config.settings import ChosenSettings
 from ...driver import Session
 from ...driver.sessions.transaction import Stage
-from ...errors import Error, InterfaceError, Interrupted, Outcome, ProgrammingError, Refused
+from ...errors import Error, InterfaceError, Interrupted, Outcome, Refused
 from ...errors.bugs import unforeseen
 from ...errors.classes import Cancelled, interrupted, interrupted_behind, partly_done
 from ...errors.facts import CUT_SHORT, Effect, ExitCode, Partial
@@ -300,7 +300,8 @@ class Interpreter:
             reason = cancelled.doubt or self._interrupt_error()  # an unknown outcome must not be hidden by Ctrl-C
             goes_on = self._fail_or_hold(reason, place, behind) and not cancelled.doubt
         except Error as error:
-            goes_on = self._after_error(item, error, place, behind)
+            failed_at = self._one_transaction and self._one_transaction.failed_at  # an earlier statement, run again
+            goes_on = self._fail_or_hold(self._with_lost_reads(error), failed_at or place, behind)
         except SeenEnough:  # the reader of the result needs no more of it, as after leaving the pager
             pass
         except OutputFailed as error:
@@ -382,6 +383,8 @@ class Interpreter:
             return True
         if isinstance(item, DotCommand):
             return self._run_command(item.text)
+        if _is_of_mysql(item.text):
+            return self._run_as_statement(item.text, lambda: self._run_translation(item.text))
         if batch is not None:
             self._executor.run_together(batch, place)
         else:
@@ -399,19 +402,6 @@ class Interpreter:
                 return self._report_failure(error, place)
             return self._report_failure(self._executor.after_running(ran, error), place)
         return True
-
-    def _after_error(self, item: Item, error: Error, place: InputPlace, behind: Sequence[Item]) -> bool:
-        """Run the item as a command of another shell, or else report its error. Returns whether to go on."""
-        try:
-            lines = self._translate_foreign(item, error)
-        except Error as failure:  # the translation asks the server, too
-            lines, error = "", failure
-        if lines:
-            self.recent.forget(item.text)
-            return self.run_phrase(item.text, lines)
-        if self._one_transaction is not None and self._one_transaction.failed_at is not None:
-            place = self._one_transaction.failed_at  # an earlier statement, which was run again
-        return self._fail_or_hold(self._with_lost_reads(error), place, behind)
 
     def _after_bug(self, error: Exception, sql: str | None) -> Error:
         """The error for an unexpected exception. `sql` is None for a dot-command, and for a batch."""
@@ -445,10 +435,7 @@ class Interpreter:
         return error
 
     def _run_command(self, text: str) -> bool:
-        """Run a dot-command. Returns whether to go on. Raises Error.
-
-        If a command that takes SQL has not added a statement to `recent`, the command itself is recorded there.
-        """
+        """Run a dot-command. Returns whether to go on. Raises Error."""
         if use := self.resuming.use:  # the ResumeTracker has parsed the line already
             command, words = use.command, use.words
         else:
@@ -464,15 +451,31 @@ class Interpreter:
         self._has_changed |= command.changes
         if not (words and command.name in _GIVE_A_STATEMENT):
             return command.run(self, words)
-        before, outcome = self.recent.latest, Outcome.NOT_APPLIED
+        outcome = Outcome.NOT_APPLIED if command.name == "edit" else Outcome.APPLIED  # an unchanged text is not run
+        return self._run_as_statement(text, lambda: command.run(self, words), outcome)
+
+    def _run_translation(self, sql: str) -> bool:
+        """Run what stands for a phrase of MySQL, such as `.tables` for SHOW TABLES, and count it as one item."""
+        from ..prompt.other_shells import from_mysql
+
+        translation = from_mysql(self, sql)
+        with self.resuming.translating():
+            return self.run(translation)
+
+    def _run_as_statement(self, text: str, run: Callable[[], bool], outcome: Outcome = Outcome.APPLIED) -> bool:
+        r"""Run an item that the user takes for a statement, so that \g must not repeat the statement before it.
+
+        If `run` adds no statement to `recent`, the item's `text` is recorded there, after a success with `outcome`.
+        """
+        before, failures = self.recent.latest, self.failures.count
+        goes_on = False
         try:
-            goes_on = command.run(self, words)
-            if goes_on and command.name != "edit":  # such as .query-models, which has sessions of its own
-                outcome = Outcome.APPLIED
-            return goes_on
+            goes_on = run()
         finally:
-            if self.recent.latest is before:  # \g must not repeat the statement before it
-                self.recent.add_unsent(text, outcome)
+            if self.recent.latest is before:
+                has_succeeded = goes_on and self.failures.count == failures
+                self.recent.add_unsent(text, outcome if has_succeeded else Outcome.NOT_APPLIED)
+        return goes_on
 
     def execute(self, sql: str, params: Sequence[Value] | None = None, behind: Sequence[Item] = ()) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
@@ -510,18 +513,6 @@ class Interpreter:
 
             after_shrinking(ran, session, self.console)
 
-    def run_phrase(self, sql: str, translation: str) -> bool:
-        """Run the `translation` of another shell's statement, such as `.tables` for MySQL's SHOW TABLES.
-
-        `sql` is recorded as the last statement, even if a dot-command has done its work.
-        """
-        before, failures = self.recent.latest, self.failures.count
-        try:
-            return self._run_instead(translation)
-        finally:
-            if self.recent.latest is before:
-                self.recent.add_unsent(sql, Outcome.APPLIED if self.failures.count == failures else Outcome.NOT_APPLIED)
-
     def guard(self, statement: Statement, is_typed: bool) -> bool:
         """Warn if the statement would break Kubernetes. Returns whether the user was asked. Raises Error."""
         if self.is_on_files:  # the nodes are stopped, and Kubernetes reads all rows anew when they start
@@ -534,20 +525,6 @@ class Interpreter:
         if self.reads_script:
             return None
         return labels(statement, self.console)
-
-    def _translate_foreign(self, item: Item, error: Error) -> str:
-        """Translate a statement that SQLite does not know, but other shells do; "" if there is no translation."""
-        is_unknown = isinstance(error, ProgrammingError) and "syntax error" in error.reason
-        if isinstance(item, DotCommand) or not is_unknown:
-            return ""
-        from ..prompt.other_shells import from_mysql
-
-        return from_mysql(self, item.text)
-
-    def _run_instead(self, lines: str) -> bool:
-        """Run the translation of another shell's command, and count it as one item."""
-        with self.resuming.translating():
-            return self.run(lines)
 
     # Failures.
 
@@ -672,3 +649,12 @@ class Interpreter:
             )
         if self.position.number < self.position.first - 1 and self.failures.exit_code is ExitCode.OK:
             self.console.caveat(f"no statement was run: the input ends before statement {self.position.first}")
+
+
+def _is_of_mysql(sql: str) -> bool:
+    """Whether this is a phrase of MySQL that we translate. Most statements are ruled out without a slow import."""
+    if sql[:3].upper() not in ("SHO", "USE", "DES"):
+        return False
+    from ..prompt.other_shells import is_of_mysql
+
+    return is_of_mysql(sql)

@@ -121,7 +121,7 @@ class ResumeTracker:
         """Run the translation of another shell's command in this block, so that it gets the current item's number."""
         position = self._shell.position
         number, place = position.number, position.place
-        position.number = max(number - 1, 0)  # the prompt translates a phrase before it has become an item
+        position.number = number - 1
         self._is_translating = True
         try:
             yield
