@@ -4,7 +4,6 @@ A server's message says what has failed, but not what the user probably meant. f
 `with_advice`, which adds the first hint that fits:
 
     the cause                                  the hint
-    a script for MySQL or another database     how to export its rows there, and import them here
     a dump whose child rows come first         put PRAGMA foreign_keys=OFF at its top
     a habit of another database, like now()    Write datetime('now'), which is in UTC.
     a habit of another shell, like \\gset       what to type instead; see habits.py
@@ -21,7 +20,7 @@ from ..driver import Session
 from ..driver.quirks.refusals import instead_of_attach
 from ..driver.quirks.releases import CANNOT_DELETE
 from ..driver.sessions.transaction import RUN_AGAIN
-from ..errors import DatabaseError, Error, IntegrityError, InterfaceError, Interrupted, ProgrammingError, Refused
+from ..errors import DatabaseError, Error, IntegrityError, Interrupted, ProgrammingError, Refused
 from ..errors.classes import Cancelled, NoValue
 from ..errors.facts import ExitCode
 from ..output.console import Console
@@ -31,7 +30,6 @@ from ..sqltext.tokens import tokens
 from ..system.interrupts import note
 from ..wording import similar
 from .habits import instead_of_backslash, instead_of_function, instead_of_show
-from .other_dialects import advice_for
 from .reading import ask_aside
 from .schema import schema_if_readable
 
@@ -63,16 +61,13 @@ _MISSING_NAME = re.compile(
 _MAX_SEARCHED_TABLES = 10  # how many of a statement's tables are searched for a similar column
 
 
-def with_advice(error: Error, session: Session, console: Console, script: str) -> Error:
-    """Return the error with a hint at what is probably wrong.
-
-    `script` is the beginning of the script in which it occurred, or "" if the user types.
-    """
+def with_advice(error: Error, session: Session, console: Console, in_script: bool) -> Error:
+    """Return the error with a hint at what is probably wrong."""
     if isinstance(error, Refused) and (hint := instead_of_show(error.statement or "")):
         # A read-only session refuses SHOW itself, but a writable one would not help.
         return error.amended(reason="dqlite has no SHOW statement", advice=hint)
     # The most specific cause goes first.
-    advice = _dialect_advice(error, script) or _foreign_key_advice(error, session, bool(script))
+    advice = _foreign_key_advice(error, session, in_script)
     advice = advice or _other_shell_advice(error, session) or _habit_advice(error, session)
     advice = advice or _name_advice(error, session, console)
     if advice:
@@ -81,13 +76,6 @@ def with_advice(error: Error, session: Session, console: Console, script: str) -
     if error.exit_code is ExitCode.USAGE and not isinstance(error, NoValue):
         return error.amended(exit_code=ExitCode.FAILED)
     return error
-
-
-def _dialect_advice(error: Error, script: str) -> str:
-    """The advice if the script was written for another database system; otherwise ""."""
-    if not (script and (isinstance(error, ProgrammingError) or type(error) is InterfaceError)):
-        return ""
-    return advice_for(script) or ""
 
 
 def _other_shell_advice(error: Error, session: Session) -> str:

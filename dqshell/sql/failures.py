@@ -113,15 +113,11 @@ class Failures:
         self._in_script = in_script
         self._has_said_that_it_goes_on = False
 
-    def add(self, error: Error, place: InputPlace | None, script: str) -> bool:
-        """Report an error with advice. Returns whether to go on.
-
-        `script` is the text at the beginning of the script, from which the advice may recognize another database's
-        dialect. It is "" if the user types.
-        """
+    def add(self, error: Error, place: InputPlace | None, reads_script: bool = False) -> bool:
+        """Report an error with advice, which differs if the item is part of a script. Returns whether to go on."""
         from .advice import for_a_script, with_advice
 
-        error = with_advice(error, self._executor.session, self._console, script)
+        error = with_advice(error, self._executor.session, self._console, reads_script)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         if is_interrupt:
             self.interrupted = True

@@ -1,4 +1,4 @@
-r"""Recognize scripts that were written for another database, if possible before any of it is run, and give advice.
+r"""Recognize scripts that were written for another database, if possible before any of it is run.
 
 SQLite accepts parts of a dump of MySQL, but stores other values. Here, MySQL means a line break, and SQLite would store
 a backslash and an n:
@@ -6,8 +6,8 @@ a backslash and an n:
     INSERT INTO `notes` VALUES ('first\nsecond');
 
 So script.py shows each piece of a file to a `DialectDetector`, which refuses the script if its first comments, its
-first statements or its escapes are those of another database. If a script has failed anyway, advice.py calls
-`advice_for`, which accepts weaker signs. Both tell the user how to export the rows there, and import them here.
+first statements or its escapes are those of another database. The error says how to export the rows there, and import
+them here.
 """
 
 from __future__ import annotations
@@ -23,7 +23,6 @@ from ..sqltext.splitter import SplitStatement, UnreadableScript
 _ADVICE = {
     "MySQL": ("mysqldump --tab=DIR", "DATABASE DIR/TABLE.txt --table TABLE -f tsv"),
     "PostgreSQL": ("\\copy TABLE TO FILE", "DATABASE FILE --table TABLE -f tsv"),
-    "SQL Server": ("bcp TABLE out FILE -c -t,", "DATABASE FILE --table TABLE"),
 }
 # What the comment at the beginning of a dump says ...
 _HEADERS = {
@@ -49,13 +48,6 @@ _ESCAPES = frozenset("0nrZ'\"\\")  # all that MySQL's own programs write
 _SQLITE = r"(?i)PRAGMA\b|BEGIN\s+TRANSACTION\b"
 # Most scripts have none of these at their beginning, and need no further check.
 _WORTH_A_CHECK = (b"`", b"--", b"/*", b"#", b"ENGINE", b"TABLES", b"SET ", b"PRAGMA", b"TRANSACTION")
-
-# Signs in the first lines of a script that has failed. Backticks alone are none, because SQLite accepts them.
-_SIGNS = {
-    "MySQL": r"\)\s*ENGINE\s*=|^SET NAMES |^INSERT IGNORE |^(INSERT|REPLACE) INTO `.*[(,]\s*(b|_binary )'",
-    "PostgreSQL": r"pg_catalog\.|^COPY .* FROM stdin;|^\\restrict ",
-    "SQL Server": r"^GO\s*$|\[dbo\]|^SET ANSI_NULLS",
-}
 
 _MAX_LEADING_COMMENT_CHARACTERS = 1 << 16
 
@@ -110,7 +102,8 @@ class DialectDetector:
     def _read_header(self, text: str) -> str:
         """Look for the name of a dialect in the comments at the beginning. Returns the text after them."""
         end = re.match(_LEADING, text).end()  # type: ignore[union-attr]  # always matches
-        self._dialect = self._dialect or _dialect_of(_HEADERS, text[:end])
+        named = (dialect for dialect, header in _HEADERS.items() if re.search(header, text[:end], re.IGNORECASE))
+        self._dialect = self._dialect or next(named, "")
         self._size += end
         self._has_begun = end < len(text) or self._size > _MAX_LEADING_COMMENT_CHARACTERS
         return text[end:]
@@ -135,29 +128,9 @@ def _has_escapes(sql: str) -> bool:
 def _foreign_script_error(dialect: str, line: int, is_first: bool) -> UnreadableScript:
     subject = "this script is" if is_first else "the rest of this script is"
     message = f"{subject} for {dialect}, and was not run: SQLite would misread it"
-    return UnreadableScript(message, line, _how_to_import(dialect))
-
-
-def _how_to_import(dialect: str) -> str:
     export, arguments = _ADVICE[dialect]
-    command = shell_command("dqshell", "import", *arguments.split())
-    return (
+    advice = (
         f"Create the tables manually in dqlite. Export their rows from {dialect} (`{export}`). Then run this for each "
-        f"table:\n  {command}"
+        f"table:\n  {shell_command('dqshell', 'import', *arguments.split())}"
     )
-
-
-def _dialect_of(signs: dict[str, str], text: str) -> str:
-    """The first dialect whose signs are in the text, or ""."""
-    return next((dialect for dialect in signs if re.search(signs[dialect], text, re.MULTILINE | re.IGNORECASE)), "")
-
-
-def advice_for(script: str) -> str | None:
-    """Advice for a failed script that begins like this; None if it may be for SQLite."""
-    if re.search(r"(?im)^PRAGMA\b", script):
-        return None
-    header = re.match(_LEADING, script)[0]  # type: ignore[index]  # always matches
-    dialect = _dialect_of(_HEADERS, header) or _dialect_of(_SIGNS, script)
-    if dialect:
-        return f"This is a script for {dialect}, which has a different SQL. {_how_to_import(dialect)}"
-    return None
+    return UnreadableScript(message, line, advice)

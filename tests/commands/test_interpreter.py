@@ -388,25 +388,6 @@ def test_a_write_that_may_be_cut_off_is_not_run(shell: Shell) -> None:
     assert shell.run("SELECT count(*) FROM w") == "1\n"
 
 
-@pytest.mark.parametrize(
-    ("script", "application"),
-    [
-        ("\nREPLACE INTO `t` VALUES (b'1');\n", "MySQL"),
-        ("\\restrict TOKEN\n", "PostgreSQL"),
-        ("CREATE TABLE [dbo].[t]([id] [int] IDENTITY(1,1))\nGO\n", "SQL Server"),
-    ],
-)
-def test_a_script_for_another_database_is_named(script: str, application: str, shell: Shell) -> None:
-    shell.run(script)
-    assert shell.errors == Facts("hint", f"script for {application}", "\n  dqshell import")
-
-
-@pytest.mark.parametrize("line", ["INSERT INTO `orders` VALUES (1);", "UPDATE orders SET engine = 1;"])
-def test_a_mistake_in_a_script_for_sqlite_is_not_blamed_on_mysql(line: str, shell: Shell) -> None:
-    shell.run(f"CREATE TABLE `orders` (engine);\n{line}\nSELECT * FROM `ordres`;\n")
-    assert "hint: Did you mean orders?" in shell.errors
-
-
 def test_nothing_of_a_dump_of_mysql_is_run(shell: Shell) -> None:
     shell.run("CREATE TABLE t (a, b); INSERT INTO t VALUES (1, 2);\n")
     shell.run("DELETE FROM t; INSERT INTO `t` VALUES (1,'first\\nsecond');\n")

@@ -52,7 +52,6 @@ if TYPE_CHECKING:
     from ..framework.dot_command import DotCommandSpec
 
 
-_DIALECT_SAMPLE_CHARACTERS = 4000  # characters of the input by which a script for another database is recognized
 _MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
 _GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands that run SQL from their arguments
 _LOOKAHEAD_ITEMS = 400  # following items that a statement is told about
@@ -104,7 +103,7 @@ class Interpreter:
         self._depth = 0  # level of nested scripts
         self._progress: ProgressLine | None = None
         self._input: BinaryIO | Iterable[bytes] = ()  # the script that is being read
-        self._beginning = ""  # the first part of the input, to recognize scripts for other database systems
+        self.has_read_text = False  # whether there was any input, if only a comment
         self._held_interrupt: tuple[Error, InputPlace | None] | None = None  # reported only if more than .quit follows
         self._has_changed = False  # a dot-command, or an earlier session, may have changed something
         self._had_unconfirmed_reads = False  # results from before the current item may be stale reads
@@ -138,11 +137,6 @@ class Interpreter:
     @property
     def has_begun(self) -> bool:
         return self.position.number > 0
-
-    @property
-    def has_read_text(self) -> bool:
-        """Whether there was any input, if only a comment."""
-        return bool(self._beginning.strip())
 
     def use(self, session: Session) -> None:
         """Continue with another session, and close the present one. Raises Quit if a script has read stale rows.
@@ -231,8 +225,7 @@ class Interpreter:
         self.resuming.enter(source)
         try:
             for piece, items in source:
-                if len(self._beginning) < _DIALECT_SAMPLE_CHARACTERS:
-                    self._add_to_beginning(piece[:_DIALECT_SAMPLE_CHARACTERS])
+                self.has_read_text = self.has_read_text or bool(piece.strip())
                 if not self._run_items(items, file, len(piece)):
                     return False
         except (IncompleteStatement, UnreadableScript) as error:
@@ -249,11 +242,6 @@ class Interpreter:
         finally:
             self.resuming.leave()
         return True
-
-    def _add_to_beginning(self, text: str | bytes) -> None:
-        if isinstance(text, bytes):
-            text = text.decode("utf-8", "replace")
-        self._beginning += text
 
     def _run_items(self, items: Sequence[Item], file: str | None, size: int) -> bool:
         """Run the items in a piece of the input, whose length is `size`. Returns whether to go on."""
@@ -559,8 +547,7 @@ class Interpreter:
 
     def _report_failure(self, error: Error, place: InputPlace | None) -> bool:
         """Report an error. Returns whether to go on."""
-        script_beginning = self._beginning if self.reads_script else ""
-        goes_on = self.failures.add(self._with_read_only_setting(error), place, script_beginning)
+        goes_on = self.failures.add(self._with_read_only_setting(error), place, self.reads_script)
         return goes_on and (self._in_script or not isinstance(error, Declined))  # at the prompt, a "no" ends a paste
 
     def _with_read_only_setting(self, error: Error) -> Error:

@@ -271,7 +271,7 @@ class ResumeTracker:
         try:
             repeat.action()
         except Error as error:
-            return self._shell.failures.add(error, repeat.place, "")
+            return self._shell.failures.add(error, repeat.place)
         return True
 
     def _refuse(self, reason: str, advice: str = BY_HAND) -> bool:
