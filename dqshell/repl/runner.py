@@ -21,7 +21,7 @@ from ..commands.prompt.other_shells import is_of_mysql
 from ..errors import Error, InterfaceError, Interrupted
 from ..errors.classes import Cancelled
 from ..errors.facts import ExitCode
-from ..sql.habits import instead_of_show
+from ..sql.habits import INSTEAD_OF_SHOW, UNKNOWN_SHOW
 from ..sql.script import DotCommand, Item
 from ..sqltext.tokens import tokens
 from .input import BackslashEnding, as_text, asks_for_help, backslash_ending, is_yes, items_of, unknown_word
@@ -71,8 +71,8 @@ class Runner:
         else:  # it cannot be SQL, and need not be sent to find out
             interpreter.recent.add_unsent(sql)
             error = unknown_at_prompt(word, interpreter.commands)
-            if sql != word and (advice := instead_of_show(sql)):  # the word alone may mean .show
-                error = InterfaceError("this SHOW statement is unknown here", advice=advice)
+            if sql != word and word.upper() == "SHOW":  # the word alone may mean .show
+                error = InterfaceError(UNKNOWN_SHOW, advice=INSTEAD_OF_SHOW)
             self._console.error(error)
             self.must_stop = not interpreter.options.keeps_going
 

@@ -29,7 +29,7 @@ from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.interrupts import note
 from ..wording import similar
-from .habits import instead_of_backslash, instead_of_function, instead_of_show
+from .habits import INSTEAD_OF_SHOW, UNKNOWN_SHOW, instead_of_backslash, instead_of_function
 from .reading import ask_aside
 from .schema import schema_if_readable
 
@@ -63,12 +63,11 @@ _MAX_SEARCHED_TABLES = 10  # how many of a statement's tables are searched for a
 
 def with_advice(error: Error, session: Session, console: Console, in_script: bool) -> Error:
     """Return the error with a hint at what is probably wrong."""
-    if isinstance(error, Refused) and (hint := instead_of_show(error.statement or "")):
+    if isinstance(error, (Refused, ProgrammingError)) and next(tokens(error.statement or ""), "") == "SHOW":
         # A read-only session refuses SHOW itself, but a writable one would not help.
-        return error.amended(reason="dqlite has no SHOW statement", advice=hint)
+        return error.amended(reason=UNKNOWN_SHOW, advice=INSTEAD_OF_SHOW)
     # The most specific cause goes first.
-    advice = _foreign_key_advice(error, session, in_script)
-    advice = advice or _other_shell_advice(error, session) or _habit_advice(error, session)
+    advice = _foreign_key_advice(error, session, in_script) or _habit_advice(error, session)
     advice = advice or _name_advice(error, session, console)
     if advice:
         error = error.amended(advice=advice)
@@ -78,23 +77,15 @@ def with_advice(error: Error, session: Session, console: Console, in_script: boo
     return error
 
 
-def _other_shell_advice(error: Error, session: Session) -> str:
-    """The advice for a backslash command, a SHOW, or a function that only sqlite3's shell has; otherwise ""."""
-    sql = error.statement or ""
+def _habit_advice(error: Error, session: Session) -> str:
+    """The advice for a habit from another database or shell; otherwise ""."""
+    reason = error.reason.lower()
     if not isinstance(error, DatabaseError):
         return ""
-    if error.reason == 'unrecognized token: "\\"':
-        return instead_of_backslash(sql)
-    if error.reason.lower() == 'near "show": syntax error':
-        return instead_of_show(sql)
-    return instead_of_function(error.reason, session.database)
-
-
-def _habit_advice(error: Error, session: Session) -> str:
-    """The advice for SQL of another database (_ADVICE_BY_ERROR); otherwise "". ATTACH and DROP have their own."""
-    reason = error.reason.lower()
-    if not isinstance(error, DatabaseError) or reason not in _ADVICE_BY_ERROR:
-        return ""
+    if reason == 'unrecognized token: "\\"':
+        return instead_of_backslash(error.statement or "")
+    if reason not in _ADVICE_BY_ERROR:
+        return instead_of_function(reason, session.database)
     verb = Statement(error.statement or "").verb
     if verb == "ATTACH" and reason == "not authorized":
         return f"No privilege is missing: dqlite allows nobody to attach a file. {instead_of_attach()}"

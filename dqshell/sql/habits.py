@@ -15,18 +15,11 @@ from __future__ import annotations
 import re
 
 from ..shell_command import shell_command
-from ..sqltext.tokens import spans, tokens
+from ..sqltext.tokens import spans
 from ..wording import by_word
 
 PSQL_HELP = ".help backslash lists psql's commands that work."
 
-
-_NO_USERS = "dqlite has no users or privileges. `.show` shows the connection."
-_FUNCTIONS = "SQLite has no stored functions. `SELECT name FROM pragma_function_list;` lists the built-in ones."
-_COLLATIONS = "`PRAGMA collation_list;` lists the collations."
-_ENCODING = "dqshell always sends and receives UTF-8. `PRAGMA encoding;` shows how the database stores texts."
-_TRIGGERS = "`SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger';` lists the triggers."
-_WATCH = "`.watch SECONDS STATEMENT` repeats a statement."
 
 # Hints for backslash commands of psql, pgcli and mysql that dqshell lacks, or has only in another form.
 _INSTEAD_OF_COMMAND = by_word(
@@ -38,21 +31,22 @@ _INSTEAD_OF_COMMAND = by_word(
         "crosstabview": "To pivot, use GROUP BY, and write each column as `sum(VALUE) FILTER (WHERE CONDITION)`.",
         "g": "End the statement with a semicolon. To send its result to a file, type `.once FILE` before it.",
         "gx G": r"Type `\x on` before the statement, and end it with a semicolon.",
-        "watch": _WATCH,
+        "watch": "`.watch SECONDS STATEMENT` repeats a statement.",
         "bind bind_named parse prompt getenv": "`.parameter set NAME VALUE` gives a value to a parameter, such as :id.",
         "if elif else endif": "Put the condition into a WHERE clause, or into a shell script that runs dqshell.",
         "sv": "`.schema VIEW` shows the definition of a view.",
         "ev": "`.schema VIEW` shows the definition. To change it, run DROP VIEW and CREATE VIEW.",
-        "df dfa dfn dfp dft dfw da sf ef": _FUNCTIONS,
-        "du dg drg drds ddp password": _NO_USERS,
+        "df dfa dfn dfp dft dfw da sf ef": "SQLite has no stored functions. "
+        "`SELECT name FROM pragma_function_list;` lists the built-in ones.",
+        "du dg drg drds ddp password": "dqlite has no users or privileges. `.show` shows the connection.",
         "dn": "`PRAGMA database_list;` lists the schemas, and `.databases` the databases.",
         "ds": r"SQLite has no sequences. An INTEGER PRIMARY KEY numbers the rows, and `\d TABLE` shows it.",
         "dm": r"SQLite has no materialized views. `\dv` lists the ordinary ones.",
         "dx": "`PRAGMA module_list;` lists the extensions that provide virtual tables.",
-        "dy": _TRIGGERS,
-        "dO": _COLLATIONS,
+        "dy": "`SELECT name, tbl_name FROM sqlite_schema WHERE type = 'trigger';` lists the triggers.",
+        "dO": "`PRAGMA collation_list;` lists the collations.",
         "dconfig": "`PRAGMA pragma_list;` lists SQLite's settings, and `.show` shows those of dqshell.",
-        "encoding": _ENCODING,
+        "encoding": "dqshell always sends and receives UTF-8. `PRAGMA encoding;` shows how the database stores texts.",
         "l list": r"`\l` without a pattern lists the databases that are known here.",
         "c connect u": "`.use DATABASE` opens another database, and `.connect ADDRESS` another cluster.",
         "a": "`.mode list` turns the alignment off, and `.mode table` turns it on.",
@@ -75,28 +69,10 @@ _IN_STATEMENT = (
 )
 _MISSING_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview")  # psql's ways to end a statement that dqshell lacks
 
-# Hints for SHOW. The first word of the statement that is a key here chooses the hint.
-_INSTEAD_OF_SHOW = by_word(
-    {
-        "PROCESSLIST": "dqlite cannot list its clients or their statements. `.nodes` shows which nodes answer.",
-        "STATUS ENGINE ENGINES": "`.health` checks the cluster, and `.nodes` shows each node.",
-        "MASTER SLAVE REPLICA REPLICAS BINARY BINLOG": "`.nodes` shows the leader, and the role of each node.",
-        "VARIABLES ALL": _INSTEAD_OF_COMMAND["dconfig"],
-        "VERSION SERVER_VERSION": "`.nodes` shows the releases of dqlite, and `SELECT sqlite_version();` SQLite's.",
-        "GRANTS PRIVILEGES USER USERS": _NO_USERS,
-        "WARNINGS ERRORS": _INSTEAD_OF_COMMAND["errverbose"],
-        "TABLE": "`.size` shows the rows and the size of each table, and `.schema TABLE` its definition.",
-        "TABLES": "`.tables` lists the tables of the open database, and `.use DATABASE` opens another one.",
-        "DATABASE DATABASES SCHEMAS": "`.databases` lists the databases that are known here.",
-        "COLUMNS FIELDS INDEX INDEXES KEYS VIEW TRIGGER": r"`\d NAME` describes a table, view, index or trigger.",
-        "TRIGGERS": _TRIGGERS,
-        "FUNCTION PROCEDURE": _FUNCTIONS,
-        "COLLATION": _COLLATIONS,
-        "CHARACTER CHARSET": _ENCODING,
-        "PLUGINS": _INSTEAD_OF_COMMAND["dx"],
-    }
+UNKNOWN_SHOW = "this SHOW statement is unknown here"
+INSTEAD_OF_SHOW = (
+    "`.tables` lists the tables, `.nodes` and `.health` show the cluster, and `.show` the settings. `.help` has more."
 )
-_ANY_SHOW = "SQLite has no SHOW. `.tables` lists the tables, `.nodes` the nodes, and `.show` the settings."
 
 # The server's errors, in lower case, for the functions, tables and collations that only sqlite3's shell has.
 _OF_SQLITE3 = (
@@ -137,17 +113,8 @@ def instead_of_backslash(sql: str) -> str:
     return _IN_STATEMENT
 
 
-def instead_of_show(sql: str) -> str:
-    """The hint for a SHOW of MySQL or PostgreSQL; "" for any other statement."""
-    words = tokens(sql)
-    if next(words, "") != "SHOW":
-        return ""
-    return next((_INSTEAD_OF_SHOW[word] for word in words if word in _INSTEAD_OF_SHOW), _ANY_SHOW)
-
-
 def instead_of_function(reason: str, database: str) -> str:
-    """The hint if the server's error, `reason`, is about something that only sqlite3's shell has; otherwise ""."""
-    reason = reason.lower()
+    """The hint if the server's `reason`, in lower case, is about an extension of sqlite3's shell; otherwise ""."""
     if reason == "no such function: readfile":
         insert = "INSERT INTO TABLE (COLUMN) VALUES (x'$hex');"
         echo = f'hex=$(basenc --base16 -w0 FILE) && echo "{insert}"'

@@ -59,8 +59,7 @@ def test_no_branch_of_a_condition_is_run(run):
 
 def test_hints_name_queries_and_commands_that_work(run):
     habits = [f"\\{name}" for name in "sv+ dfS+ du dn dm dx dy dO dconfig encoding a t H errverbose n".split()]
-    habits += [f"SHOW {words}" for words in ("FULL PROCESSLIST", "GLOBAL VARIABLES", "TABLE STATUS", "TRIGGERS", "x")]
-    for habit in habits:
+    for habit in [*habits, "SHOW FULL PROCESSLIST"]:
         done = run("-e", habit)
         lines = re.findall("`(.*?)`", done.stderr)
         assert (done.code, bool(lines)) == (1, True), done
