@@ -31,7 +31,6 @@ from ..sqltext.tokens import tokens
 from ..wire.values import Value
 from ..wording import listed, plural
 from .script import DotCommand, Script
-from .unquoted_values import unquoted_value
 
 _NUMBER = re.compile(r"[+-]?(?:(?:0|[1-9][0-9]*)(\.[0-9]*)?|(\.[0-9]+))([eE][+-]?[0-9]+)?")
 _BLOB = re.compile(r"[xX]'((?:[0-9a-fA-F]{2})*)'")
@@ -148,13 +147,7 @@ class Parameters:
             self.of(sql)
 
     def _no_value(self, missing: Sequence[str], sql: str) -> NoValue:
-        """The error for missing values, with other advice if the parameter seems to be a text without quotes."""
-        if value := unquoted_value(sql, missing[0]):
-            return NoValue(
-                f"{value} needs quotes: without them, {missing[0]} is a parameter, which has no value",
-                statement=sql,
-                advice=f"Write the value as a text: `{text_literal(value)}`",
-            )
+        """The error for missing values. SQLite also sees a parameter in a text without quotes, like 10.0.0.1:8443."""
         message = _without_value(missing)
         if unused := sorted(self._values.keys() - self._used, key=_with_sign):
             message += f", and {listed(unused, _MAX_SHOWN_NAMES)} {plural(len(unused), 'is', 'are')} not used"
@@ -163,7 +156,8 @@ class Parameters:
         if first[0] == "?" or not first[1:].isdecimal():
             first = first.lstrip(_SIGNS)
         option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
-        return NoValue(message, statement=sql, advice=f"Use `{option}`, or `.parameter set`.")
+        advice = f"Use `{option}`, or `.parameter set`. If {missing[0]} is a part of a text, put that text in quotes."
+        return NoValue(message, statement=sql, advice=advice)
 
 
 def _without_value(names: Sequence[str]) -> str:
