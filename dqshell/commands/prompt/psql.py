@@ -33,18 +33,11 @@ from .watching import watch
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
 
 # In psql, a + or an S after these commands shows more. Here, the command gets a notice on how to see that instead.
-_SIZES = (
-    "dqshell ignores the suffix +. `.size` shows the rows and the size of each table and index of the open database"
+_LISTS = ("d", "dt", "di", "dv", "l", "list")
+_ABOUT_SUFFIXES = (
+    "dqshell ignores the suffixes + and S. `.size` shows the size of each table and index, and "
+    "`SELECT name FROM sqlite_schema;` also lists SQLite's own tables"
 )
-_OWN_TABLES = "dqshell ignores the suffix S. To see SQLite's own tables, too, run `SELECT name FROM sqlite_schema;`"
-_LEFT_OUT = {
-    "d": {"+": _SIZES, "S": _OWN_TABLES},
-    "dt": {"+": _SIZES, "S": _OWN_TABLES},
-    "di": {"+": _SIZES},
-    "dv": {"+": r"the + adds nothing here. `\d VIEW` shows the columns of a view"},
-    "l": {"+": _SIZES},
-    "list": {"+": _SIZES},
-}
 
 
 class PsqlCommand(DotCommandSpec):
@@ -72,10 +65,15 @@ def find_psql(line: str) -> tuple[DotCommandSpec, list[str]]:
     command = _COMMANDS.get(bare)
     if command is None:
         raise InterfaceError(f"{name} is unknown here", advice=hint_for_psql(bare))
-    if notices := [notice for suffix, notice in _LEFT_OUT.get(bare, {}).items() if suffix in name]:
+    if bare in _LISTS and name.rstrip(";").endswith(("+", "S")):
         command = copy(command)
-        command.action = partial(command.action, notices=notices)
+        command.action = partial(_with_notice, command.action)
     return command, command.words("".join(rest))
+
+
+def _with_notice(action: Action, shell: Shell, *words: str) -> None:
+    action(shell, *words)
+    shell.console.notice(_ABOUT_SUFFIXES)
 
 
 def _command(names: str, arguments: str = "", offline: bool = False) -> Callable[[Action], Action]:
@@ -151,35 +149,19 @@ def _names(shell: Shell, kind: str, pattern: str) -> list[str]:
     return sorted(found)
 
 
-def _say_what_is_left_out(shell: Shell, notices: Sequence[str]) -> None:
-    for notice in notices:
-        shell.console.notice(notice)
-
-
-@_command("l list", offline=True)
-def _databases(shell: Shell, *, notices: Sequence[str] = ()) -> None:
-    _dot("databases", shell)
-    _say_what_is_left_out(shell, notices)
-
-
-def _list(kind: str, shell: Shell, pattern: str = "*", *, notices: Sequence[str] = ()) -> None:
-    names = _names(shell, kind, pattern)
-    for line in in_columns(names):
+def _list(kind: str, shell: Shell, pattern: str = "*") -> None:
+    for line in in_columns(_names(shell, kind, pattern)):
         shell.console.line(line)
-    if names or not shell.reads_script:  # a script that prints nothing stays silent
-        _say_what_is_left_out(shell, notices)
 
 
+_command("l list", offline=True)(partial(_dot, "databases"))
 _command("dt", "[PATTERN]")(partial(_list, "table"))
 _command("di", "[PATTERN]")(partial(_list, "index"))
 
 
 @_command("dv", "[PATTERN]")
-def _views(shell: Shell, pattern: str = "*", *, notices: Sequence[str] = ()) -> None:
-    names = _names(shell, "view", pattern)
-    _show(shell, ["name"], [(name,) for name in names])
-    if names:
-        _say_what_is_left_out(shell, notices)
+def _views(shell: Shell, pattern: str = "*") -> None:
+    _show(shell, ["name"], [(name,) for name in _names(shell, "view", pattern)])
 
 
 def _show(shell: Shell, columns: Sequence[str], rows: Page) -> None:
@@ -197,11 +179,10 @@ def _privileges(shell: Shell, pattern: str = "*") -> None:
 
 
 @_command("d", "[PATTERN]")
-def _describe(shell: Shell, pattern: str = "", *, notices: Sequence[str] = ()) -> None:
+def _describe(shell: Shell, pattern: str = "") -> None:
     """Show people what psql shows them. Programs get the columns and the names of the indexes."""
     if not pattern:
         _dot("tables", shell)
-        _say_what_is_left_out(shell, notices)
         return
     console = shell.console
     for relation in relations(shell.session, schema_and_name(pattern)[1]):
