@@ -93,15 +93,6 @@ def test_the_hints_for_files_store_one_and_get_it_back(run, cluster):
     assert Path("out").read_bytes() == Path("in").read_bytes()
 
 
-def test_the_hints_for_a_list_of_columns_copy_them(run):
-    hint = run("-e", "\\copy public.t (b, a) to 'a b.csv' csv header delimiter ';'").stderr.partition("Type:\n  ")[2]
-    assert run("-e", hint, "-e", "DELETE FROM t").code == 0
-    assert Path("a b.csv").read_text() == "b;a\none;1\n"
-    hint = run("-e", "\\copy t(b, a) from 'a b.csv' csv header delimiter ';'").stderr.partition("Type:\n  dqshell")[2]
-    assert run(*shlex.split(hint)).code == 0
-    assert run("-e", "SELECT * FROM t").stdout == "1|one\n"
-
-
 @pytest.mark.parametrize(
     ("option", "shown"),
     [

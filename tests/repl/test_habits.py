@@ -57,7 +57,7 @@ def test_timing_shows_the_time_once_in_every_format(prompt):
         ("SHOW PROCESSLIST", ".nodes"),
         ("show full processlist\\G", ".nodes"),
         ("\\dt+ nothing*", ".size"),
-        ("\\copy t(a, b) from t.csv csv", "--columns a,b"),
+        ("\\copy t(a, b) from t.csv csv", "--columns"),
         ("SELECT readfile('f');", "dqshell shared"),
     ],
 )

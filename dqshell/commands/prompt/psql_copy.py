@@ -20,7 +20,6 @@ from ...errors import Error, InterfaceError, Interrupted, Refused
 from ...errors.classes import Cancelled, interrupted_behind
 from ...output.console import Console
 from ...output.output_file import OutputFile, is_regular_file
-from ...render.literals import identifier
 from ...render.settings import Settings
 from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
@@ -37,7 +36,7 @@ from ...tools.import_export.marks import EXACT, has_mark, set_mark
 from ...tools.import_export.nul_texts import check_query
 from ...wording import counted
 from ..framework.dot_command import Shell, no_standard_input
-from .psql_words import path_of, plain, schema_and_name
+from .psql_words import path_of, schema_and_name
 
 # Other options do not match, because ignoring them would change the data.
 _ARGUMENTS = rf"""(?isx)
@@ -47,7 +46,6 @@ _ARGUMENTS = rf"""(?isx)
                    | header\s+(?:false|off|0) | (?P<header>header)(?:\s+(?:true|on|1))?
                    | delimiter\s+(?:as\s+)?e?'(?P<delimiter>.|\\t)' | quote\s+'"' )
     )* [\s);]*"""
-_WITH_COLUMNS = r'(?s)(?P<table>(?:\w+\.)?(?:"[^"]+"|\w+))\s*\((?P<columns>[^()]+)\)\s*(?P<rest>.+)'
 
 # As in psql, each of these words means output after "to", and input after "from". \o redirects only the _RESULTS.
 _RESULTS = ("stdin", "stdout")
@@ -61,13 +59,11 @@ def run_copy(shell: Shell, arguments: str) -> None:
     blobs so that they can be read back. tsv without a header needs neither, because tsv always writes blobs in hex.
     """
     copy = re.fullmatch(_ARGUMENTS, arguments.rstrip("; "))
-    if copy is None:
-        _check_for_columns(shell, arguments)
     if copy is None or not (copy["csv"] or copy["delimiter"] in (None, "\t", "\\t")):  # only csv has another delimiter
         raise InterfaceError(
             r"usage: \copy TABLE from|to FILE [csv [delimiter 'CHAR']] [header]",
-            advice=f"psql's other options are not supported. `{shell_command('dqshell', 'import')}` and "
-            f"`{shell_command('dqshell', 'export')}` have more options.",
+            advice="psql's other options and lists of columns are not supported. To write some columns, give "
+            f"(SELECT ...) as TABLE. To load some, use `{shell_command('dqshell', 'import', '--columns', 'NAMES')}`.",
         )
     settings = Settings("csv" if copy["csv"] else "tsv")
     settings.separator = (copy["delimiter"] or ",").replace("\\t", "\t")
@@ -81,28 +77,6 @@ def run_copy(shell: Shell, arguments: str) -> None:
             raise no_standard_input(r"\copy")
         else:
             _copy_from(shell, copy["source"], _path(copy["file"]))
-
-
-def _check_for_columns(shell: Shell, arguments: str) -> None:
-    """Raise InterfaceError with a command that does the same, if only a list of columns is in the way."""
-    listed = re.fullmatch(_WITH_COLUMNS, arguments.rstrip("; "))
-    copy = listed and re.fullmatch(_ARGUMENTS, f"t {listed['rest']}")
-    if not (listed and copy):
-        return
-    schema, table = schema_and_name(listed["table"])
-    if copy["direction"].lower() == "to":
-        source = f"{identifier(schema)}.{identifier(table)}" if schema else identifier(table)
-        command = f"\\copy (SELECT {listed['columns'].strip()} FROM {source}) {listed['rest']}"
-    else:
-        columns = ",".join(plain(name.strip()) for name in listed["columns"].split(","))
-        options = ["--table", table, "--columns", columns, "--format", "csv" if copy["csv"] else "tsv"]
-        if copy["delimiter"]:
-            options += ["--delimiter", copy["delimiter"]]
-        if copy["header"]:
-            options += ["--skip", "1"]
-        path = "-" if copy["file"].lower() in _STREAMS else _path(copy["file"])
-        command = shell_command("dqshell", "import", *options, "--", shell.session.database, path)
-    raise InterfaceError(r"\copy takes no list of columns here, so nothing was copied", advice=f"Type:\n  {command}")
 
 
 def parts_of(arguments: str) -> tuple[str, bool, str]:
