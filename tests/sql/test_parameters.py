@@ -9,6 +9,7 @@ import pytest
 
 from dqshell.errors.classes import InterfaceError, NoValue
 from dqshell.sql.parameters import Parameters, argument
+from tests.facts import Facts
 
 if TYPE_CHECKING:
     from dqshell.wire.values import Value
