@@ -21,8 +21,9 @@ from typing import TYPE_CHECKING, Protocol
 
 from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Error, Interrupted, Outcome
-from ..errors.classes import reason_of
+from ..errors.classes import ANSWERS_NOTHING, GOES_ON, advice_without, reason_of
 from ..errors.facts import Effect, ExitCode, Partial
+from ..output.asking import Declined
 from ..output.console import Console
 from ..output.report import InputPlace
 from ..system.environment import OutputFailed
@@ -259,6 +260,23 @@ class Failures:
         if self.count:
             done += ", except those that have failed"
         return Partial(done)
+
+
+def not_run(error: Error) -> Error:
+    """Reword the error of a statement that was stopped before it was sent, by a "no" or during a query of our own.
+
+    After Ctrl-C during such a query, the error says that a result is incomplete, or that the node may go on running the
+    statement (GOES_ON). The user would take that for the outcome of their own statement. The new error says that this
+    was not run, and keeps the other effects, such as a lost transaction. Other errors are returned unchanged.
+    """
+    if isinstance(error, Declined):
+        return Declined("the statement was not run", statement=error.statement)
+    if not (isinstance(error, Interrupted) or GOES_ON in error.details):
+        return error
+    advice = advice_without(error, ANSWERS_NOTHING)  # drops the warning about a node that still runs our query
+    plain = type(error)(error.reason, node=error.node, advice=advice or None)
+    effects = [effect for effect in error.effects if effect is not Effect.INCOMPLETE_RESULT]
+    return plain.amended(Effect.NOT_RUN, *effects, asks_for_rollback=error.asks_for_rollback)
 
 
 def _resume_clause(first: int, obstacle: str) -> str:

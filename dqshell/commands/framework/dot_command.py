@@ -29,9 +29,9 @@ from ...errors import InterfaceError, Refused
 from ...output.console import Console
 from ...output.recent import RecentStatements
 from ...shell_command import shell_command
+from ...sql.executor import RunOptions
 from ...sql.failures import Failures, InputPosition
 from ...sql.parameters import Parameters
-from ...sql.switches import RunOptions
 from ...system.progress import ignore
 from ...wire.values import Value
 from ...wording import mistyped

@@ -31,11 +31,10 @@ from ...output.asking import Declined
 from ...output.console import Console, SeenEnough
 from ...output.report import InputPlace
 from ...sql.executor import Executor, check_reads
-from ...sql.failures import Failures, InputPosition
+from ...sql.failures import Failures, InputPosition, not_run
 from ...sql.resuming.upcoming import ScriptPieces
 from ...sql.script import DotCommand, Item
 from ...sql.script_file import has_ended, has_writer, is_piped, open_script, readable
-from ...sql.unsent import not_run
 from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import COMMIT, Statement
 from ...system.environment import OutputFailed
