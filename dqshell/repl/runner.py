@@ -156,7 +156,7 @@ class Runner:
                 goes_on = action()
                 self._reconnect(interpreter.exit_code)
                 if self._console.must_be_fresh:
-                    interpreter.check_reads()
+                    interpreter.ending.check_reads()
             self._background.confirm_reads()
         except Cancelled:
             if interpreter.recent.latest is before:  # otherwise its outcome was reported

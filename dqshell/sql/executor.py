@@ -22,8 +22,9 @@ from ..driver import Result, Session
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..driver.sessions.ignored_pragmas import without_effect
 from ..errors import Error, InterfaceError, Interrupted, Outdated
+from ..errors.bugs import unforeseen
 from ..errors.classes import Cancelled, interrupted
-from ..errors.facts import Effect
+from ..errors.facts import CUT_SHORT, Effect
 from ..output.console import Console, SeenEnough
 from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
 from ..output.report import InputPlace
@@ -291,6 +292,18 @@ class Executor:
             # At the prompt, the transaction goes on. A script is resumed at its beginning.
             return error.amended(Effect.IN_OPEN_TRANSACTION, stays=not self._in_script)
         return error.amended(Effect.APPLIED, stays=True, statement=statement.sql)
+
+    def after_bug(self, error: Exception, sql: str | None) -> Error:
+        """The error for an unexpected exception. `sql` is None for a dot-command, and for a batch."""
+        bug = unforeseen(error)
+        if self.one_transaction is not None:  # the failure rolls all of it back, which is reported then
+            return bug
+        if sql is None:
+            return bug.amended(partial=CUT_SHORT)
+        if self.ran is not None:
+            return self.after_running(self.ran, bug)
+        # The statement was not sent: after sending, the driver turns every exception into an error with an outcome.
+        return bug.amended(statement=sql)
 
     def _after_success(self, statement: Statement, done: RecentStatement) -> None:
         in_transaction = self.session.transaction.is_open

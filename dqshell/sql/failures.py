@@ -16,12 +16,11 @@ commands/sql/ advances the `InputPosition`, and passes each error to `Failures`.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Error, Interrupted, Outcome
-from ..errors.classes import ANSWERS_NOTHING, GOES_ON, advice_without, reason_of
+from ..errors.classes import ANSWERS_NOTHING, advice_without, reason_of
 from ..errors.facts import Effect, ExitCode, Partial
 from ..output.asking import Declined
 from ..output.console import Console
@@ -29,9 +28,7 @@ from ..output.report import InputPlace
 from ..system.environment import OutputFailed
 from ..system.interrupts import forget, note
 from .executor import Executor
-
-if TYPE_CHECKING:
-    from ..output.output_file import OutputFile
+from .position import InputPosition
 
 # Exit codes after which running the rest of the input may help.
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)
@@ -64,33 +61,6 @@ class ResumePoints(Protocol):
     def failed(self) -> None: ...
 
 
-class InputPosition:
-    """How far the input has come. Statements and dot-commands are numbered from 1 on, through all nested scripts.
-
-    first           the number given with --resume-from, or 1; the items before it were run earlier
-    number          the number of the current item
-    began           the number of the item that began the open or lost transaction; without one, of the current item
-    place           where the current item stands in the input, until an error has named it
-    if_interrupted  makes the error for an interrupt, if the current item is a dot-command that knows how far it is
-    is_done         the current item has ended without an error
-    outputs         the files and commands that were opened for results since the last place to resume at
-    """
-
-    def __init__(self, first: int) -> None:
-        self.first = first
-        self.number = 0
-        self.began = 0
-        self.place: InputPlace | None = None
-        self.if_interrupted: Callable[[], Interrupted] | None = None
-        self.is_done = False
-        self.outputs: list[OutputFile] = []
-
-    @property
-    def following(self) -> int:
-        """The number of the next item that is to be run."""
-        return max(self.number + 1, self.first)
-
-
 class Failures:
     """The failures of the items that are run at `position`.
 
@@ -100,9 +70,7 @@ class Failures:
     has_stopped  the last one has ended a script before its end
     """
 
-    def __init__(
-        self, executor: Executor, console: Console, position: InputPosition, resuming: ResumePoints, in_script: bool
-    ) -> None:
+    def __init__(self, executor: Executor, console: Console, position: InputPosition, resuming: ResumePoints) -> None:
         self.exit_code = ExitCode.OK
         self.count = 0
         self.interrupted = False
@@ -111,19 +79,18 @@ class Failures:
         self._console = console
         self._position = position
         self._resuming = resuming
-        self._in_script = in_script
         self._has_said_that_it_goes_on = False
 
-    def add(self, error: Error, place: InputPlace | None, reads_script: bool = False) -> bool:
-        """Report an error with advice, which differs if the item is part of a script. Returns whether to go on."""
+    def add(self, error: Error, place: InputPlace | None) -> bool:
+        """Report an error with advice. Returns whether to go on."""
         from .advice import for_a_script, with_advice
 
-        error = with_advice(error, self._executor.session, self._console, reads_script)
+        error = with_advice(error, self._executor.session, self._console, self._position.reads_script)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         if is_interrupt:
             self.interrupted = True
         goes_on = self._executor.options.keeps_going and not is_interrupt
-        if self._in_script:
+        if self._position.in_script:
             self._executor.session.load.stopped_by(error)  # may warn of the likely cause, if a large load has failed
             self._resuming.failed()
             place, how_to_go_on = self._how_to_go_on(error, place, goes_on and not self._is_about_to_stop())
@@ -180,7 +147,7 @@ class Failures:
         self._position.place = None  # a later interrupt must not name this item, or resume at it
         if self.exit_code is ExitCode.OK:
             self.exit_code = error.exit_code
-        self.has_stopped = self._in_script and not goes_on
+        self.has_stopped = self._position.in_script and not goes_on
         return goes_on
 
     def forgive(self) -> None:
@@ -266,16 +233,16 @@ def not_run(error: Error) -> Error:
     """Reword the error of a statement that was stopped before it was sent, by a "no" or during a query of our own.
 
     After Ctrl-C during such a query, the error says that a result is incomplete, or that the node may go on running the
-    statement (GOES_ON). The user would take that for the outcome of their own statement. The new error says that this
+    statement. The user would take that for the outcome of their own statement. The new error says that this
     was not run, and keeps the other effects, such as a lost transaction. Other errors are returned unchanged.
     """
     if isinstance(error, Declined):
         return Declined("the statement was not run", statement=error.statement)
-    if not (isinstance(error, Interrupted) or GOES_ON in error.details):
+    if not (isinstance(error, Interrupted) or Effect.MAY_STILL_RUN in error.effects):
         return error
     advice = advice_without(error, ANSWERS_NOTHING)  # drops the warning about a node that still runs our query
     plain = type(error)(error.reason, node=error.node, advice=advice or None)
-    effects = [effect for effect in error.effects if effect is not Effect.INCOMPLETE_RESULT]
+    effects = [effect for effect in error.effects if effect not in (Effect.INCOMPLETE_RESULT, Effect.MAY_STILL_RUN)]
     return plain.amended(Effect.NOT_RUN, *effects, asks_for_rollback=error.asks_for_rollback)
 
 

@@ -45,7 +45,7 @@ def script(proxies: dict[str, Proxy], database: str, monkeypatch: pytest.MonkeyP
     with Session(list(proxies), database, listener=output, create=True) as session:
         shell = Shell(Interpreter(session, output, in_script=True))
         shell.run("CREATE TABLE t (a); INSERT INTO t VALUES (0); SELECT a FROM t;")
-        shell.interpreter.check_reads()
+        shell.interpreter.ending.check_reads()
         yield shell
 
 

@@ -30,8 +30,9 @@ from ...output.console import Console
 from ...output.recent import RecentStatements
 from ...shell_command import shell_command
 from ...sql.executor import RunOptions
-from ...sql.failures import Failures, InputPosition
+from ...sql.failures import Failures
 from ...sql.parameters import Parameters
+from ...sql.position import InputPosition
 from ...system.progress import ignore
 from ...wire.values import Value
 from ...wording import mistyped
@@ -51,7 +52,6 @@ class Shell(Protocol):
     position          how far the input has come
     options           the switches of .echo, .timer, .changes, .eqp and .bail
     recent            the last statements, with their outcomes
-    script            the path of the script that is running; "" if it has none
 
     `use` switches to another session. `run` and `run_lines` run statements and commands, and return False if an error
     has stopped them. `execute` runs one statement, and raises its error.
@@ -65,7 +65,6 @@ class Shell(Protocol):
     position: InputPosition
     options: RunOptions
     recent: RecentStatements
-    script: str
 
     @property
     def commands(self) -> Mapping[str, DotCommandSpec]: ...

@@ -1,6 +1,6 @@
 """Dot-commands about data: imports, dumps and backups, where results go, and what is said about statements.
 
-`shell.position` records how far the input has come (`InputPosition` in dqshell/sql/failures.py). The commands add to it
+`shell.position` records how far the input has come (`InputPosition` in dqshell/sql/position.py). The commands add to it
 what the interpreter needs if the script stops, so that it can say what was done, and where to resume.
 """
 

@@ -228,8 +228,8 @@ def _include(shell: Shell, file: str) -> bool:
 @_command("ir include_relative", "FILE")
 def _include_relative(shell: Shell, file: str) -> bool:
     path = path_of(file)
-    if path != "-" and not path.startswith("|") and not shell.script.startswith("|"):
-        path = os.path.join(os.path.dirname(shell.script), path)
+    if path != "-" and not path.startswith("|") and not shell.position.script.startswith("|"):
+        path = os.path.join(os.path.dirname(shell.position.script), path)
     return _dot("read", shell, path)
 
 

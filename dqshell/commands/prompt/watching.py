@@ -7,7 +7,7 @@ leader, so the driver's `Attempts` decides before each round whether the stateme
 
 In a script, only .quit should follow a .watch. After Ctrl-C, any other item makes the script exit with 130, and it
 cannot be resumed. Whether a transaction around the .watch commits can depend on the timing of the Ctrl-C (see
-`_stop_behind` in commands/sql/interpreter.py).
+`stop_behind` in dqshell/sql/ending.py).
 """
 
 from __future__ import annotations

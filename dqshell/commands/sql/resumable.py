@@ -126,7 +126,7 @@ def prepare_transaction(
     could then differ if the command works in the transaction, computes a setting after the transaction has begun
     (RECOMPUTE), or has unknown effects (REFUSE). In these cases, `run_only_once` forbids the second attempt.
     """
-    treatment = describe(CommandUse(shell, Ledger(), command, words, shell.script))
+    treatment = describe(CommandUse(shell, Ledger(), command, words, shell.position.script))
     if treatment is Treatment.RECOMPUTE and transaction.has_begun:
         transaction.run_only_once()
     elif treatment in (Treatment.SKIP, Treatment.REFUSE):
