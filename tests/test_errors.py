@@ -12,7 +12,7 @@ import pytest
 from dqshell import errors
 from dqshell.errors import DatabaseError, Error, Outcome
 from dqshell.errors.classes import Cancelled, LeadershipLost, NoAnswer, NotLeader, partly_done
-from dqshell.errors.facts import EXIT_CODE_MEANINGS, Effect, ExitCode, Partial
+from dqshell.errors.facts import EXIT_CODE_MEANINGS, Contact, Effect, ExitCode, Partial
 from dqshell.errors.server_codes import failure_class, from_failure
 
 APPLIED, NOT_APPLIED, UNKNOWN = Outcome.APPLIED, Outcome.NOT_APPLIED, Outcome.UNKNOWN
@@ -164,7 +164,7 @@ DATABASE_ERRORS = {name for name, kind in CLASSES.items() if issubclass(kind, Da
 def test_every_failure_of_a_server_becomes_its_class(row: Row) -> None:
     error = from_failure(row.code, row.message, request=row.request, node="n.invalid:1", statement="SELECT 1")
     kind = type(error)
-    assert (kind.__name__, kind.outcome, kind.survives, kind.exit_code) == row[3:]
+    assert (kind.__name__, kind.outcome, error.survives, kind.exit_code) == row[3:]
     assert (error.code, error.node, error.statement) == (row.code, "n.invalid:1", "SELECT 1")
     assert str(error) == (kind.meaning or row.message)
 
@@ -179,7 +179,7 @@ def test_every_class_of_a_failure_has_a_row() -> None:
 @pytest.mark.parametrize("name", FOUND_OUT_HERE)
 def test_what_the_driver_finds_out_has_its_facts(name: str) -> None:
     kind = CLASSES[name]
-    assert (kind.outcome, kind.survives, kind.exit_code) == FOUND_OUT_HERE[name]
+    assert (kind.outcome, kind.contact is Contact.KEPT, kind.exit_code) == FOUND_OUT_HERE[name]
 
 
 def test_no_code_whatever_makes_a_certain_failure_of_one_that_nobody_knows() -> None:
@@ -229,7 +229,7 @@ def test_exit_code_four_is_said_where_leadership_or_the_connection_was_lost(name
     kind = CLASSES[name]
     assert (kind.exit_code is ExitCode.NOT_APPLIED) == issubclass(kind, errors.NotApplied)
     if issubclass(kind, errors.NotApplied):
-        assert not kind.survives
+        assert kind.contact is not Contact.KEPT
 
 
 @pytest.mark.parametrize("name", [name for name in CLASSES if CLASSES[name].outcome is UNKNOWN])

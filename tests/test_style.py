@@ -11,8 +11,7 @@ import pytest
 PACKAGE = Path(__file__).parent.parent / "dqshell"
 
 MOST_DECISIONS = 20  # in one function; unlike ruff, this also counts `and`, `or` and conditional expressions
-FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "survives", "exit_code", "may_have_crashed"}
-FACTS_OF_ERRORS |= {"may_still_arrive", "may_still_run", "asks_for_rollback"}
+FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "contact", "exit_code", "asks_for_rollback"}
 SEARCHES = {"startswith", "endswith", "partition", "split", "removeprefix", "replace", "lower"}
 MATCHES = {"find", "index", "count", "search", "match", "fullmatch", "findall"}
 CLOCK_FUNCTIONS = {"monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns", "sleep"}

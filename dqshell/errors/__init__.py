@@ -1,7 +1,7 @@
 """Everything that can go wrong, and what it means for the statement that was under way.
 
-Each class owns four facts: its *outcome* (what became of the statement), whether the connection *survives* it, the
-*advice* for the user, and the *exit code* of a program that ends with it. Each line below has a class and its
+Each class owns four facts: its *outcome* (what became of the statement), what is left of the *contact* with the node,
+the *advice* for the user, and the *exit code* of a program that ends with it. Each line below has a class and its
 subclasses. The classes at the top of this tree have the names that PEP 249 prescribes.
 
     Error             InterfaceError, DatabaseError

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypedDict, TypeVar
 
-from .facts import NOTHING_OF_TRANSACTION_APPLIED, Effect, ExitCode, Outcome, Partial, describe
+from .facts import NOTHING_OF_TRANSACTION_APPLIED, Contact, Effect, ExitCode, Outcome, Partial, describe
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -32,11 +32,7 @@ if TYPE_CHECKING:
         statement: str | None
         exit_code: ExitCode
         stays: bool
-        survives: bool
-        may_have_crashed: bool
-        was_routine: bool
-        may_still_arrive: bool
-        may_still_run: bool
+        contact: Contact
         asks_for_rollback: bool
 
 
@@ -80,6 +76,7 @@ class Error(Exception):
 
         outcome    what became of the statement
         exit_code  that of a program which ends with this error
+        contact    what became of the connection, and of the request that was under way
         message    all of it in words, for people; our code never searches it
         reason     what happened, without any later additions; the text of the server, if it sent the error
         context    where it happened, such as "line 12"; or ""
@@ -95,11 +92,6 @@ class Error(Exception):
 
     An error never changes after it was raised. Whoever knows more raises a copy: see `amended`.
 
-    `survives`: the connection stays usable after this error.
-    `may_have_crashed`: the node went away during the request, which may be the cause (see driver.node.crashes).
-    `was_routine`: that request was a harmless one of dqshell's own, such as opening a database.
-    `may_still_arrive`: the request may still take effect, because it may be on its way to a node that still leads.
-    `may_still_run`: the statement was interrupted before its answer, and the node may go on running it.
     `asks_for_rollback`: the advice is to end a lost transaction with ROLLBACK. Giving other advice resets this.
 
     If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
@@ -108,12 +100,8 @@ class Error(Exception):
 
     outcome = Outcome.NOT_APPLIED
     exit_code = ExitCode.FAILED
-    survives = True
+    contact = Contact.KEPT
     stays = False
-    may_have_crashed = False
-    was_routine = False
-    may_still_arrive = False
-    may_still_run = False
     asks_for_rollback = False
     advice = ""
     caution = ""
@@ -182,12 +170,28 @@ class Error(Exception):
         """An error of another class about the same event. It has the outcome and exit code of that class, and also its
         advice, unless other `advice` is given."""
         other = kind(self.reason, code=self.code, node=self.node, statement=self.statement, advice=advice)
-        other.may_have_crashed = self.may_have_crashed
+        if self.may_have_crashed:
+            other.contact = Contact.NODE_GONE
         other.details = self.details
         if self.caution:
             other.advice, other.caution = _beginning_with(self.caution, other.advice), self.caution
         other.__traceback__ = self.__traceback__
         return other.amended(*self.effects, context=self.context, partial=self.partial)
+
+    @property
+    def survives(self) -> bool:
+        """Whether the connection stays usable after this error."""
+        return self.contact is Contact.KEPT
+
+    @property
+    def may_have_crashed(self) -> bool:
+        """Whether the node went away during the request, which may be the cause."""
+        return self.contact in (Contact.NODE_GONE, Contact.NODE_GONE_IN_ROUTINE, Contact.TUNNEL_ENDED)
+
+    @property
+    def may_still_arrive(self) -> bool:
+        """Whether the request may still reach a node that leads, and take effect."""
+        return self.contact in (Contact.UNDER_WAY, Contact.TUNNEL_ENDED)
 
     @property
     def has_lost_transaction(self) -> bool:
@@ -205,10 +209,6 @@ class Error(Exception):
         name = type(self).__name__
         return name if self.code is None else f"{name} (code {self.code})"
 
-    def _worded_details(self) -> tuple[str, ...]:
-        """The details as the message shows them. Interrupted overrides this, to add that no data is changed."""
-        return self.details
-
     def _draw_conclusions(self) -> None:
         """Derive the outcome, the exit code, `stays` and the message from the other facts."""
         if Effect.PART_IN_DOUBT in self.effects:
@@ -221,7 +221,7 @@ class Error(Exception):
         # `args` normally holds just the message, and is updated with it. But an error that was combined with the
         # exception of a signal handler has that exception's `args`, and keeps them (see driver/node/signals.py).
         has_own_args = self.args != (self.message,)
-        self.message = describe(self.context, self.reason, self._worded_details(), self.effects, self.partial)
+        self.message = describe(self.context, self.reason, self.details, self.effects, self.partial)
         if not has_own_args:
             self.args = (self.message,)
 

@@ -1,7 +1,7 @@
 """Define the classes of errors, and the advice that belongs to each. The package's docstring shows their tree.
 
 The class tells a script or a program what became of the statement. It inherits the defaults of `Error` (base.py), and
-overrides the `outcome`, the `exit_code`, the `advice`, or whether the connection `survives`. The main branches are:
+overrides the `outcome`, the `exit_code`, the `advice`, or what is left of the `contact`. The main branches are:
 
     InterfaceError   the request was not even sent                             exit code 2; 7 if it was Refused
     Unavailable      no node or no leader could be reached                     exit code 3
@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 
 from ..shell_command import shell_command, writer
 from .base import Error, LateAdvice
-from .facts import NOTHING_CHANGED, Effect, ExitCode, Outcome, Partial
+from .facts import NOTHING_CHANGED, Contact, Effect, ExitCode, Outcome, Partial
 from .short_form import NodeAnswer
 
 
@@ -162,17 +162,10 @@ class Interrupted(OperationalError):
     """Stopped by the user; nothing was changed."""
 
     exit_code = ExitCode.INTERRUPTED
-    survives = False
-
-    def _worded_details(self) -> tuple[str, ...]:
-        return tuple(f"{one}, but without changing any data" if one == GOES_ON else one for one in self.details)
+    contact = Contact.CLOSED
 
 
-# A detail for the error of a statement whose answer is no longer awaited. A server cannot be told to stop a statement
-# before its first row. Up to 1.18.2, the server does nothing else in the meantime, and if the user tries again, the
-# statement blocks the next leader, too.
-GOES_ON = "the node may go on running the statement"
-# The advice that goes with GOES_ON on dqlite up to 1.18.2.
+# The advice that goes with Effect.MAY_STILL_RUN on dqlite up to 1.18.2.
 ANSWERS_NOTHING = (
     "The node answers nothing else while it runs the statement. Before you go on, wait for the statement to end, or "
     "restart the node."
@@ -184,18 +177,15 @@ def advice_without(error: Error, caution: str) -> str:
     return error.advice[len(caution) :].lstrip() if error.caution == caution else error.advice
 
 
-def interrupted(
-    loss: str, *, but: str = "", node: str | None = None, statement: str | None = None, runs: bool = False
-) -> Interrupted:
+def interrupted(loss: str, *, node: str | None = None, statement: str | None = None, runs: bool = False) -> Interrupted:
     """The error for an interrupt.
 
-    `loss` is not empty if a transaction ended with the interrupt. `but` is a detail to add to the message. `runs` says
-    that the server is still working on the statement.
+    `loss` is not empty if a transaction ended with the interrupt. `runs` says that the server is still working on the
+    statement.
     """
-    advice = TransactionLost.advice if loss else None
-    error = Interrupted("interrupted", node=node, statement=statement, advice=advice).amended(detail=but)
+    error = Interrupted("interrupted", node=node, statement=statement, advice=TransactionLost.advice if loss else None)
     if runs:
-        error = error.amended(detail=GOES_ON, may_still_run=True)
+        error = error.amended(Effect.MAY_STILL_RUN)
     return error.amended(Effect.TRANSACTION_LOST, asks_for_rollback=True) if loss else error
 
 
@@ -227,7 +217,7 @@ def partly_done(error: Error | Cancelled, partial: Partial, advice: str | None =
     if advice is None:
         advice = error.advice
     if error.exit_code in NOTHING_CHANGED:
-        error = error.converted(PartlyDone).amended(survives=error.survives)
+        error = error.converted(PartlyDone).amended(contact=error.contact)
     return error.amended(partial=partial, advice=advice)
 
 
@@ -250,7 +240,7 @@ class Unavailable(OperationalError):
     """No node could be asked."""
 
     exit_code = ExitCode.NO_LEADER
-    survives = False
+    contact = Contact.CLOSED
 
 
 class NodeUnreachable(Unavailable):
@@ -270,7 +260,7 @@ class NotApplied(OperationalError):
     """Leadership or the connection was lost, and the statement is certain not to have been applied."""
 
     exit_code = ExitCode.NOT_APPLIED
-    survives = False
+    contact = Contact.CLOSED
     advice = "It is safe to run it again."
 
 
@@ -377,7 +367,7 @@ class _HowToFindOut(LateAdvice):
     """The advice after an unknown outcome, which has one more step if the request `may_still_arrive`."""
 
     def __get__(self, error: Error | None, kind: type[Error]) -> str:
-        return how_to_find_out(shell_command, (error or kind).may_still_arrive)
+        return how_to_find_out(shell_command, (error or kind("")).may_still_arrive)
 
 
 class OutcomeUnknown(OperationalError):
@@ -385,7 +375,7 @@ class OutcomeUnknown(OperationalError):
 
     outcome = Outcome.UNKNOWN
     exit_code = ExitCode.UNKNOWN
-    survives = False
+    contact = Contact.CLOSED
     advice: str = _HowToFindOut(lambda: how_to_find_out(shell_command, may_arrive=False))
 
 
@@ -410,25 +400,23 @@ class StoppedByServer(LeadershipLost):
 class ConnectionLost(OutcomeUnknown):
     """The connection ended (end of file, reset, broken pipe) after sending had begun, before the answer was in."""
 
-    may_have_crashed = True
+    contact = Contact.NODE_GONE
 
 
 class NoAnswer(OutcomeUnknown):
     """The node stopped answering while it ran the statement. Closing the connection does not stop it."""
 
-    may_still_arrive = True
+    contact = Contact.UNDER_WAY
 
 
 class ConnectionDropped(NoAnswer, ConnectionLost):
     """The network has lost the request or its answer. The node may be sound."""
 
-    may_have_crashed = False
-
 
 class Abandoned(OutcomeUnknown):
     """The user stopped waiting for the answer. The server continues with what it has begun."""
 
-    may_still_arrive = True
+    contact = Contact.UNDER_WAY
 
 
 class ServerFailed(OutcomeUnknown):
@@ -444,13 +432,13 @@ class RowsYielded(OutcomeUnknown):
 
     meaning = "a statement that returns rows was run without reading them"
 
-    survives = True
+    contact = Contact.KEPT
 
 
 class AdministrationFailed(OutcomeUnknown):
     """A change of the cluster failed. Only the list of members tells how far it went."""
 
-    survives = True
+    contact = Contact.KEPT
     advice = "Check the cluster's nodes before you try again."
 
 

@@ -1,7 +1,9 @@
 """Define the facts that an error carries about the outcome of the work, and their wording in messages.
 
-An `Error` (base.py) has an Outcome and an ExitCode. It may also have Effects, which say what became of the result or
-the transaction, and a Partial, which says how far work of several steps had come. `describe` joins them to a message.
+An `Error` (base.py) has an Outcome, an ExitCode, and a Contact, which says what became of the connection. It may also
+have Effects, which say what became of the result or the transaction, and a Partial, which says how far work of several
+steps had come. `describe` joins them to a message.
+
 For an import that has failed halfway, that may be:
 
     the connection was reset. Work done before: 1,200 rows imported into t. Work not done: 3 rejected rows
@@ -9,7 +11,7 @@ For an import that has failed halfway, that may be:
 
 from __future__ import annotations
 
-from enum import Enum, IntEnum
+from enum import Enum, IntEnum, auto
 from typing import NamedTuple
 
 from ..wording import joined
@@ -56,12 +58,32 @@ EXIT_CODE_MEANINGS = {
 }
 
 
+class Contact(Enum):
+    """What an error tells about the connection to the node, and about the request that was under way.
+
+    A "routine" request is a harmless one of dqshell's own, such as opening a database (see driver/node/crashes.py).
+    """
+
+    KEPT = auto()  # the connection can still be used
+    # In all other cases, it has ended:
+    CLOSED = auto()  # and nothing more is known
+    CLOSED_IN_ROUTINE = auto()  # during a routine request, which is not suspected of being the cause
+    UNDER_WAY = auto()  # but the request may still take effect, because it may be on its way to a node that still leads
+    NODE_GONE = auto()  # because the node went away during the request, which may have crashed it
+    NODE_GONE_IN_ROUTINE = auto()  # the same during a routine request
+    TUNNEL_ENDED = auto()  # at a tunnel: either the node is gone, or the tunnel may still deliver the request
+
+
 class Effect(Enum):
     """What an error has done to the statement, its result or its transaction, beyond what its class says."""
 
     APPLIED = "the statement was applied before the error"
     IN_OPEN_TRANSACTION = "the statement is part of the open transaction"
+    # A server cannot be told to stop a statement before its first row. Up to 1.18.2, it does nothing else meanwhile,
+    # and if the user tries again, the statement blocks the next leader, too.
+    MAY_STILL_RUN = "the node may go on running the statement"
     INCOMPLETE_RESULT = "the result is incomplete"
+    UNFINISHED_EXPORT = "the export did not finish"
     UNCONFIRMED_RESULTS = (
         "the query results printed so far may be out of date, because the node may no longer have been the leader"
     )
@@ -71,9 +93,6 @@ class Effect(Enum):
     TRANSACTION_ROLLED_BACK = "this ended the transaction, and all of it was rolled back"
     TRANSACTION_IN_DOUBT = "whether the transaction was committed is unknown"
     SETTLED_AS_NOT_APPLIED = "dqshell has settled the outcome: the transaction was not applied, and never will be"
-    SETTLED_AS_NOT_APPLIED_TWICE = (
-        "dqshell has tried the transaction twice, and has found out that neither attempt was applied"
-    )
     NOT_SENT = "the statement was not sent"
     NOT_RUN = "this statement was not run"
     PART_IN_DOUBT = (
@@ -105,9 +124,6 @@ class Partial(NamedTuple):
 CUT_SHORT = Partial("", unknown="everything that the command had begun")
 """The Partial of a command that a bug has ended, so that nobody knows how far it had come."""
 
-UNFINISHED_EXPORT = "the export did not finish"
-"""An entry for an error's `details`. With it, the message leaves out TRANSACTION_LOST and INCOMPLETE_RESULT."""
-
 _MAX_CHAINED_CLAUSES = 2  # more are split into sentences
 
 
@@ -121,7 +137,7 @@ def describe(
     unsaid = {Effect.APPLIED}
     if Effect.TRANSACTION_LOST in effects:  # its text already says that nothing was applied
         unsaid.add(Effect.TRANSACTION_ROLLED_BACK)
-    if UNFINISHED_EXPORT in details:  # the transaction was dqshell's own, and has only read
+    if Effect.UNFINISHED_EXPORT in effects:  # the transaction was dqshell's own, and has only read
         unsaid |= {Effect.TRANSACTION_LOST, Effect.INCOMPLETE_RESULT}
     clauses += [effect.value for effect in effects if effect not in unsaid]
     if len(clauses) > _MAX_CHAINED_CLAUSES:

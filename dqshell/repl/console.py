@@ -22,7 +22,8 @@ from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
-from ..errors.classes import ANSWERS_NOTHING, GOES_ON, advice_without
+from ..errors.classes import ANSWERS_NOTHING, advice_without
+from ..errors.facts import Effect
 from ..output.asking import NO
 from ..output.console import MODES_FOR_PEOPLE, Console, SeenEnough
 from ..output.messages import safe
@@ -213,7 +214,7 @@ class PromptConsole(Console):
             self.environment.keyboard.collect(patiently=True)
         if isinstance(error, ProgrammingError) and not error.advice and _INVISIBLE.search(error.reason):
             error = error.amended(advice=INVISIBLE)
-        if isinstance(error, Interrupted) and error.may_still_run and self._session is not None:
+        if isinstance(error, Interrupted) and Effect.MAY_STILL_RUN in error.effects and self._session is not None:
             error = _for_this_release(error, self._session)
         super().error(error, place)
 
@@ -302,11 +303,11 @@ class PromptConsole(Console):
 def _for_this_release(error: Interrupted, session: Session) -> Error:
     """Reword the error for an interrupted statement that may still run, with what this release of dqlite does.
 
-    GOES_ON and ANSWERS_NOTHING are the general words that the new advice replaces. `session.kind.may(X)` tells whether
+    The new advice replaces the general words of MAY_STILL_RUN and ANSWERS_NOTHING. `session.kind.may(X)` tells whether
     the node's release may have the behaviour X. With RUNS_ALONE, a node answers nothing else during a statement. With
     WAITS_FOR_STATEMENTS, it stops answering if it loses the leadership meanwhile.
     """
-    if set(error.details) - {GOES_ON}:  # keep an error that has other details, too
+    if error.details:  # they would be lost
         return error
     advice = advice_without(error, ANSWERS_NOTHING)
     if not is_discarding():  # while a result is being discarded, the background gives this advice
@@ -318,7 +319,8 @@ def _for_this_release(error: Interrupted, session: Session) -> Error:
             f"before it has ended. If it never ends, restart that node. {advice}"
         ).rstrip()
     short = Interrupted(error.reason, node=error.node, statement=error.statement, advice=advice)
-    return short.amended(*error.effects, context=error.context, partial=error.partial)
+    effects = [effect for effect in error.effects if effect is not Effect.MAY_STILL_RUN]
+    return short.amended(*effects, context=error.context, partial=error.partial)
 
 
 def _in_background() -> bool:

@@ -21,6 +21,7 @@ from typing import TypeVar
 
 from ...errors import Error, NodeUnreachable
 from ...errors.classes import ConnectionDropped, ConnectionLost, NoAnswer, NotSent, ReadCutOff
+from ...errors.facts import Contact
 from ...shell_command import shell_command
 
 _Answer = TypeVar("_Answer")
@@ -40,7 +41,7 @@ def died_in_routine(error: Error) -> bool:
     A node that has only stayed silent (NoAnswer) does not count as gone.
     """
     if error.may_have_crashed:
-        return error.was_routine
+        return error.contact is Contact.NODE_GONE_IN_ROUTINE
     return isinstance(error, (NodeUnreachable, NotSent)) and not isinstance(error.__cause__, NoAnswer)
 
 
@@ -53,19 +54,18 @@ def with_one_more_leader(ask: Callable[[], _Answer]) -> _Answer:
     try:
         return ask()
     except ReadCutOff as error:
-        if error.was_routine:  # the session has tried a second leader already
+        if error.contact is Contact.NODE_GONE_IN_ROUTINE:  # the session has tried a second leader already
             raise
     return ask()
 
 
-def during_copy(error: Error, size: int | None) -> Error:
+def during_copy(error: NoAnswer, size: int | None) -> Error:
     """The error of a node that had just answered, and was then asked for a copy of `size` bytes (None if unknown).
 
     A node makes the copy in memory, and does nothing else meanwhile. So silence during a large one counts as a crash.
     """
-    is_silent = isinstance(error, NoAnswer) and not isinstance(error, ConnectionDropped)
-    if is_silent and (size is None or size >= LARGE_COPY_BYTES):
-        return error.amended(may_have_crashed=True)
+    if not isinstance(error, ConnectionDropped) and (size is None or size >= LARGE_COPY_BYTES):
+        return error.amended(contact=Contact.NODE_GONE)
     return error
 
 
@@ -82,7 +82,7 @@ def suspected(request: str, error: Error, *, is_routine: bool = False) -> ReadCu
         "If the node is down, read its log before you try again.",
     ).amended(detail=f"this happened during {request}")
     detail = f"the request {harm}, so dqshell did not repeat it on another node"
-    return verdict.amended(detail=detail, may_have_crashed=True, was_routine=is_routine)
+    return verdict.amended(detail=detail, contact=Contact.NODE_GONE_IN_ROUTINE if is_routine else Contact.NODE_GONE)
 
 
 @contextmanager

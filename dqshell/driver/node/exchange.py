@@ -27,6 +27,7 @@ from weakref import WeakSet
 
 from ...errors import Error, InterfaceError
 from ...errors.classes import ConnectionDropped, ConnectionLost, NoAnswer, NotSent, RemoteProtocolError, reason_of
+from ...errors.facts import Contact
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted
@@ -473,8 +474,8 @@ class Exchange:
             what = "the node or the tunnel closed the connection"
         else:
             what = "the node closed the connection"
-        # A tunnel may still deliver what it has taken from us.
-        return ConnectionLost(what, node=self.address).amended(may_still_arrive=is_relayed)
+        lost = ConnectionLost(what, node=self.address)
+        return lost.amended(contact=Contact.TUNNEL_ENDED) if is_relayed else lost
 
     # Answers that nobody reads.
 

@@ -245,7 +245,7 @@ def after_changes(error: BaseException, applied: str) -> BaseException:
 
 def _partly_applied(error: Error, applied: str) -> Error:
     if isinstance(error, NotApplied):  # a program would react to NotApplied by running all rows again
-        error = error.converted(PartlyDone).amended(survives=False)
+        error = error.converted(PartlyDone).amended(contact=error.contact)
     if error.outcome is Outcome.UNKNOWN:  # its advice says how to find out
         return error.amended(partial=Partial(applied))
     return error.amended(Effect.APPLIED, partial=Partial(applied), advice="Repeat only the part that was not applied.")

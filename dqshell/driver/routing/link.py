@@ -33,6 +33,7 @@ from ...errors.classes import (
     Refused,
     RowsExpected,
 )
+from ...errors.facts import Contact
 from ...sqltext.statement import Statement
 from ...system import clock
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
@@ -518,4 +519,5 @@ def _died_while_opening(node: str, database: str) -> NodeUnreachable:
             f"that the node still runs, and {step}."
         )
     message = f"{node} closed the connection when the database {database[:40]!r} was opened"
-    return NodeUnreachable(message, node=node, advice=advice).amended(may_have_crashed=True, was_routine=not danger)
+    contact = Contact.NODE_GONE if danger else Contact.NODE_GONE_IN_ROUTINE
+    return NodeUnreachable(message, node=node, advice=advice).amended(contact=contact)

@@ -16,7 +16,8 @@ import logging
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from ...errors.classes import GOES_ON, NoAnswer, TimedOut
+from ...errors.classes import NoAnswer, TimedOut
+from ...errors.facts import Contact, Effect
 from ...system import clock
 from ...wire.rows import Form, Page, Rows, compiled
 from ...wire.values import Value
@@ -89,7 +90,7 @@ class ReplyTimeout:
         else:
             return wait
         if left <= 0:
-            raise TimedOut(f"no answer within {limit:g} s", node=self._link.address).amended(detail=GOES_ON)
+            raise TimedOut(f"no answer within {limit:g} s", node=self._link.address).amended(Effect.MAY_STILL_RUN)
         return max(min(wait, left), 0.001)
 
     def _check_after_gap(self, silent: float) -> None:
@@ -130,7 +131,7 @@ class ReplyTimeout:
         if other := link.other_leader():
             _log.info("%s has been silent for %.1f s, and %s leads now: giving up the wait", node, silent, other)
             message = f"{other} took over as the leader while the old leader gave no answer for {silent:.1f} s"
-            raise NoAnswer(message, node=node).amended(may_still_arrive=False)
+            raise NoAnswer(message, node=node).amended(contact=Contact.CLOSED)
         _log.debug("%s has been silent for %.1f s, and no other node leads: waiting on", node, silent)
         self._listener.waiting(f"waiting for the answer of {node} ({silent:.0f} s)")
         # By then, the connection has noticed if the network is the cause.

@@ -33,6 +33,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, Error, NoLeader, Refused, TimedOut
 from ...errors.classes import ConnectionDropped, NoAnswer, NotSent
+from ...errors.facts import Contact
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
 from ...wire.rows import Page
@@ -128,10 +129,10 @@ class RetryRule:
     ) -> None:
         """The statement has failed on this connection. Make it the suspect if it may have stopped the node.
 
-        `error.may_have_crashed` says that the node went away during the request. `error.was_routine` says that the
-        request was one of our own, which are not known to crash any node.
+        Routine requests are our own, and are not known to crash any node.
         """
-        if statement.control or error.was_routine or not connection.closed:
+        was_routine = error.contact in (Contact.CLOSED_IN_ROUTINE, Contact.NODE_GONE_IN_ROUTINE)
+        if statement.control or was_routine or not connection.closed:
             return
         self._note_lost_changes(had_changes)
         values = params if isinstance(params, (list, tuple)) else ()

@@ -30,6 +30,7 @@ from ...errors.classes import (
     RowsExpected,
     RowsYielded,
 )
+from ...errors.facts import Contact
 from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
@@ -224,7 +225,7 @@ class Sender:
         if self._has_lost_leader:
             raise error from None
         self._has_lost_leader = True
-        raise NotSent(error.reason, node=error.node).amended(was_routine=True) from None
+        raise NotSent(error.reason, node=error.node).amended(contact=Contact.CLOSED_IN_ROUTINE) from None
 
     def _refuse_harm(self, connection: Connection) -> None:
         state, statement = self._state, self.statement

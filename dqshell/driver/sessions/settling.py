@@ -37,7 +37,7 @@ from ...errors import (
     TransactionLost,
 )
 from ...errors.bugs import unforeseen
-from ...errors.classes import ANSWERS_NOTHING, GOES_ON, how_to_find_out, interrupted
+from ...errors.classes import ANSWERS_NOTHING, how_to_find_out, interrupted
 from ...errors.facts import Effect
 from ...shell_command import shell_command
 from ...sqltext.statement import ROLLBACK
@@ -115,7 +115,7 @@ class Settlement:
 
     def _with_caution(self, error: _AnyError) -> _AnyError:
         """Begin the advice with a caution, if the statement may go on, and its node then does nothing else."""
-        if GOES_ON not in error.details or error.caution or not self._state.link.kind.may(RUNS_ALONE):
+        if Effect.MAY_STILL_RUN not in error.effects or error.caution or not self._state.link.kind.may(RUNS_ALONE):
             return error
         advice = f"{ANSWERS_NOTHING}\n{error.advice}".rstrip()
         return error.amended(advice=advice, caution=ANSWERS_NOTHING, asks_for_rollback=error.asks_for_rollback)
@@ -222,10 +222,11 @@ class Settlement:
         # Only the program knows the earlier statements of a transaction. A single statement gets one more attempt.
         if was_open:
             raise error.converted(TransactionLost, RUN_AGAIN).amended(Effect.SETTLED_AS_NOT_APPLIED)
+        not_applied = error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED)
         if self._was_run_again:
-            raise error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED_TWICE)
+            raise not_applied
         sender.phase = Phase.UNSENT
-        self._attempts.check(error.converted(NotApplied).amended(Effect.SETTLED_AS_NOT_APPLIED))
+        self._attempts.check(not_applied)
         state.link.listener.notice(
             f"{cause}. dqshell has settled the in-doubt {sender.statement.verb}: it was not applied, so dqshell runs "
             "it again"

@@ -27,7 +27,7 @@ from ...driver.quirks.releases import DIES_OF_READERS
 from ...driver.sessions.retry_rule import Attempts
 from ...errors import Error, Interrupted, NodeUnreachable, NotApplied, TimedOut, TransactionLost
 from ...errors.classes import LeadershipLost, ReadCutOff
-from ...errors.facts import UNFINISHED_EXPORT, Effect
+from ...errors.facts import Contact, Effect
 from ...output.console import Console
 from ...render.renderer import Write
 from ...sqltext.chains import joined
@@ -72,7 +72,7 @@ def read_consistently(
     except Error as error:
         if error.asks_for_rollback and not user_has_transaction:  # the user has nothing to roll back
             advice = "" if isinstance(error, Interrupted) else "Run the command again when the cluster answers."
-            raise error.amended(Effect.INCOMPLETE_RESULT, detail=UNFINISHED_EXPORT, advice=advice) from None
+            raise error.amended(Effect.INCOMPLETE_RESULT, Effect.UNFINISHED_EXPORT, advice=advice) from None
         raise
 
 
@@ -146,7 +146,9 @@ def _routine() -> Iterator[None]:
     try:
         yield
     except TransactionLost as error:
-        raise error.amended(was_routine=True) from None
+        if error.may_have_crashed:
+            raise error.amended(contact=Contact.NODE_GONE_IN_ROUTINE) from None
+        raise
 
 
 def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
