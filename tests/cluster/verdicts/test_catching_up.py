@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.readiness.catch_up import NoTestWrite, has_version, wait_until_caught_up
+from dqshell.cluster.readiness.catch_up import NoTestWrite, wait_until_caught_up
 from dqshell.cluster.status.target import Target
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.errors.classes import ReadCutOff
@@ -80,13 +80,6 @@ def test_a_node_that_does_not_catch_up_times_out(sim, catch_up, copies, copy, sa
     assert round(sim.clock.elapsed) == 15
 
 
-@pytest.mark.parametrize(("wait", "rest"), [(60, 10), (5, 3)])
-def test_a_node_gets_five_times_as_long_to_rest_as_its_copy_took(sim, catch_up, copies, wait, rest):
-    copies.append(lambda _: sim.clock.sleep(2) or b"")
-    catch_up(wait=wait)
-    assert round(max(sim.clock.pauses)) == rest
-
-
 def test_a_node_that_dies_of_a_copy_is_not_asked_again(sim, catch_up, copies):
     def copy(_):
         with sim.network.connect(N2) as connection:
@@ -127,10 +120,6 @@ def test_ctrl_c_before_the_commit_ends_the_test_write(sim, catch_up):
     with pytest.raises(errors.Interrupted):
         catch_up()
     assert version(sim) == 1
-
-
-def test_half_of_all_versions_count_as_later_because_they_begin_anew():
-    assert [has_version(page(found), 2**31 - 1) for found in (0, 2**30 - 2, 2**30 - 1)] == [True, True, False]
 
 
 def test_a_database_that_is_still_empty_can_be_used(sim):

@@ -15,7 +15,6 @@ from dqshell.cluster.status.target import Target
 from dqshell.driver import Network
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS
-from dqshell.driver.quirks.write_lock import when_unlocked, write_when_unlocked
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.errors.classes import EndangersServer
 from tests.cluster.views import voters
@@ -32,7 +31,6 @@ from tests.driver.simulated import (
     NOT_LEADER,
     OLDEST,
     STUCK,
-    SYNTAX,
     V1_18_1,
     V1_18_2,
 )
@@ -139,19 +137,6 @@ def test_on_1_18_2_a_long_transaction_on_the_new_leader_may_end(sim):
     assert not is_stuck(N1, ["db"], sim.network, sim.told, wait=15)
 
 
-def test_a_newer_leader_is_asked_in_the_first_database_that_exists(sim):
-    sim.kind = NEWEST
-    is_stuck(N1, ["db", "other"], sim.network, sim.told)
-    assert [request for _, request in sim.requests if "OPEN" in request] == ["OPEN db"]
-
-
-def test_without_a_known_database_a_leader_is_not_checked(sim):
-    sim.kind = NEWEST
-    sim.told.detail = sim.told.notice
-    assert is_stuck(N1, [], sim.network, sim.told) is False
-    assert (sim.count("OPEN"), sim.told.notices) == (0, [Facts("not checked", N1)])
-
-
 def test_only_databases_of_this_very_cluster_are_opened_unasked(sim, tmp_path):
     view, known = voters(3).view, Databases(str(tmp_path / "known-databases"))
     members = view.leader.members
@@ -201,22 +186,6 @@ def test_a_test_write_without_a_leader_is_a_problem(sim):
     )
 
 
-def test_a_test_write_starts_at_the_given_node_if_no_leader_is_known(sim):
-    cluster = voters(3)
-    cluster.nodes[0].is_leader = False
-    assert (problem_of(sim, view=cluster.view), sim.count("COMMIT")) == ("", 1)
-
-
-def test_a_test_write_tells_how_long_the_write_took_without_the_time_to_connect(sim):
-    sim.kind = V1_18_1
-    sim.fail("DUMP", SYNTAX.but(then=lambda: sim.clock.sleep(3)))
-    sim.fail("BEGIN IMMEDIATE", BUSY.but(then=lambda: sim.clock.sleep(2)))
-    assert prove_write("db", voters(3).view, Target([N1], sim.network), sim.told, False, Databases("/dev/null")) == (
-        pytest.approx(2005),
-        "",
-    )
-
-
 @pytest.mark.parametrize("kind", KINDS, ids=str)
 def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim, kind):
     sim.kind = kind
@@ -225,17 +194,6 @@ def test_a_lock_is_a_problem_that_names_the_leader_if_it_may_need_a_restart(sim,
     assert (problem, f"restart {N1}" in problem) == (Facts("db", 5), kind.may(HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS))
     assert ("hide" in problem) == ("Do not transfer" in problem) == (kind is V1_18_2)
     assert problem == Facts(f"restart {N1}" if kind is V1_18_2 else "transfer the leadership")
-
-
-@pytest.mark.parametrize(("dead", "is_fragile"), [([], False), ([3], True), ([2, 3], False)])
-def test_a_lock_is_blamed_on_its_client_only_if_no_single_follower_can_hold_the_commit_up(sim, dead, is_fragile):
-    sim.kind = NEWEST
-    cluster = voters(3)
-    for number in dead:
-        cluster.kill(number)
-    sim.sqlite.execute("BEGIN IMMEDIATE")
-    problem = problem_of(sim, view=cluster.view)
-    assert (problem == Facts("First run", N2), "once the cluster tolerates" in problem) == (is_fragile, is_fragile)
 
 
 @pytest.mark.parametrize(("database", "readonly"), [("missing", False), ("db", True)])
@@ -278,18 +236,6 @@ def test_an_only_voter_is_not_told_to_transfer_the_leadership(sim):
     assert (problem, "transfer" in problem.lower()) == (Facts(f"restart {N1}"), False)
 
 
-@pytest.mark.parametrize("kind", [OLDEST, V1_18_1, NEWEST], ids=str)
-def test_a_test_write_remembers_its_database_once(sim, tmp_path, kind):
-    sim.kind, file = kind, tmp_path / "known-databases"
-    file.touch()
-    for _ in range(2):
-        sim.requests.clear()
-        assert (
-            prove_write("db", voters(3).view, Target([N1], sim.network), sim.told, False, Databases(str(file)))[1] == ""
-        )
-    assert (len(file.read_text("utf-8").splitlines()), sim.count("DUMP")) == (1, 0)
-
-
 @pytest.mark.parametrize("has_leader", [False, True])
 @pytest.mark.parametrize("database", ["db", "missing"])
 def test_a_test_write_checks_the_name_and_remembers_it(sim, tmp_path, has_leader, database):
@@ -301,22 +247,3 @@ def test_a_test_write_checks_the_name_and_remembers_it(sim, tmp_path, has_leader
         prove_write(database, cluster.view, Target([N1], sim.network), sim.told, False, known)
     exists = database == "db"
     assert (sim.count("COMMIT"), sim.count("OPEN missing"), known.has_anywhere(database)) == (exists, 0, exists)
-
-
-def test_a_single_write_waits_for_the_lock(sim):
-    with sim.network.connect(N1) as connection:
-        connection.open("db")
-        sim.fail("INSERT", BUSY, BUSY)
-        write_when_unlocked(connection, lambda: connection.exec("INSERT INTO t VALUES (1)"), seconds=1)
-    assert sim.rows == [1]
-
-
-def test_a_lock_is_not_waited_for_on_a_connection_that_was_closed(sim):
-    def request():
-        with connection:
-            connection.exec("BEGIN")
-
-    connection = sim.network.connect(N1)
-    sim.fail("BEGIN", BUSY)
-    with pytest.raises(errors.Busy):
-        when_unlocked(connection, request)

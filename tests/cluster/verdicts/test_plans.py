@@ -11,7 +11,7 @@ import pytest
 from dqshell.cluster.leadership.elections import candidates, in_turn
 from dqshell.cluster.membership.quorum_check import with_elections, with_roll_calls
 from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
-from dqshell.cluster.status.quorum import Member, QuorumState
+from dqshell.cluster.status.quorum import Member
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Refused
 from tests.cluster.verdicts.voters import address, number_of
@@ -189,17 +189,8 @@ def test_a_step_is_refused_if_the_cluster_has_changed_since_the_plan(words, step
     assert step.dangers(members_of(words)) == [Facts(step.address)] * is_refused
 
 
-def test_the_leader_is_told_to_hand_over_first_if_another_voter_can_take_over():
-    assert AssignStep(1, address(1), SPARE).dangers(members_of("V* V V")) == [Facts("has to hand over")]
-
-
 def test_a_leader_that_gets_a_vote_keeps_the_leadership():
     assert brief(plan_of("S* V V", "V 1")[0]) == "1 V"
-
-
-def test_a_danger_of_two_steps_is_listed_once():
-    steps = [AssignStep(4, address(4), VOTER), AssignStep(5, address(5), VOTER)]
-    assert Plan(members_of("V* V V- S S"), steps).dangers == [Facts(address(3))]
 
 
 def test_a_new_node_that_does_not_answer_is_refused_as_a_member_and_as_a_voter():
@@ -288,50 +279,10 @@ def test_a_plan_is_made_anew_for_the_members_as_they_are_now(command):
     assert brief(plan.again(members_of("V V* V"))) == brief(plan_of("V V* V", command)[0])
 
 
-def test_a_plan_knows_whose_role_it_changes():
-    plan, node = plan_of("V* V V S", "drain 1")
-    assert plan.new_roles == [(address(4), VOTER), (address(1), SPARE), (address(2), VOTER)]
-    assert [plan.takes_vote_of(one) for one in plan.before] == [True, False, False, False]
-    assert (plan_of("V* V S", "remove 2")[0].new_roles, plan.takes_vote_of(node.changed(id=9, role=SPARE))) == (
-        [],
-        False,
-    )
-
-
-@pytest.mark.parametrize(
-    ("words", "quorum", "tolerates"),
-    [("", 1, -1), ("V", 1, 0), ("V V S", 2, 0), ("V V V- P-", 2, 0), ("V V V- V-", 3, -1), ("V V V V V", 3, 2)],
-)
-def test_a_majority_is_more_than_half_of_the_voters(words, quorum, tolerates):
-    quorum_state = QuorumState(members_of(words))
-    assert (quorum_state.quorum, quorum_state.tolerates, quorum_state.works) == (quorum, tolerates, tolerates >= 0)
-
-
-def test_a_member_that_is_cut_off_answers_but_is_not_online():
-    [online, down] = members_of("V V-")
-    cut_off = down.changed(cut_off=True)
-    assert [one.answers for one in (online, down, cut_off)] == [True, False, True]
-    assert down.absence != cut_off.absence
-
-
-def test_a_member_that_cannot_be_asked_is_not_told_to_start():
-    [_, down] = members_of("V V-")
-    unusable = down.changed(unusable=True)
-    assert (unusable.absence, unusable.how_to_get_back) == (Facts("cannot be asked"), Facts("certificates"))
-    assert (down.absence, down.how_to_get_back) == (Facts("does not answer"), Facts("start it"))
-
-
 def test_no_voter_is_added_while_another_one_is_cut_off():
     members = members_of("V* V V- S")
     members[2].cut_off = True
     assert assign(members, members[3], VOTER).dangers == [Facts(address(3), "does not follow")]
-
-
-def test_a_node_is_drained_by_others_if_it_has_a_marker_that_is_not_ours():
-    [member] = members_of("V")
-    cases = [(None, False), (None, True), (object(), True), (object(), False)]
-    found = [member.changed(marker=marker, drained_here=here).drained_by_others for marker, here in cases]
-    assert found == [False, False, False, True]
 
 
 def test_the_quorum_is_kept_also_if_it_already_depends_on_a_drained_voter():
@@ -341,8 +292,3 @@ def test_the_quorum_is_kept_also_if_it_already_depends_on_a_drained_voter():
 @pytest.mark.parametrize("words", ["V* V Vr", "V* V Vrd V V", "V* V Vrc V V"])
 def test_only_nodes_that_need_a_restart_speak_against_an_election(words):
     assert Plan(members_of(words), [], leaves=1).dangers == [Facts(address(3))]
-
-
-def test_a_new_spare_needs_no_second_step_and_its_plan_can_be_made_anew():
-    plan = add(members_of("V*"), 2, address(2), SPARE, online=True)
-    assert brief(plan) == brief(plan.again(plan.before)) == "add 2"

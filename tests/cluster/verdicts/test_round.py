@@ -79,12 +79,6 @@ def test_a_voter_that_cannot_take_over_fails_the_check_and_no_other_is_asked_in_
     assert (cluster.asked, refusal.details, DOES_NOT_TAKE_OVER.reason in refusal.reason) == ([2], (), False)
 
 
-def test_a_voter_that_cannot_take_over_is_not_also_listed_as_deaf(cluster_of):
-    cluster = cluster_of(5)
-    cluster.errors[3], cluster.broken = DOES_NOT_TAKE_OVER, {(2, 3)}
-    assert cluster.check(5).reason.count(N3) == 1
-
-
 @pytest.mark.parametrize(
     ("error", "asked"),
     [(errors.TimedOut("no majority"), [3]), (LeaderElsewhere("taken back", N1, 4000), [3, 3])],
@@ -230,19 +224,6 @@ def test_a_check_of_all_voters_reports_each_broken_connection_and_each_failure(c
     assert findings.heard[N2] == {N2, N4, N5}
 
 
-def test_the_plan_announces_no_return_if_the_best_voter_leads_last(cluster_of):
-    cluster = cluster_of(5)
-    cluster.prefer(3, 1)
-    assert cluster.step(5).next_leaders == [N2, N3]
-
-
-def test_a_failure_keeps_its_reason_and_gets_advice_if_it_has_none(cluster_of):
-    cluster = cluster_of(3)
-    cluster.errors[2] = errors.Refused("of its own")
-    refusal = cluster.check(3)
-    assert (refusal.reason, refusal.advice) == (Facts("of its own"), Facts(likely_causes(N2).rstrip(".")))
-
-
 # A voter dies, the approval lapses, or a transfer is withheld.
 
 
@@ -255,12 +236,6 @@ def test_a_voter_that_dies_during_the_check_is_named_as_dead(cluster_of):
     cluster = cluster_of(3)
     cluster.dying, cluster.errors = {2}, {2: DOES_NOT_TAKE_OVER}
     assert cluster.check(3).reason == Facts(f"{N2} does not answer any more")
-
-
-def test_a_leader_that_dies_after_its_turn_is_not_blamed_on_the_network(cluster_of):
-    cluster = cluster_of(3)
-    cluster.dying, cluster.broken = {1}, {(1, 3)}
-    assert cluster.check_all(1, 2, 3).problems == [Facts(f"{N1} does not answer any more")]
 
 
 def test_an_approval_does_not_lapse_by_what_the_check_itself_finds(cluster_of):

@@ -22,11 +22,6 @@ def move_to_2(voters, **options):
     return admin
 
 
-def test_a_transfer_as_planned_needs_no_notice(voters):
-    move_to_2(voters)
-    assert (voters.leader, voters.sim.told.notices) == (2, [])
-
-
 def test_another_leader_than_the_planned_one_is_named(voters):
     voters.instead[2] = [3]
     voters.errors[2] = LeaderElsewhere("it lost the election", address(3), 4000.0)

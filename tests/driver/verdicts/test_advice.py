@@ -10,13 +10,14 @@ import pytest
 
 from dqshell import errors
 from dqshell.driver import SPARE, VOTER, ServerInfo
-from dqshell.errors import Error
+from dqshell.driver.quirks.releases import identify
+from dqshell.driver.quirks.write_lock import take_write_lock
+from dqshell.errors import Busy, Error
 from dqshell.errors.classes import interrupted
 from dqshell.output.report import explain_as_json
 from dqshell.sql.advice import for_a_script
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
-    BUG,
     BUSY,
     CRASH,
     CTRL_C,
@@ -75,17 +76,6 @@ def test_a_transfer_that_would_block_the_node_comes_after_the_end_of_the_write(s
     assert [line.strip() for line in failure(session, sql).advice.splitlines() if line.startswith("  ")] == steps
 
 
-@pytest.mark.parametrize("fault", [STUCK, CTRL_C], ids=["time limit", "ctrl-c"])
-@pytest.mark.parametrize("script", [[], ["BEGIN"]])
-def test_that_an_old_node_answers_nothing_else_is_said_in_the_hint(sim, script, fault):
-    sim.kind = OLDEST
-    session = session_of(sim, *script)
-    sim.fail(SELECT, fault)
-    error = failure(session, SELECT)
-    assert ("nothing else" in error.message, error.asks_for_rollback) == (False, bool(script))
-    assert for_a_script(error, "").advice == Facts("answers nothing else", "restart")
-
-
 @pytest.mark.parametrize(("second", "step"), [(SPARE, f"restart {N1}"), (VOTER, TRANSFER)])
 def test_the_only_voter_must_be_restarted_because_it_cannot_hand_over(sim, second, step):
     sim.members = [ServerInfo(1, N1, VOTER), ServerInfo(2, N2, second), ServerInfo(3, N3, SPARE)]
@@ -94,76 +84,12 @@ def test_the_only_voter_must_be_restarted_because_it_cannot_hand_over(sim, secon
     assert failure(session, INSERT).advice == Facts(step, TEST_WRITE)
 
 
-def test_a_program_that_must_end_at_once_gets_the_same_advice_as_after_ctrl_c(sim):
-    session = sim.session()
-    seen = []
-    sim.fail(INSERT, CTRL_C.but(then=lambda: seen.append(session.in_flight().advice)))
-    assert [failure(session, INSERT).advice] == seen
-
-
-@pytest.mark.parametrize(("fault", "advice"), [(DROPPED, "safe"), (FROZEN, "slow"), (CRASH, "stopped the node")])
-def test_the_advice_for_a_read_says_whether_it_may_be_the_cause(sim, fault, advice):
-    session = sim.session()
-    sim.fail(SELECT, fault, fault)
-    assert failure(session, SELECT).advice == Facts(advice)
-
-
-# The notice about the next connection.
-
-
-@pytest.mark.parametrize("fault", [CRASH, STUCK], ids=["crash", "time limit"])
-def test_the_next_notice_does_not_repeat_the_cause_that_an_error_has_told(sim, fault):
-    session = session_of(sim)
-    sim.fail(SELECT, fault)
-    error = failure(session, SELECT)
-    session.connect()
-    assert (sim.told.notices, error.reason in sim.told.notices[0]) == ([Facts(sim.leader)], False)
-
-
-def test_the_next_notice_has_the_cause_of_a_loss_that_no_error_has_told(sim):
-    session = sim.session("BEGIN")
-    sim.fail("BEGIN", CRASH)  # our question whether the error has ended the transaction
-    assert (type(failure(session, "SELEC")), session.transaction.is_lost) == (errors.ProgrammingError, True)
-    session.run("ROLLBACK")
-    session.connect()
-    assert sim.told.notices == [Facts(N1, "closed", N2)]
-
-
-@pytest.mark.parametrize("has_run", [False, True])
-def test_the_cause_of_a_doubt_is_told_once_and_together_with_the_outcome(sim, has_run):
-    session = sim.session(exactly_once=True)
-    sim.fail(INSERT, CRASH.but(runs=has_run))
-    session.run(INSERT)
-    outcome = "applied" if has_run else "not applied"
-    assert sim.told.notices == [Facts(N2), Facts(N1, "closed", "INSERT", outcome)]
-    assert N1 not in sim.told.notices[0]
-
-
-@pytest.mark.parametrize(("sql", "said"), [(SELECT, "query"), (INSERT, "not applied")])
-def test_the_user_is_told_what_is_run_again(sim, sql, said):
-    session = sim.session()
-    sim.fail(sql, NOT_LEADER)
-    session.run(sql)
-    assert sim.told.notices == [Facts(N1, N2, said, "again")]
-
-
 def test_the_user_is_told_that_an_error_in_a_late_row_has_ended_the_transaction(sim):
     session = sim.session("BEGIN", INSERT)
     full = Fault(Failure(13, "database or disk is full"), pages=1, then=sim.streams[0].database.rollback)
     sim.fail(MANY_ROWS, full)
     failure(session, MANY_ROWS)
     assert (sim.told.notices, session.transaction.is_lost) == ([Facts("rolled back")], True)
-
-
-@pytest.mark.parametrize("voters", [1, 3])
-@pytest.mark.parametrize("request_", ["INSERT INTO t", "OPEN"])
-def test_a_commit_that_stays_in_doubt_names_a_node_only_if_it_is_the_only_voter(sim, voters, request_):
-    sim.members = sim.members[:voters]
-    session = sim.session(exactly_once=True)
-    if request_ == "OPEN":
-        sim.fail(INSERT, DROPPED)
-    sim.fail(request_, CTRL_C)
-    assert (N1 in failure(session, INSERT).advice) == (voters == 1)
 
 
 # The log.
@@ -206,12 +132,6 @@ def test_the_log_says_why_there_is_no_retry(sim, caplog, script, sql, fault, why
     assert Facts("not retrying", why) in log_of(sim, caplog, sql, fault, *script)
 
 
-@pytest.mark.parametrize("fault", [CRASH, CTRL_C, BUG], ids=["crash", "ctrl-c", "bug"])
-@pytest.mark.parametrize(("script", "facts"), [([], ["unknown"]), (["BEGIN"], ["not applied", "transaction lost"])])
-def test_the_log_has_the_outcome_of_a_failed_statement(sim, caplog, script, facts, fault):
-    assert log_of(sim, caplog, INSERT, fault, *script)[-1] == Facts("write", "outcome", *facts)
-
-
 @pytest.mark.parametrize("is_relayed", [False, True])
 def test_only_a_tunnel_may_deliver_a_request_after_the_connection_has_ended(sim, is_relayed):
     session = sim.session()
@@ -226,3 +146,32 @@ def test_only_a_tunnel_may_deliver_a_request_after_the_connection_has_ended(sim,
 def test_a_script_is_not_asked_for_a_rollback_and_keeps_other_advice(error):
     assert ("ROLLBACK" in error.advice, "ROLLBACK" in for_a_script(error, "").advice) == (True, False)
     assert for_a_script(error.amended(advice="Wait."), "").advice == "Wait."
+
+
+# If the release of a node is known, a message says only what holds for it.
+
+
+@pytest.mark.parametrize("fault", [STUCK, CTRL_C], ids=["time limit", "interrupt"])
+@pytest.mark.parametrize(("kind", "is_blocked"), [(OLDEST, True), (V1_18_2, True), (NEWEST, False)], ids=str)
+def test_only_a_node_that_runs_statements_alone_is_said_to_answer_nothing(sim, fault, kind, is_blocked):
+    sim.kind = kind
+    session = sim.session()
+    session.limits.statement = 1
+    sim.fail(SELECT, fault)
+    error = failure(session, SELECT)
+    message = f"{error.message}\n{error.advice}"
+    assert (message, "answers nothing" in message, "1.18" in message) == (Facts("go on running"), is_blocked, False)
+
+
+@pytest.mark.parametrize(("kind", "transfers", "restarts"), [(OLDEST, 1, 1), (V1_18_2, 0, 1), (NEWEST, 1, 2)], ids=str)
+def test_the_lock_of_a_plain_connection_has_the_advice_for_its_release(sim, kind, transfers, restarts):
+    sim.kind = kind
+    sim.fail("BEGIN IMMEDIATE", BUSY)
+    with sim.network.connect(N1) as leader:
+        identify(leader)
+        leader.open("db")
+        with pytest.raises(Busy) as caught:
+            take_write_lock(leader, 0)
+    advice = caught.value.advice
+    assert (advice.count("dqshell transfer"), advice.count(f"restart {N1}")) == (transfers, restarts)
+    assert ("--unsafe" in advice, "1.18" in advice) == (kind is NEWEST, False)

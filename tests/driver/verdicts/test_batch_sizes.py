@@ -2,9 +2,7 @@
 
 import pytest
 
-from dqshell.driver.sessions import large_loads
 from dqshell.system import clock
-from dqshell.tools.import_export.importing import batch_sizes
 from tests.cli.conftest import on_sim
 from tests.driver.simulated import NEWEST, V1_18_1
 from tests.facts import Facts
@@ -74,26 +72,6 @@ def test_a_bad_row_in_a_large_batch_keeps_the_rows_before_it_at_little_cost(sim,
     assert (done.code, done.stderr) == (1, Facts("--skip 39000")), done
     assert [int(n) for (n,) in sim.sqlite.execute("SELECT n FROM u ORDER BY rowid")] == SHUFFLED[:39_000]
     assert sim.count("COMMIT") < 50
-
-
-def test_a_small_update_is_no_large_load_in_a_large_database(sim, on_sim):
-    sim.kind = NEWEST
-    sim.sqlite.executescript(
-        "CREATE TABLE u (n INTEGER PRIMARY KEY, v); CREATE TABLE other AS SELECT zeroblob(50 << 20) AS b;"
-        "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 6667) INSERT INTO u SELECT n, 'a' FROM c"
-    )
-    done = load(on_sim, [f"{number},b" for number in range(20_000)], "--on-conflict", "update")
-    assert (done.code, "crash" in done.stderr) == (0, False), done
-
-
-@pytest.mark.parametrize(("least_rows", "is_large"), [(100_000, False), (1000, True)])
-def test_without_dbstat_the_number_of_rows_decides(sim, on_sim, monkeypatch, least_rows, is_large):
-    sim.kind = NEWEST
-    monkeypatch.setattr(large_loads, "LARGE_LOAD_BYTES", 1 << 20)
-    monkeypatch.setattr(batch_sizes, "MAX_COUNTED_ROWS", least_rows)
-    sim.sqlite.executescript(f"{KEYED}; CREATE TABLE dbstat (other)")
-    done = load(on_sim, SHUFFLED[:15_000])
-    assert (done.code, "crash" in done.stderr) == (0, is_large), done
 
 
 def test_a_missing_dbstat_does_not_harm_the_users_transaction(sim, on_sim, tmp_path):

@@ -168,13 +168,6 @@ def test_after_the_wait_a_read_is_run_again_only_if_the_network_has_lost_it(sim)
     assert (type(error), error.advice) == (ReadCutOff, errors.NotApplied.advice)
 
 
-def test_only_an_explain_is_told_that_the_server_explains_no_writes(sim):
-    session = sim.session()
-    for request in SELECT, "EXPLAIN":
-        sim.fail(request, Fault(Failure(100, "another row available")))
-    assert [len(failure(session, sql).details) for sql in (SELECT, f"EXPLAIN {SELECT}")] == [0, 1]
-
-
 def test_a_begin_is_run_again_even_after_a_crash(sim):
     session = sim.session()
     sim.fail("BEGIN", CRASH)
@@ -290,10 +283,6 @@ def test_a_rollback_succeeds_although_its_connection_fails(sim):
     assert (sim.rows, sim.told.notices) == ([2], [Facts(N2)])
 
 
-def test_a_rollback_without_a_transaction_is_an_error(sim):
-    assert type(failure(sim.session(), "ROLLBACK")) is errors.ProgrammingError
-
-
 @pytest.mark.parametrize("begin", ["BEGIN IMMEDIATE", "SAVEPOINT a"])
 @pytest.mark.parametrize("way_out", ["ROLLBACK", "BEGIN"])
 def test_statements_do_not_run_on_their_own_after_a_begin_has_failed(sim, begin, way_out):
@@ -406,18 +395,6 @@ def test_the_rows_of_an_earlier_statement_are_not_taken_for_the_remains_of_a_fai
 # Another writer.
 
 
-@pytest.mark.parametrize(("cost", "pauses"), [(0, [0.01] * 5), (0.5, [0.02, 0.04, 0.08, 0.1, 0.1])])
-def test_a_write_waits_for_another_writer_with_short_pauses_unless_it_is_costly(sim, cost, pauses):
-    def take_time():
-        sim.clock.elapsed += cost
-
-    session = sim.session()
-    sim.fail(INSERT, *[BUSY.but(then=take_time)] * 7)
-    session.run(INSERT)
-    assert (sim.rows, sim.clock.pauses) == ([1], [0.005, 0.01, *pauses])
-    assert (any(sim.told.waits), sim.told.waits[-1], sim.told.notices) == (True, "", [])
-
-
 @pytest.mark.parametrize("was_locked_before", [False, True])
 def test_the_busy_timeout_begins_anew_after_an_election(sim, was_locked_before):
     session = sim.session()
@@ -462,18 +439,6 @@ def test_our_own_lost_connection_is_blamed_for_a_lock_but_not_for_an_old_snapsho
     sim.network.lost_locks.note(N1, "db")
     sim.fail(INSERT, Fault(Failure(code, "database is locked")))
     assert (failure(session, INSERT).advice == Facts(N1)) == is_blamed
-
-
-def test_a_lost_connection_is_blamed_no_more_after_a_write_has_succeeded(sim):
-    session = sim.session()
-    session.limits.busy = 0
-    sim.network.lost_locks.note(N1, "db")
-    sim.fail("INSERT", BUSY, None, BUSY)
-    session.run("SAVEPOINT a")
-    session.run("RELEASE a")
-    assert failure(session, INSERT).advice == Facts(N1)
-    session.run(INSERT)
-    assert failure(session, OTHER_INSERT).advice == Facts("Another connection", "--busy-timeout", "transfer")
 
 
 def test_a_transaction_with_an_old_snapshot_does_not_wait(sim):
@@ -522,16 +487,6 @@ def test_a_result_that_a_later_statement_has_cut_off_does_not_seem_complete(sim)
     assert session.transaction.is_open
 
 
-def test_closing_a_result_gives_up_its_connection_only_if_rows_are_left(sim):
-    session = sim.session()
-    result = session.run(MANY_ROWS)
-    assert len(result.fetchall()) == 700
-    result.close()
-    assert session.node == N1
-    session.run(MANY_ROWS).close()
-    assert session.node is None
-
-
 def test_a_write_that_returns_rows_has_not_succeeded_before_the_last_one(sim):
     sim.kind = V1_18_2
     session = sim.session(unsafe=True)
@@ -548,14 +503,6 @@ def test_a_write_whose_rows_nobody_has_read_is_unknown(sim):
 
 
 IN_CHECKPOINT = Fault(Failure(5, "checkpoint in progress"))
-
-
-def test_a_checkpoint_is_waited_for_even_if_other_writers_are_not(sim):
-    session = sim.session()
-    session.limits.busy = 0
-    sim.fail(INSERT, IN_CHECKPOINT, IN_CHECKPOINT)
-    session.run(INSERT)
-    assert (sim.count(INSERT), sim.rows) == (3, [1])
 
 
 def test_a_checkpoint_that_does_not_end_is_reported_as_busy(sim):

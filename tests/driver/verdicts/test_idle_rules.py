@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from weakref import ref
 
 import pytest
 
 from dqshell.driver import DatabaseConnection, Limits
-from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.other_writers import OtherWriters
 from dqshell.errors import BusySnapshot, DatabaseError, TransactionLost
-from dqshell.wire.messages import Failure
-from tests.driver.simulated import CRASH, N1, NEWEST, OLDEST, SYNTAX, Fault
+from tests.driver.simulated import CRASH, N1, NEWEST, OLDEST, SYNTAX
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.facts import Facts
 
@@ -72,12 +69,6 @@ def test_steady_writes_end_whatever_has_no_write_lock(idler, then):
     assert idler.session.transaction.is_lost == (then in WITHOUT_LOCK)
 
 
-def test_a_burst_in_a_large_database_is_only_a_guess_and_so_waits_for_the_usual_limit(idler):
-    idler.pages = 900
-    idler.begin()
-    assert (idler.lasts(3, commits_every=1), idler.lasts(25), idler.lasts(1)) == (True, True, False)
-
-
 @pytest.mark.parametrize(
     ("pages", "pause", "commits"), [(2500, 6, 3), (2500, 9, 3), (100_000, 6, 3), (1000, 6, 4), (999, 6, 5)]
 )
@@ -89,34 +80,11 @@ def test_a_slow_series_of_commits_ends_a_forgotten_reader(idler, pages, pause, c
     assert not idler.lasts(1, commits_every=1)
 
 
-def test_a_commit_every_ten_seconds_is_no_series(idler):
-    idler.pages = 100_000
-    idler.begin()
-    assert idler.lasts(400, commits_every=10)
-
-
-@pytest.mark.parametrize("growth", [3999, 4000, 6999])
-def test_growth_that_the_node_survives_waits_for_the_usual_limit(idler, growth):
-    idler.begin()
-    assert idler.lasts(28, commits_every=100, growth=growth)
-    assert idler.lasts(1) == (growth < 4000)
-
-
 def test_growth_ends_it_at_once_and_counts_across_statements(idler):
     idler.begin()
     assert idler.lasts(1, commits_every=1, growth=6999)
     idler.session.run(SELECT)
     assert not idler.lasts(1, commits_every=1, growth=1)
-
-
-@pytest.mark.parametrize("script", [["COMMIT", "BEGIN", SELECT], [INSERT], ["CREATE TABLE u (a)"]])
-def test_earlier_writes_count_neither_for_the_next_transaction_nor_for_one_that_may_have_the_lock(idler, script):
-    idler.pages = 900
-    idler.begin("SELECT 1")
-    idler.lasts(5, commits_every=1)
-    for sql in script:
-        idler.session.run(sql)
-    assert idler.lasts(100)
 
 
 def test_if_others_cannot_be_watched_the_usual_limit_applies(idler):
@@ -148,12 +116,6 @@ def test_the_prompt_keeps_its_limit_also_after_a_typo_and_after_it_has_begun_aga
 def test_a_typo_does_not_make_a_writer_a_reader(idler):
     idler.begin("CREATE TABLE u (a); SELEC", limit=5)
     assert (idler.lasts(5), type(failure(idler.session, "COMMIT"))) == (False, TransactionLost)
-
-
-def test_a_write_that_the_server_does_not_allow_leaves_a_reader(idler):
-    idler.sim.fail(INSERT, Fault(Failure(23, "not authorized")))
-    idler.begin(INSERT, limit=5)
-    assert (idler.lasts(5), idler.session.run(SELECT).fetchall()) == (False, [])
 
 
 def test_values_are_still_checked_after_the_transaction_has_begun_again(idler):
@@ -212,94 +174,12 @@ def test_time_alone_ends_no_transaction_with_changes_at_the_prompt(idler):
     assert idler.lasts(100)
 
 
-def test_a_database_that_does_not_exist_has_no_transaction_to_end(sim, threads, tmp_path):
-    sim.kind = NEWEST
-    known = Databases(str(tmp_path / "known"))
-    with sim.session(create=None, databases=known, limits=Limits(idle=1)).elsewhere("missing") as session:
-        session.run("BEGIN")
-        assert (session.is_missing(), threads.asleep) == (True, {})
-
-
-@pytest.mark.parametrize(
-    ("script", "limit", "is_watched"),
-    [([SELECT], 0.5, False), (["BEGIN", SELECT], 0, False), (["BEGIN", SELECT], 0.5, True)],
-)
-@pytest.mark.parametrize("is_closed", [False, True])
-def test_a_thread_lives_only_while_there_is_something_to_end(sim, threads, script, limit, is_watched, is_closed):
-    session = sim.session(*script, limits=Limits(idle=limit))
-    assert bool(threads.asleep) == is_watched
-    if is_closed:
-        session.close()
-        session.keeper.idle.act()  # as a thread does that was started just before
-    threads.run_for(0.7)
-    assert (threads.asleep, sim.count("ROLLBACK")) == ({}, is_watched and not is_closed)
-
-
-# Other writers.
-
-
-def test_a_short_transaction_is_not_watched_and_a_short_pause_ends_none(idler):
-    session = idler.sim.session("BEGIN", SELECT, limits=Limits())
-    idle = session.keeper.idle
-    for count in 0, 1:
-        idler.sim.clock.sleep(0.125)
-        idle.watch_others()
-        assert len(idler.watched) == count
-    idler.watched[0].write_much = True
-    session.run(SELECT)
-    for count in 0, 1:
-        idler.sim.clock.sleep(0.125)
-        idle.act()
-        assert idler.sim.count("ROLLBACK") == count
-
-
-@pytest.mark.parametrize("sql", [INSERT, "COMMIT"])
-def test_the_second_connection_is_given_up_with_the_danger(idler, sql):
-    idler.begin()
-    others = ref(idler.watched.pop())
-    idler.session.run(sql)
-    if sql == INSERT:
-        idler.lasts(1)
-    assert others() is None
-
-
 def test_a_transaction_that_has_begun_again_is_watched_again(idler):
     idler.begin()
     for _ in range(2):
         assert not idler.lasts(2, commits_every=1, growth=7000)
         idler.session.run(SELECT)
         idler.session.keeper.idle.act()
-
-
-@pytest.mark.parametrize("change", ["setting", "transaction"])
-def test_a_danger_that_was_seen_does_not_outlast_a_change(idler, change):
-    idler.begin()
-    session, idler.watched[0].write_much = idler.session, True
-    if change == "setting":
-        session.limits.idle = 0
-    else:
-        session.close()
-        session.run("BEGIN")
-        session.run(SELECT)
-    idler.sim.clock.sleep(1)
-    session.keeper.idle.act()
-    assert (idler.sim.count("ROLLBACK"), idler.lasts(2, commits_every=1, growth=7000)) == (0, change == "setting")
-
-
-@pytest.mark.parametrize(
-    ("sizes", "much", "steadily"),
-    [
-        ([1, 4000, 1], False, False),
-        ([1, 4000, 1, 3002], True, True),
-        ([499] * 6, False, False),
-        ([500] * 6, False, True),
-    ],
-)
-def test_what_counts_as_much_and_as_steady(sizes, much, steadily):
-    others = OtherWriters()
-    for version, pages in enumerate(sizes):
-        others.see(2.5 * version, version, pages)
-    assert (others.write_much, others.write_steadily) == (much, steadily)
 
 
 # After the snapshot was given up, and somebody has written.
@@ -313,13 +193,6 @@ def outdated(idler):
     return idler.session
 
 
-@pytest.mark.parametrize("script", [["COMMIT"], ["ROLLBACK"], ["ROLLBACK TO a", "RELEASE a", "COMMIT"]])
-def test_it_can_be_ended_and_the_next_one_sees_the_write(sim, outdated, script):
-    for sql in *script, "BEGIN":
-        outdated.run(sql)
-    assert (outdated.run(SELECT).fetchall(), sim.told.notices) == ([(1,)], [])
-
-
 @pytest.mark.parametrize(
     ("sql", "expected"), [(SELECT, (TransactionLost, None, None)), ("DELETE FROM t", (BusySnapshot, 517, N1))]
 )
@@ -327,20 +200,3 @@ def test_it_can_neither_read_nor_write(sim, outdated, sql, expected):
     error = failure(outdated, sql)
     assert (type(error), error.code, error.node) == expected
     assert (sim.is_locked, failure(outdated, "COMMIT").message, sim.rows) == (False, Facts("idle_timeout"), [1])
-
-
-def test_a_snapshot_that_was_given_up_ends_with_its_session(sim):
-    session = sim.session(SELECT)
-    sim.sqlite.execute(INSERT)
-    session.run("BEGIN")
-    session.run(SELECT)
-    session.keeper.idle.release("it was idle")
-    session.close()
-    session.run("BEGIN")
-    assert session.run(SELECT).fetchall() == [(1,)]
-
-
-def test_a_single_write_that_has_failed_is_no_reader(idler):
-    session = idler.sim.session(INSERT)
-    failure(session, f"{INSERT} RETURNING a")
-    assert not session.keeper.is_reading

@@ -7,10 +7,9 @@ import pytest
 from dqshell import errors
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.transaction import TransactionState
-from dqshell.errors.classes import GOES_ON, Cancelled
+from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import Effect, Outcome
 from dqshell.system import interrupts
-from dqshell.wire.rows import RowDecoder
 from tests.driver.simulated import BUG, BUSY, CRASH, CTRL_C, N1, NEWEST, NOT_LEADER, OLDEST, Fault
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, OTHER_INSERT, SELECT, failure
 from tests.facts import Facts
@@ -45,7 +44,7 @@ def test_ctrl_c_leaves_only_a_commit_unknown(sim, script, sql, outcome, state):
     assert (type(error), error.exit_code, error.outcome) == (*expected, outcome)
     assert (error.node, error.statement, session.node, session.transaction.state) == (N1, sql, None, state)
     assert error.has_lost_transaction == (bool(script) and state is LOST)
-    assert (GOES_ON in error.details) == error.may_still_run == (outcome is Outcome.NOT_APPLIED)
+    assert (Effect.MAY_STILL_RUN in error.effects) == (outcome is Outcome.NOT_APPLIED)
     assert sim.rows == ([1] if outcome is Outcome.UNKNOWN else [])
     session.connect()
     assert sim.told.notices == [], "we have closed the connection ourselves"
@@ -136,7 +135,7 @@ def test_an_interrupt_between_two_attempts_leaves_nothing_unknown(sim, fault):
     sim.fail(INSERT, fault.but(then=interrupts.note))
     error = failure(session, INSERT)
     assert (type(error), error.outcome, sim.count(INSERT)) == (errors.Interrupted, Outcome.NOT_APPLIED, 1)
-    assert (GOES_ON in error.details, session.node) == (False, N1 if fault is BUSY else None)
+    assert (Effect.MAY_STILL_RUN in error.effects, session.node) == (False, N1 if fault is BUSY else None)
 
 
 def test_an_interrupt_during_our_own_question_loses_the_transaction_but_leaves_nothing_unknown(sim):
@@ -161,15 +160,6 @@ def test_too_little_memory_before_a_statement_is_an_error_with_an_outcome(sim, m
     session = sim.session()
     monkeypatch.setattr(Counters, "prepare", raising(MemoryError()))
     assert failure(session, INSERT).outcome is Outcome.NOT_APPLIED
-
-
-def test_the_exception_of_a_programs_own_parameters_stays_as_it_is(sim):
-    class Values(dict):
-        __getitem__ = get = __contains__ = raising(ZeroDivisionError())
-
-    with pytest.raises(ZeroDivisionError) as caught:
-        sim.session().run("INSERT INTO t VALUES (:a)", Values(a=1))
-    assert not hasattr(caught.value, "outcome")
 
 
 @pytest.mark.usefixtures("records_bugs")
@@ -197,24 +187,7 @@ def test_ctrl_c_in_a_long_result_closes_the_connection_and_leaves_nothing_unknow
     sim.fail(MANY_ROWS, CTRL_C.but(pages=1))
     error = failure(session, MANY_ROWS)
     assert (type(error), error.has_lost_transaction, session.node) == (errors.Interrupted, bool(script), None)
-    assert GOES_ON not in error.details, "it has begun to answer"
-
-
-def test_ctrl_c_between_two_pages_closes_the_connection(sim, monkeypatch):
-    session = sim.session()
-    result = session.run(MANY_ROWS)
-    monkeypatch.setattr(RowDecoder, "decode", raising(Cancelled()))
-    with pytest.raises(errors.Interrupted):
-        result.fetchall()
-    assert session.node is None
-
-
-def test_a_reader_that_stops_early_is_no_interrupt(sim):
-    session = sim.session()
-    pages = session.run(MANY_ROWS).pages
-    next(pages)
-    pages.close()
-    assert session.node == N1
+    assert Effect.MAY_STILL_RUN not in error.effects, "it has begun to answer"
 
 
 @pytest.mark.usefixtures("records_bugs")

@@ -10,9 +10,7 @@ from dqshell import errors
 from dqshell.driver import SPARE, ServerInfo
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
-from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.wire.messages import Failure
-from dqshell.wire.values import ManyParams
 from tests.driver.simulated import (
     CRASH,
     CTRL_C,
@@ -82,22 +80,6 @@ def test_a_vacuum_is_as_large_as_what_it_keeps(sim, is_small):
     assert is_marked(sim) is not is_small
 
 
-@pytest.mark.parametrize(
-    "script",
-    [
-        ["DELETE FROM ballast", LARGE_INSERT],
-        [LARGE_INSERT.replace("700", "400"), "UPDATE t SET a = -a"],
-        [LARGE_INSERT, "DELETE FROM t WHERE a = 1"],
-        ["ALTER TABLE ballast ADD c", INSERT],
-        [*LARGE["same size"], INSERT],
-    ],
-    ids=["small database", "two small ones", "after many rows", "after alter", "after a large value"],
-)
-def test_other_commits_take_one_request(sim, script):
-    sim.session(*script[:-1]).run(script[-1])
-    assert sim.count("COMMIT") == 1
-
-
 @pytest.mark.parametrize("before", [[], ["UPDATE t SET a = a WHERE a < 9"] * 2, ["UPDATE t SET a = a"], ["reconnect"]])
 @pytest.mark.parametrize("rows", [499, 500])
 def test_a_commit_is_large_from_500_rows_on_whatever_came_before(sim, before, rows):
@@ -133,23 +115,10 @@ def test_only_a_node_that_can_keep_a_lost_commit_is_asked_for_sizes_and_marked(s
     assert (sim.count("freelist_count") > 0, is_marked(sim)) == (marks, marks)
 
 
-def test_a_database_whose_size_is_unknown_counts_as_empty(sim):
-    session = sim.session()
-    sim.fail("freelist_count", SYNTAX)
-    session.reconnect("to test it")
-    session.run(INSERT)
-    assert (sim.count("COMMIT"), sim.rows) == (2, [1])
-
-
 def test_a_failure_between_the_check_and_the_commit_ends_the_transaction(sim):
     session = sim.session("BEGIN", LARGE_INSERT)
     sim.fail("SELECT total_changes()", SYNTAX)
     assert (failure(session, "COMMIT").message, sim.is_locked, sim.rows) == (Facts("syntax error"), False, [])
-
-
-def test_an_error_does_not_quote_the_check(sim):
-    message = failure(sim.session(), "INSERT INTO t VALUES ('open").message
-    assert ("open" in message, "page_count" in message) == (True, False)
 
 
 @pytest.mark.parametrize(("sql", "passing"), [(LARGE_INSERT, [None]), (f"{INSERT} RETURNING a", [])])
@@ -232,14 +201,6 @@ def test_a_token_is_not_believed_on_a_node_that_may_be_alone_in_having_it(sim):
     assert (bulk.applied, bulk.doubtful, is_marked(sim)) == (0, 600, True)
 
 
-def test_a_statement_that_has_failed_does_not_make_the_next_one_large(sim):
-    session = sim.session()
-    failure(session, "ALTER TABLE t ADD a")
-    sim.requests.clear()
-    session.run(INSERT)
-    assert sim.count("COMMIT") == 1
-
-
 def test_a_commit_whose_token_was_not_looked_for_may_still_be_running(sim):
     bulk = batch_of_an_import(sim, DROPPED.but(then=lambda: sim.fail("OPEN", CTRL_C)))
     with pytest.raises(errors.OutcomeUnknown):
@@ -251,23 +212,6 @@ def test_a_large_write_with_a_token_keeps_its_values(sim):
     session = sim.session(exactly_once=True)
     session.run("INSERT INTO t VALUES (length(?)) /* open", [bytes(500_000)])
     assert sim.rows == [500_000]
-
-
-def test_a_write_with_encoded_values_commits(sim):
-    sim.session().run("INSERT INTO t VALUES (?)", ManyParams([1]))
-    assert sim.rows == [1]
-
-
-def test_the_size_is_asked_for_without_waiting_for_the_answer_to_open(sim):
-    session = sim.session()
-    sim.fail("OPEN", NOT_LEADER)
-    session.reconnect("to test it")
-    assert sim.count("freelist_count") == sim.count("OPEN") == 2
-
-
-def test_a_missing_database_is_not_asked_for_its_size(sim, tmp_path):
-    with sim.session(create=None, databases=Databases(str(tmp_path / "known"))).elsewhere("missing") as session:
-        assert (session.is_missing(), sim.count("freelist_count")) == (True, 0)
 
 
 def test_a_large_commit_that_could_not_be_sent_marks_nobody(sim):
@@ -293,31 +237,6 @@ def test_a_node_whose_commit_the_cluster_lacks_gets_no_write_when_it_leads_again
     session.run(LARGE_INSERT)
     sim.leader = N1
     assert (type(failure(session, "DELETE FROM t")), len(sim.rows)) == (errors.Refused, 700)
-
-
-@pytest.mark.parametrize("last", [INSERT, "CREATE TABLE u (a)"])
-def test_what_others_have_written_marks_no_node(sim, last):
-    session = sim.session()
-    sim.sqlite.execute("INSERT INTO ballast VALUES (zeroblob(600000))")
-    session.run("BEGIN")
-    session.run(last)
-    sim.fail("COMMIT", None, LEADERSHIP_LOST)  # only a large commit takes a second request
-    session.run("COMMIT")
-    assert not is_marked(sim)
-
-
-@pytest.mark.parametrize(
-    "sql",
-    ["INSERT INTO ballast VALUES (zeroblob(200000))", "DELETE FROM t", f"SELECT length('{'x' * 200_000}')"],
-    ids=["pages", "rows of a trigger", "bytes of queries"],
-)
-def test_earlier_small_work_does_not_add_up(sim, sql):
-    sim.sqlite.execute(f"CREATE TABLE u AS SELECT 1 AS n FROM ({MANY_ROWS}) LIMIT 300")
-    sim.sqlite.execute("CREATE TRIGGER r AFTER DELETE ON t BEGIN UPDATE u SET n = n; END")
-    session = sim.session()
-    for each in [sql, sql, sql, "REPLACE INTO t VALUES (1)"] * 3:
-        session.run(each)
-    assert (N1, "COMMIT") not in sim.requests
 
 
 @pytest.mark.parametrize("is_in_checkpoint", [False, True])

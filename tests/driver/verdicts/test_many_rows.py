@@ -13,6 +13,7 @@ from dqshell.errors import Error, Outcome
 from dqshell.errors.classes import Cancelled, LeadershipLost, NotLeader, PartlyDone
 from dqshell.errors.facts import Effect, Partial
 from dqshell.sqltext.statement import Statement
+from dqshell.system import interrupts
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import BUSY, CRASH, CTRL_C, LEADERSHIP_LOST, NOT_LEADER, Fault
 from tests.facts import Facts
@@ -241,6 +242,57 @@ def test_a_bad_row_says_whether_it_has_ended_the_callers_transaction(sim, refusa
         assert in_u(sim) == [1]
 
 
+def load_wide(sim, refusal, width, values):
+    """The values of each row after the first are dropped on the way, but fewer rows fit into a statement."""
+    sim.sqlite.executescript(REFUSALS[refusal])
+    bulk = Bulk(sim.session(), around=("INSERT INTO u SELECT column1 FROM (VALUES", ")"), width=width, reject=bool)
+    for value in values:
+        bulk.add([value] * width)
+    bulk.flush()
+
+
+def test_a_row_that_ends_a_transaction_of_several_statements_costs_no_other_row(sim):
+    load_wide(sim, "rollback", 85, range(-1, 5))
+    assert in_u(sim) == list(range(5))
+
+
+def test_the_rows_before_a_bad_one_stay_in_the_callers_transaction_and_it_is_named(sim):
+    bulk = bulk_of(sim.session("BEGIN"))
+    failed_load(bulk, [1, 1])
+    assert (bulk.applied, bulk.stopped_at.origin) == (1, 2)
+
+
+@pytest.mark.usefixtures("hears")
+@pytest.mark.parametrize("is_before", [True, False])
+def test_a_failed_batch_is_rolled_back_once_although_ctrl_c_comes_just_before_or_after(sim, monkeypatch, is_before):
+    def interrupt(_counters, statement, _result):
+        if statement.sql == "ROLLBACK":
+            raise Cancelled
+
+    bulk = bulk_of(sim.session())
+    sim.fail(INSERT, FULL)
+    if is_before:
+        monkeypatch.setattr(Counters, "failed", lambda _counters, error: error.code == 13 and interrupts.note())
+    else:
+        monkeypatch.setattr(Counters, "succeeded", interrupt)
+    assert (type(failed_load(bulk, [1])), sim.count("ROLLBACK"), sim.is_locked) == (errors.Interrupted, 1, False)
+
+
+def test_an_interrupted_batch_is_not_counted(sim):
+    bulk = Bulk(sim.session(), "t", width=1)
+    sim.fail(INSERT, None, Fault(Cancelled()))
+    error = failed_load(bulk, range(600))
+    assert (type(error), bulk.applied, bulk.settled, sim.rows) == (errors.Interrupted, 0, 0, [])
+
+
+def test_a_batch_that_is_interrupted_in_the_search_for_bad_rows_is_not_counted(sim):
+    rejected = []
+    bulk = Bulk(sim.session(), "t", width=1, reject=rejected.append)
+    sim.fail("RELEASE", None, Fault(Cancelled()))
+    error = failed_load(bulk, [1, 1, 2, 3])
+    assert (type(error), bulk.applied, bulk.settled, rejected, sim.rows) == (errors.Interrupted, 0, 0, [], [])
+
+
 # executemany
 
 
@@ -302,18 +354,6 @@ def test_executemany_is_unknown_if_a_later_row_is(sim):
     assert (work.changed, sim.count(INSERT)) == (1, 2)
 
 
-def test_executemany_counts_changed_rows_and_not_statements(sim):
-    work = many(sim.session("INSERT INTO t VALUES (1), (2), (3)"), "DELETE FROM t WHERE a > ?")
-    work.run(rows_of(5, 1, 1))
-    assert work.changed == 2
-
-
-@pytest.mark.parametrize("sql", ["SELECT ?", "CREATE TABLE u (a)", "INSERT INTO t VALUES (?) RETURNING a"])
-def test_executemany_runs_only_changes_without_a_result(sim, sql):
-    with pytest.raises(errors.ProgrammingError):
-        many(sim.session(), sql)
-
-
 @pytest.mark.parametrize("script", [[], ["BEGIN IMMEDIATE"]])
 def test_the_rows_before_a_failure_of_the_iterator_are_sent_only_outside_a_transaction(sim, script):
     def rows():
@@ -347,3 +387,10 @@ def test_an_iterator_cannot_hide_that_its_rows_have_failed(sim, goes_on):
             yield (value,)
 
     assert (failed_many(work, rows()).outcome, sim.rows, taken) == (Outcome.UNKNOWN, [], [3] * goes_on)
+
+
+def test_executemany_goes_on_after_a_row_that_was_settled_as_applied(sim):
+    work = many(sim.session(exactly_once=True))
+    sim.fail("COMMIT", LEADERSHIP_LOST.but(runs=True))
+    work.run(rows_of(1, 2))
+    assert sim.rows == [1, 2]

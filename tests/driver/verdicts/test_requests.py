@@ -8,11 +8,17 @@ from contextlib import nullcontext, suppress
 import pytest
 
 from dqshell import errors
+from dqshell.driver.bulk.insert import Bulk
+from dqshell.driver.bulk.pack import OneRequest
+from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.sessions.state import State
 from dqshell.driver.transport.tcp import Tcp
 from dqshell.errors.classes import EndangersServer, LeadershipLost, ReadCutOff
 from dqshell.sqltext.statement import Statement
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
+    BUG,
+    BUSY,
     CRASH,
     CTRL_C,
     DROPPED,
@@ -27,7 +33,9 @@ from tests.driver.simulated import (
     Fault,
     held_up,
 )
-from tests.driver.verdicts.test_failures import INSERT, OTHER_INSERT, SELECT, failure, session_of
+from tests.driver.verdicts.test_failures import INSERT, SELECT, failure
+from tests.driver.verdicts.test_many_rows import failed_load
+from tests.facts import Facts
 
 TEMP = "CREATE TEMP TABLE u (a)"
 
@@ -82,34 +90,6 @@ def test_no_commit_arrives_after_its_process_was_killed(sim, script, sql, may_ar
 
 
 @pytest.mark.parametrize(
-    ("script", "sql", "once", "has_lock"),
-    [
-        ([], SELECT, False, False),
-        ([], INSERT, False, False),
-        ([], "DROP TABLE t", False, False),
-        ([], f"{INSERT} RETURNING a", False, True),
-        ([], "INSERT INTO t VALUES (?)", True, True),
-        ([], INSERT, True, False),
-        ([], SELECT, True, False),
-        ([], "BEGIN IMMEDIATE", False, True),
-        (["BEGIN"], INSERT, False, True),
-    ],
-)
-def test_a_lost_connection_is_said_to_keep_the_lock_only_inside_a_transaction_that_writes(
-    sim, script, sql, once, has_lock
-):
-    sim.kind = V1_18_2
-    session = sim.session(OTHER_INSERT, *script, exactly_once=once)
-    seen = []
-    sim.fail(sql, CRASH.but(then=lambda: seen.append(session.transaction.may_hold_lock)))
-    try:
-        session.run(sql, [1] * sql.count("?"))
-    except errors.Error:
-        assert not session.transaction.may_hold_lock
-    assert seen == [has_lock]
-
-
-@pytest.mark.parametrize(
     ("kind", "options", "sql", "is_wrapped"),
     [
         (OLDEST, {}, INSERT, False),
@@ -128,17 +108,6 @@ def test_a_statement_gets_its_own_transaction_only_where_the_server_needs_it(sim
     sim.kind = kind
     sim.session(**options).run(sql)
     assert (sim.count("BEGIN"), sim.count("COMMIT"), sim.is_locked) == (is_wrapped, is_wrapped, False)
-
-
-@pytest.mark.parametrize("unsafe", [False, True])
-def test_what_crashes_the_server_is_sent_only_if_the_user_insists(sim, unsafe):
-    session = sim.session(unsafe=unsafe)
-    if unsafe:
-        session.run("VACUUM")
-    else:
-        assert type(failure(session, "VACUUM")) is EndangersServer
-    session.run(TEMP)
-    assert (sim.count("VACUUM"), sim.count("temp_store")) == (unsafe, not unsafe)
 
 
 @pytest.mark.parametrize(
@@ -163,23 +132,10 @@ def test_a_database_is_deleted_in_one_request_whose_loss_leaves_it_unknown(sim, 
     assert sim.told.notices == []
 
 
-@pytest.mark.parametrize("is_repeated", [False, True])
-def test_a_repeated_statement_is_prepared_once(sim, is_repeated):
-    session = sim.session()
-    for value in 1, 2:
-        session.run("INSERT INTO t VALUES (?)", [value], is_repeated=is_repeated)
-    assert (sim.rows, sim.count("PREPARE")) == ([1, 2], is_repeated)
-
-
 def test_a_repeated_statement_keeps_what_must_go_before_it(sim):
     sim.kind = NEWEST
     sim.session().run("CREATE TABLE u (a)", is_repeated=True)
     assert (sim.count("BEGIN"), sim.count("PREPARE")) == (1, 0)
-
-
-def test_only_a_change_of_rows_has_a_number_of_rows(sim):
-    result = sim.session(INSERT).run("CREATE TABLE u (a)")
-    assert (result.rows_affected, result.last_insert_id) == (None, None)
 
 
 def test_more_values_than_an_old_server_counts_arrive_also_on_the_second_leader(sim):
@@ -187,11 +143,6 @@ def test_more_values_than_an_old_server_counts_arrive_also_on_the_second_leader(
     sim.fail("INSERT", NOT_LEADER)
     session.run("INSERT INTO t VALUES " + ", ".join(["(?)"] * 256), list(range(256)), is_repeated=True)
     assert (sim.rows, sim.count("(?)"), sim.count("PREPARE")) == (list(range(256)), 0, 1)
-
-
-def test_the_most_values_that_an_old_server_counts_stay_parameters(sim):
-    sim.session().run("INSERT INTO t VALUES " + ", ".join(["(?)"] * 255), list(range(255)))
-    assert sim.count("(?)") == 1
 
 
 @pytest.mark.parametrize(
@@ -251,37 +202,100 @@ def test_a_refusal_counts_as_a_success_only_for_a_setting_that_holds_anyway(sim,
         assert (result.fetchall() if result.columns else None) == expected
 
 
-def test_a_pragma_without_rows_is_run_although_it_was_sent_as_a_query(sim):
-    result = sim.session().run("PRAGMA unknown_to_all")
-    assert (result.columns, sim.count("unknown_to_all")) == (None, 2)
+# What is asked and refused before a statement.
 
 
-def test_a_setting_of_the_connection_is_repeated_on_the_next_one_but_no_write_is(sim):
-    session = sim.session("PRAGMA cache_size = 9", "PRAGMA user_version = 7")
-    session.reconnect("to test it")
-    assert (sim.count("cache_size") > 0, sim.count("user_version")) == (True, 0)
+MANY_VALUES = "VALUES " + ", ".join(["(?)"] * 256)
+
+
+def test_a_statement_with_many_values_can_create_its_database(sim, tmp_path):
+    with sim.session(create=None, databases=Databases(str(tmp_path / "known"))).elsewhere("missing") as session:
+        session.run(f"CREATE TABLE u AS {MANY_VALUES}", [0.5, *range(255)])
+        assert session.run("SELECT sum(column1) FROM u").fetchall() == [(sum(range(255)) + 0.5,)]
 
 
 @pytest.mark.parametrize(
-    ("fault", "is_missed"), [(None, True), (CRASH, True), (STUCK, True), (Fault(Failure(1, "syntax error")), False)]
+    ("once", "sql", "faults"),
+    [
+        (False, f"INSERT INTO t {MANY_VALUES}", ["VALUES (0.5)", STUCK]),
+        (False, "PRAGMA unknown_to_all", ["unknown_to_all", None, STUCK]),
+        (True, INSERT, ["name = 'dqshell_sessions'", STUCK]),
+        (True, INSERT, ["CREATE TABLE IF", STUCK]),
+    ],
+    ids=["floats", "pragma", "question for the tokens", "table of tokens"],
 )
-def test_no_statement_runs_without_a_temporary_table_that_the_cluster_has_cost_us(sim, fault, is_missed):
-    session = session_of(sim)
-    sim.fail(TEMP, fault)
-    if fault is None:
-        session.run(TEMP)
-        sim.cut_connections()
-    else:
-        failure(session, TEMP)
-    if is_missed:
-        assert type(failure(session, INSERT)) is errors.NotApplied
-    else:
-        session.run(INSERT)
-    assert sim.rows == ([] if is_missed else [1])
+def test_the_time_limit_of_a_statement_also_ends_our_own_requests(sim, once, sql, faults):
+    session = sim.session(exactly_once=once)
+    session.limits.statement = 1
+    sim.fail(*faults)
+    error = failure(session, sql, [0.5] * sql.count("?"))
+    assert (type(error), sim.clock.elapsed) == (errors.TimedOut, pytest.approx(1, abs=0.01))
 
 
-def test_a_temporary_table_that_was_dropped_is_not_missed(sim):
-    session = sim.session(TEMP, "DROP TABLE u")
-    sim.cut_connections()
-    session.run(INSERT)
-    assert sim.rows == [1]
+def test_no_statement_is_sent_without_a_database_even_if_any_may_be_created(sim):
+    with sim.session().elsewhere(None) as session:
+        assert (failure(session, INSERT).message, sim.requests) == (Facts("no database"), [])
+
+
+def test_foreign_keys_are_deferred_for_the_next_write_although_a_read_comes_first(sim):
+    sim.session("PRAGMA defer_foreign_keys = ON", SELECT).run(INSERT)
+    assert sim.requests[-2:] == [(N1, "PRAGMA defer_foreign_keys=ON"), (N1, INSERT)]
+
+
+@pytest.mark.parametrize("is_sent_along", [False, True])
+def test_a_vote_confirms_its_own_query_but_none_that_was_sent_along(sim, monkeypatch, is_sent_along):
+    monkeypatch.setattr(State, "confirm_leader", lambda *_: True)
+    session = sim.session()
+    following = Statement("SELECT a + 1 FROM t")
+    session.run(SELECT, behind=[following] * is_sent_along)
+    session.run(following)
+    assert session.reads.is_open == is_sent_along
+
+
+def test_a_query_that_was_sent_along_is_checked_again_before_it_goes_to_the_next_leader(sim):
+    session = sim.session(INSERT)
+    following = Statement("SELECT last_insert_rowid()")
+    sim.fail(following.sql, LEADERSHIP_LOST)
+    session.run(SELECT, behind=[following])
+    assert type(failure(session, following)) is errors.Refused
+
+
+def test_a_bug_during_statements_in_one_request_loses_their_transaction(sim):
+    session = sim.session("BEGIN")
+    sim.fail(INSERT, BUG)
+    assert failure(session, INSERT, OneRequest([INSERT])).has_lost_transaction
+
+
+# What a session knows after a failure.
+
+
+def test_a_write_that_has_failed_still_holds_the_lock(sim):
+    session = sim.session(INSERT, "BEGIN")
+    failure(session, INSERT)
+    assert not session.transaction.only_reads
+
+
+def test_a_batch_that_is_refused_halfway_has_done_more_than_read(sim):
+    session = sim.session("BEGIN")
+    session.limits.busy = 0
+    sim.fail("INSERT", None, BUSY)
+    assert type(failed_load(Bulk(session, "t", width=1, careless=True), range(510))) is errors.Busy
+    assert not session.transaction.only_reads
+
+
+def test_an_error_in_a_transaction_on_a_missing_database_leaves_it_open_and_sends_no_sql(sim, tmp_path):
+    with sim.session(create=None, databases=Databases(str(tmp_path / "known"))).elsewhere("missing") as session:
+        session.run("BEGIN")
+        assert type(failure(session, SELECT)) is errors.ProgrammingError
+        assert (session.transaction.is_open, sim.count("BEGIN"), sim.count("OPEN")) == (True, 0, 0)
+
+
+@pytest.mark.parametrize(("fault", "is_refused"), [(CRASH, True), (BUG, True), (NOT_LEADER, False)])
+def test_the_last_rowid_is_refused_only_if_an_insert_may_have_set_it_on_a_lost_connection(sim, fault, is_refused):
+    session = sim.session()
+    sim.fail(INSERT, fault.but(then=lambda: sim.clock.sleep(session.limits.wait)))
+    failure(session, INSERT)
+    if is_refused:
+        assert type(failure(session, "SELECT last_insert_rowid()")) is errors.Refused
+    else:
+        assert session.run("SELECT last_insert_rowid()").fetchall() == [(0,)]

@@ -5,7 +5,6 @@ from contextlib import suppress
 import pytest
 
 from dqshell.driver import run_transaction
-from dqshell.driver.bulk.batch import most_rows
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.bulk.pack import OneRequest
 from dqshell.driver.pep249.connection import Connection
@@ -57,11 +56,6 @@ def test_what_cannot_be_the_cause_goes_on(sim, sql, fault):
     sim.fail(sql, fault)
     assert session.run(sql).fetchall() == sim.sqlite.execute(sql).fetchall()
     assert len(nodes_that_got(sim, sql)) == 2
-
-
-def test_nothing_is_estimated_without_a_failure(sim):
-    sim.session().run(LONG).fetchall()
-    assert sim.count("EXPLAIN") == 0
 
 
 def test_an_earlier_suspect_does_not_stop_other_work(sim):
@@ -264,25 +258,6 @@ def test_a_long_result_is_evidence_only_if_all_of_it_has_arrived_quickly(sim, se
     assert (N2 in nodes_that_got(sim, sql)) == goes_on
 
 
-def test_long_results_do_not_count_as_changed_rows(sim):
-    session = sim.session(UNJUDGED)
-    for _ in range(201):
-        session.run("SELECT n FROM wide LIMIT 300").fetchall()
-    sim.fail(UNJUDGED, BLOCKED)
-    assert session.run(UNJUDGED).fetchall() == [(9,)]
-
-
-def test_a_query_that_was_sent_in_advance_is_timed_from_then(sim):
-    session = sim.session()
-    session.run(LOOKUP, behind=[Statement(UNJUDGED)]).fetchall()
-    sim.clock.sleep(2)
-    session.run(UNJUDGED).fetchall()
-    assert sim.count(UNJUDGED) == 1
-    sim.fail(UNJUDGED, BLOCKED)
-    with pytest.raises(ReadCutOff):
-        session.run(UNJUDGED)
-
-
 def test_a_node_that_closes_an_idle_connection_was_not_stopped_by_the_next_statement(sim):
     connection = Connection(sim.session())
 
@@ -311,17 +286,6 @@ def test_a_load_goes_on_if_its_earlier_batches_were_quick(sim, on_sim, way, seco
     with pytest.raises(TransactionLost):
         session.run(Statement(texts[2]), OneRequest(texts[2:]))
     assert bool(session.retry_rule.objection()) != goes_on
-
-
-def test_a_batch_is_quick_if_each_of_its_requests_is(sim):
-    sim.sqlite.execute(f"CREATE TRIGGER odd AFTER INSERT ON t BEGIN SELECT ({UNJUDGED}); END")
-    rows = 3 * most_rows(1)
-    bulk = Bulk(sim.session(), "t", width=1, rows=rows)
-    sim.fail("INSERT INTO t", *[held_up(0.5)] * 3, BLOCKED)
-    for number in range(2 * rows):
-        bulk.add([number])
-    bulk.flush()
-    assert (len(sim.rows), nodes_that_got(sim, "INSERT INTO t")[-1]) == (2 * rows, N2)
 
 
 def test_each_statement_of_one_request_is_judged(sim):

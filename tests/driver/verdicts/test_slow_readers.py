@@ -5,24 +5,19 @@ from __future__ import annotations
 import errno
 from threading import Event, Thread
 from time import sleep
-from weakref import WeakSet, ref
+from weakref import ref
 
 import pytest
 
 from dqshell.driver import Limits, Session
-from dqshell.driver.node import exchange
-from dqshell.driver.sessions import background
 from dqshell.driver.sessions.background import finish_all, readers
-from dqshell.driver.sessions.other_writers import OtherWriters
 from dqshell.errors import Error, Interrupted, TransactionLost
-from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import Effect
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from dqshell.system.backlog import Backlog
-from tests.driver.simulated import END, N1, NEWEST, OLDEST, held_up
+from tests.driver.simulated import END, N1, NEWEST, held_up
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
-from tests.driver.verdicts.test_interruptions import raising
 from tests.driver.verdicts.test_unwanted_results import CTRL_C, FINITE
 from tests.facts import Facts
 
@@ -57,26 +52,6 @@ def test_an_interrupt_is_noticed_while_stored_rows_are_read(sim, session, thread
     interrupts.note()
     with pytest.raises(Interrupted):
         result.fetchall()
-
-
-def test_nothing_is_stored_for_a_program_that_waits_for_its_rows(sim, session, threads):
-    sim.fail(MANY_ROWS, held_up(0.25, pages=1))
-    pages = session.run(MANY_ROWS).pages
-    next(pages)
-    threads.run_for(0.2)
-    assert len(threads.asleep) == 2
-    next(pages)
-    threads.run_for(0.09)
-    assert (is_sending(sim), len(threads.asleep), threads.started) == (True, 1, 2)
-
-
-@pytest.mark.parametrize(("kind", "sql"), [(OLDEST, MANY_ROWS), (NEWEST, SELECT)])
-def test_no_thread_is_started_without_a_danger(sim, threads, kind, sql):
-    sim.kind = kind
-    session = sim.session()
-    next(session.run(sql).pages, None)
-    finish_all()
-    assert (threads.asleep, readers(), is_sending(sim), session.node) == ({}, [], kind is OLDEST, N1)
 
 
 def test_a_session_that_is_in_use_is_left_alone(sim, session, threads):
@@ -132,14 +107,6 @@ def test_a_dropped_result_is_read_at_once_and_its_transaction_goes_on(sim, sessi
     assert (sim.rows, threads.asleep) == ([1], {})
 
 
-def test_a_dropped_result_is_waited_for_only_once(sim, session):
-    sim.fail(MANY_ROWS, held_up(11, pages=1))
-    sim.fail(SELECT, held_up(5))
-    session.run(MANY_ROWS, behind=[Statement(SELECT)])
-    session.close()
-    assert (sim.clock.elapsed, sim.told.warnings) == (pytest.approx(11.5), [Facts("cut off", "10 s")])
-
-
 def test_a_dropped_finite_result_has_no_time_limit(sim, session):
     sim.fail(FINITE, held_up(11, pages=1))
     session.run(FINITE)
@@ -160,27 +127,10 @@ def test_a_failure_during_a_dropped_result_loses_the_transaction(sim, session):
     assert (type(failure(session, INSERT)), sim.told.warnings) == (TransactionLost, [])
 
 
-@pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
-def test_a_signal_during_a_dropped_result_is_raised_once_and_in_the_main_thread(sim, session, threads, kind):
-    sim.fail(MANY_ROWS, held_up(kind(), pages=1))
-    session.run(MANY_ROWS)
-    threads.start(session.run, [INSERT])
-    threads.run_for(0)
-    with pytest.raises(kind):
-        session.run("DELETE FROM t")
-    assert (session.run(SELECT).fetchall(), sim.told.warnings) == ([(1,)], [Facts("next use")])
-
-
 def test_our_own_ctrl_c_during_a_dropped_result_is_kept_for_whatever_waits_next(sim, session, hears):
     sim.fail(MANY_ROWS, held_up(CTRL_C, pages=1))
     session.run(MANY_ROWS)
     assert (interrupts.forget(), sim.was_cut, sim.told.warnings) == (True, False, [])
-
-
-def test_a_result_that_is_closed_raises_an_interrupt_at_once(sim, session):
-    sim.fail(MANY_ROWS, held_up(CTRL_C, pages=1))
-    with pytest.raises(Interrupted):
-        session.run(MANY_ROWS).pages.close()
 
 
 def test_the_end_of_the_program_reads_the_rest(sim, session, threads):
@@ -213,15 +163,6 @@ def test_an_idle_transaction_is_rolled_back_behind_its_result(sim, session, thre
     assert (sim.is_locked, threads.asleep, result.fetchall()) == (False, {}, ALL_ROWS)
 
 
-def test_other_writers_are_watched_from_the_background(sim, session, threads, monkeypatch):
-    monkeypatch.setattr(OtherWriters, "watch", lambda others, *_: setattr(others, "write_much", True))
-    session.limits.idle = None
-    session.run("BEGIN")
-    session.run(SELECT)
-    threads.run_for(0.4)
-    assert sim.told.about_idleness == [Facts("rolled back", "other clients wrote")]
-
-
 @pytest.mark.parametrize("has_written", [False, True])
 def test_before_ctrl_z_the_result_is_stored_and_then_a_reader_gives_up_its_snapshot(sim, session, has_written):
     keeper = session.keeper
@@ -245,85 +186,6 @@ def test_ctrl_z_in_the_middle_of_a_request_is_obeyed_once_and_after_it(sim, sess
     assert seen == [[1]]
 
 
-def test_storing_goes_in_short_rounds_so_that_the_program_gets_its_turn(sim, session, monkeypatch):
-    sim.fail(MANY_ROWS, held_up(0.04, pages=2))
-    result = session.run(MANY_ROWS)
-    assert (session.keeper.store_result(), sim.clock.elapsed, result.fetchall()) == (False, 0, ALL_ROWS)
-    monkeypatch.setattr(exchange, "_MAX_READ_AHEAD_BYTES", 1)
-    result = session.run(MANY_ROWS)
-    assert (session.keeper.store_result(), is_sending(sim), result.fetchall()) == (False, True, ALL_ROWS)
-
-
-def test_without_a_result_there_is_nothing_to_store_or_to_wait_for(sim, session):
-    assert session.keeper.store_result()
-    session.close()
-    assert (session.keeper.store_result(), sim.clock.elapsed) == (True, 0)
-
-
-@pytest.mark.parametrize(("sql", "limit"), [(MANY_ROWS, 0.001), (SELECT, 1000)])
-def test_the_exit_waits_for_another_thread_only_during_a_result_and_not_for_ever(
-    sim, session, threads, monkeypatch, sql, limit
-):
-    def hold():
-        with session.keeper:
-            threads.sleep(100)
-
-    monkeypatch.setattr(background, "_MAX_ROUND_SECONDS", limit)
-    monkeypatch.setattr(Limits, "discard", limit)
-    result = session.run(sql)
-    threads.start(hold, ())
-    threads.run_for(0)
-    del result
-    finish_all()
-    assert session.node == N1
-
-
-@pytest.mark.parametrize("is_worker", [False, True])
-def test_only_a_worker_of_multiprocessing_waits_for_the_thread_which_then_reads_the_rest(
-    sim, session, threads, monkeypatch, is_worker
-):
-    monkeypatch.setattr(background, "_is_worker", lambda: is_worker)
-    monkeypatch.setattr(background, "_is_last_thread", lambda: threads.delay_the_exit)
-    sim.session("BEGIN", SELECT, limits=Limits(idle=100))
-    _kept = session.run(MANY_ROWS)
-    threads.run_for(0.06)
-    assert (session.node, len(threads.asleep), sim.was_cut) == ((None, 0, False) if is_worker else (N1, 1, False))
-
-
-def test_a_dropped_session_is_not_kept_for_its_transaction(sim, threads):
-    session = sim.session(limits=Limits(idle=100)).elsewhere("db")
-    session.run("BEGIN IMMEDIATE")
-    del session
-    threads.run_for(0.1)
-    assert threads.asleep == {}
-
-
-def test_a_result_that_was_given_up_is_not_read_again_by_its_finalizer(sim, session):
-    sim.fail(MANY_ROWS, held_up(11, pages=1))
-    session.run(MANY_ROWS).pages.close()
-    assert is_sending(sim)
-
-
-def test_a_ctrl_c_that_has_got_no_outcome_is_kept_as_well(sim, session, hears):
-    _kept = session.run(MANY_ROWS)
-    session.keeper.between(map(raising(Cancelled()), [1]))
-    assert (interrupts.forget(), sim.told.warnings) == (True, [])
-
-
-def test_the_exit_leaves_the_connection_to_a_thread_that_has_finished_its_result(sim, session):
-    def fetch():
-        with session.keeper:
-            has_begun.set()
-            sleep(0.02)
-            result.fetchall()
-
-    result, has_begun = session.run(MANY_ROWS), Event()
-    Thread(target=fetch).start()
-    has_begun.wait()
-    finish_all()
-    assert session.node == N1
-
-
 def test_the_exit_waits_for_another_thread_as_long_as_that_gets_rows(sim, session, monkeypatch):
     def fetch():
         with session.keeper:
@@ -338,13 +200,3 @@ def test_the_exit_waits_for_another_thread_as_long_as_that_gets_rows(sim, sessio
     has_begun.wait()
     finish_all()
     assert not is_sending(sim)
-
-
-def test_other_writers_are_not_watched_for_a_transaction_that_ends_just_then(sim, session, threads, monkeypatch):
-    watched = WeakSet()
-    monkeypatch.setattr(OtherWriters, "watch", lambda others, *_: (watched.add(others), session.run("COMMIT")))
-    session.limits.idle = None
-    session.run("BEGIN")
-    session.run(SELECT)
-    threads.run_for(0.4)
-    assert (sim.is_locked, len(watched)) == (False, 0)

@@ -9,6 +9,8 @@ import pytest
 
 from dqshell import errors
 from dqshell.driver import VOTER, Limits, ServerInfo
+from dqshell.driver.routing import named_servers
+from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
@@ -38,6 +40,8 @@ from tests.driver.simulated import (
     Fault,
 )
 from tests.driver.verdicts.test_failures import FAULTS, INSERT, OTHER_INSERT, SELECT, failure
+from tests.driver.verdicts.test_interruptions import raising
+from tests.driver.verdicts.test_requests import HAS_ROWS
 from tests.facts import Facts
 
 CLAIM = "claims = claims + 1"
@@ -104,13 +108,6 @@ def test_each_form_of_a_write_is_settled_and_keeps_its_rows(sim, once, sql, para
     assert (session.run(sql, params).fetchall(), sim.rows, sim.count(CLAIM)) == (rows, [1], 1)
 
 
-@pytest.mark.parametrize(("params", "requests"), [([], 1), ([1], 2)])
-def test_a_token_goes_with_its_statement_unless_there_are_parameters(sim, once, params, requests):
-    session = once(OTHER_INSERT)
-    session.run("INSERT INTO t VALUES (?)" if params else INSERT, params)
-    assert (sim.rows, sim.count(TABLE) + sim.count("(?)"), rows_of_sessions(sim)) == ([2, 1], requests, [(3, 1)])
-
-
 @pytest.mark.parametrize(
     ("sql", "has_token"),
     [
@@ -131,11 +128,6 @@ def test_only_what_changes_the_database_in_a_transaction_gets_a_token(sim, once,
     assert (sim.count(TABLE) > 0, len(sim.told.notices)) == (has_token, sql == "VACUUM")
 
 
-def test_a_transaction_that_only_reads_commits_without_a_token(sim, once):
-    once("BEGIN", SELECT).run("COMMIT")
-    assert sim.count(TABLE) == 0
-
-
 @pytest.mark.parametrize("sql", [SELECT, "ROLLBACK", "COMMIT"])
 def test_the_table_of_tokens_is_not_made_without_a_write(sim, sql):
     session = sim.session(exactly_once=True)
@@ -143,23 +135,11 @@ def test_the_table_of_tokens_is_not_made_without_a_write(sim, sql):
     assert sim.count(TABLE) == 0
 
 
-def test_the_table_of_tokens_is_made_only_with_consent_which_is_asked_once(sim, once):
-    def refuse(_question):
-        raise errors.Refused("no")
-
-    assert type(failure(sim.session(exactly_once=True, consent=refuse), INSERT)) is errors.Refused
-    assert (sim.rows, sim.count("CREATE")) == ([], 0)
-    asked = []
-    once(consent=asked.append)
-    once(consent=asked.append)
-    assert asked == [Facts(TABLE, "db")]
-
-
 def test_a_write_that_was_twice_not_applied_is_given_up(sim, once):
     session = once()
     sim.fail(INSERT, CRASH, CRASH)
     error = failure(session, INSERT)
-    assert (type(error), error.effects) == (errors.NotApplied, (Effect.SETTLED_AS_NOT_APPLIED_TWICE,))
+    assert (type(error), error.effects) == (errors.NotApplied, (Effect.SETTLED_AS_NOT_APPLIED,))
     assert (sim.rows, sim.count(INSERT)) == ([], 2)
 
 
@@ -249,14 +229,6 @@ def test_a_connection_whose_transaction_cannot_be_rolled_back_is_closed(sim, onc
     assert (type(failure(session, INSERT)), sim.is_locked, sim.count(INSERT)) == (errors.IntegrityError, False, 1)
 
 
-@pytest.mark.parametrize("damage", [f"DELETE FROM {TABLE}", f"DROP TABLE {TABLE}", f"UPDATE {TABLE} SET sequence = 99"])
-def test_a_session_whose_row_is_gone_gets_a_new_one(sim, once, damage):
-    session = once()
-    sim.sqlite.execute(damage)
-    session.run(INSERT)
-    assert (sim.rows, (1, 1) in rows_of_sessions(sim)) == ([1], True)
-
-
 def test_a_transaction_is_not_committed_without_its_token(sim, once):
     session = once("BEGIN", INSERT, f"DELETE FROM {TABLE}")
     error = failure(session, "COMMIT")
@@ -334,14 +306,6 @@ def test_a_commit_that_cannot_be_settled_says_that_the_transaction_is_in_doubt(s
     error = failure(session, "COMMIT")
     assert (error.exit_code, error.effects) == (5, (Effect.TRANSACTION_IN_DOUBT,))
     assert session.transaction.state is TransactionState.DISCONNECTED
-
-
-def test_a_doubt_names_our_own_lost_connection_that_keeps_it_from_being_settled(sim, once):
-    session = once()
-    sim.network.lost_locks.note(N2, "db")
-    sim.fail(INSERT, locked_after(sim, LEADERSHIP_LOST))
-    error = failure(session, INSERT)
-    assert (error.outcome, error.advice) == (Outcome.UNKNOWN, Facts("settle", N2))
 
 
 @pytest.mark.parametrize("fault", [CTRL_C, BUG], ids=["ctrl-c", "bug"])
@@ -438,11 +402,6 @@ def members(*addresses):
     return [ServerInfo(int(address[1]), address, VOTER) for address in addresses]
 
 
-def test_a_stored_doubt_has_all_that_is_needed_to_settle_it(doubt):
-    assert (doubt.statement, doubt.database, doubt.addresses) == (INSERT, "db", [N1, N2, N3])
-    assert (doubt.token.number, doubt.members) == (2, [(1, N1), (2, N2), (3, N3)])
-
-
 @pytest.mark.parametrize(
     ("database", "listed", "is_ours"),
     [
@@ -467,15 +426,6 @@ def test_a_later_session_keeps_a_doubt_that_it_cannot_settle_now(sim, journal, d
     assert (stored(journal), sim.told.notices, sim.clock.elapsed < 0.6) == ([INSERT], [], True)
 
 
-def test_a_later_session_waits_a_moment_for_a_writer_and_goes_on_after_a_doubt_that_it_cannot_settle(
-    sim, journal, doubt
-):
-    journal.add(Doubt(CommitToken("ff", 1), OTHER_INSERT, "db", doubt.addresses, doubt.members, at=1.0))
-    sim.fail(CLAIM, SYNTAX, BUSY, BUSY)
-    sim.session(exactly_once=True, journal=lambda: journal)
-    assert (stored(journal), sim.clock.pauses) == ([OTHER_INSERT], [0.01, 0.01])
-
-
 @pytest.mark.parametrize(
     ("has_row", "is_settled_by_another", "notices"), [(False, False, 1), (False, True, 0), (True, True, 1)]
 )
@@ -491,25 +441,6 @@ def test_a_doubt_that_nothing_can_tell_any_more_is_reported_unless_another_proce
         remove_the_row(sim)
     session.connect()
     assert (len(sim.told.notices), stored(journal)) == (notices, [])
-
-
-def test_without_a_journal_a_doubt_that_nothing_can_tell_any_more_is_reported(sim, once):
-    session = once(journal=None)
-    sim.fail(INSERT, CTRL_C)
-    failure(session, INSERT)
-    remove_the_row(sim)
-    session.connect()
-    assert sim.told.notices == [Facts(INSERT, Fate.UNTOLD.value)]
-
-
-def test_a_doubt_is_claimed_once_although_the_session_finds_it_in_the_journal_too(sim, journal):
-    session = sim.session()
-    session.journal = lambda: journal
-    session.exactly_once = True
-    sim.fail(INSERT, APPLIED_UNANSWERED)
-    session.run(INSERT)
-    session.reconnect("to look back again")
-    assert sim.count(CLAIM) == 1
 
 
 @pytest.mark.parametrize(
@@ -577,3 +508,114 @@ def test_a_session_ends_soon_and_quietly_if_its_row_cannot_be_removed(sim, once,
     sim.fail(f"DELETE FROM main.{TABLE}", fault)
     session.close()
     assert (sim.count(TABLE), sim.clock.elapsed < 1.1, sim.told.notices) == (1, True, [])
+
+
+# What is sent besides the token.
+
+
+def test_nothing_is_added_to_a_statement_that_ends_inside_a_comment(sim, once):
+    once().run("CREATE INDEX i ON t (a) /* open")
+    assert (N1, "CREATE INDEX i ON t (a) /* open") in sim.requests
+
+
+def test_an_error_in_the_sql_is_not_tried_on_a_new_connection_if_its_rollback_fails(sim, once):
+    session = once()
+    sim.fail("ROLLBACK", None, BUSY)
+    assert (type(failure(session, "DELETE FROM u")), sim.count("OPEN")) == (errors.ProgrammingError, 0)
+
+
+def test_a_connection_that_may_still_apply_a_write_gets_no_further_request(sim, once):
+    session = once()
+    sim.fail(INSERT, HAS_ROWS)
+    session.run(INSERT)
+    assert (sim.rows, sim.count("ROLLBACK"), sim.count(CLAIM)) == ([1], 0, 1)
+
+
+def test_a_bug_while_the_session_gets_its_row_is_reported_as_not_applied(sim):
+    session = sim.session(exactly_once=True)
+    sim.fail("CREATE TABLE IF", BUG)
+    assert failure(session, INSERT).outcome is Outcome.NOT_APPLIED
+
+
+def test_a_bug_after_begin_leaves_nothing_unknown(once, monkeypatch):
+    session = once()
+    monkeypatch.setattr(Counters, "succeeded", raising(ZeroDivisionError()))
+    assert failure(session, "BEGIN").outcome is Outcome.NOT_APPLIED
+
+
+# A transaction that creates its database, which therefore has no row for the session at its BEGIN.
+
+
+@pytest.fixture
+def creating(sim, tmp_path, journal):
+    known = Databases(str(tmp_path / "known"))
+    with sim.session(create=None, databases=known, journal=lambda: journal).elsewhere("missing") as session:
+        session.connect()
+        session.exactly_once = True
+        session.run("BEGIN")
+        session.run("CREATE TABLE u (a)")
+        yield session
+
+
+@pytest.mark.parametrize("fault", [None, APPLIED_UNANSWERED])
+def test_a_transaction_can_create_its_database(sim, creating, fault):
+    sim.fail("COMMIT", fault)
+    creating.run("COMMIT")
+    assert (creating.run("SELECT * FROM u").fetchall(), sim.count(CLAIM)) == ([], fault is not None)
+
+
+def test_a_transaction_that_is_lost_together_with_the_sessions_row_stays_unknown(sim, creating):
+    sim.fail("COMMIT", LEADERSHIP_LOST)
+    assert failure(creating, "COMMIT").outcome is Outcome.UNKNOWN
+
+
+def test_no_earlier_doubt_is_claimed_inside_a_transaction(sim, creating, journal):
+    journal.add(Doubt(CommitToken("ff", 1), INSERT, "missing", [N1], [(1, N1)]))
+    creating.run("COMMIT")
+    assert (sim.count(CLAIM), stored(journal)) == (0, [INSERT])
+
+
+def test_a_doubt_that_the_session_has_stored_is_reported_once(sim, creating):
+    sim.fail("COMMIT", CTRL_C.but(runs=True))
+    failure(creating, "COMMIT")
+    creating.connect()
+    assert (sim.told.notices, sim.count(CLAIM)) == ([Facts("COMMIT", "applied")], 1)
+
+
+# Settling.
+
+
+@pytest.mark.parametrize("during", [CLAIM, "SELECT sequence"])
+def test_a_claim_without_an_answer_is_awaited_until_the_end_of_the_wait_and_settled_once_later(sim, once, during):
+    session = once()
+    sim.fail(INSERT, APPLIED_UNANSWERED)
+    sim.fail(during, STUCK)
+    assert failure(session, INSERT).outcome is Outcome.UNKNOWN
+    assert sim.clock.elapsed - sim.elected_at == pytest.approx(session.limits.wait, abs=1)
+    session.connect()
+    assert sim.count(CLAIM) == 2
+
+
+def test_a_row_that_goes_right_after_the_claim_leaves_the_outcome_unknown(sim, once, journal):
+    session = once()
+    sim.sqlite.execute(f"CREATE TRIGGER g AFTER UPDATE OF claims ON {TABLE} BEGIN DELETE FROM {TABLE}; END")
+    sim.fail(INSERT, APPLIED_UNANSWERED)
+    assert (type(failure(session, INSERT)), stored(journal)) == (LeadershipLost, [])
+
+
+def test_a_later_claim_is_not_repeated_on_another_cluster(sim, doubt):
+    def replace_most():
+        sim.members = members(N2, N4, N5)
+
+    sim.fail(CLAIM, CRASH.but(then=replace_most))
+    with pytest.raises(errors.Refused):
+        settle_later(doubt, [], Limits(), sim.network, sim.told)
+    assert sim.count(CLAIM) == 1
+
+
+def test_a_doubt_is_not_settled_on_a_member_that_was_recovered_alone(sim, doubt, monkeypatch):
+    sim.members = members(N1)
+    monkeypatch.setattr(named_servers, "_ask", lambda *given: named_servers.Answer(given[-1], N2, members(N1, N2)))
+    with pytest.raises(errors.Refused, match="two clusters"):
+        settle_later(doubt, [N1], Limits(), sim.network, sim.told, are_named=True)
+    assert sim.count(CLAIM) == 0

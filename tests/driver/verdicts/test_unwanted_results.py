@@ -3,20 +3,17 @@
 from __future__ import annotations
 
 import errno
-from contextlib import suppress
-from threading import Event, Thread, current_thread, main_thread
+from threading import Event, Thread
 from time import sleep
 
 import pytest
 
 from dqshell.driver import Limits
-from dqshell.driver.node.connection import SCHEMA_VERSION
 from dqshell.driver.node.cut_results import is_discarding
 from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.routing.link import Link
-from dqshell.driver.sessions import background
 from dqshell.driver.sessions.background import finish_all
-from dqshell.errors.classes import Cancelled, DatabaseError, Interrupted
+from dqshell.errors.classes import Cancelled, Interrupted
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from tests.driver.simulated import DROPPED, END, N1, N2, NEWEST, OLDEST, V1_18_2, held_up
@@ -121,12 +118,6 @@ def test_no_query_is_sent_along_that_may_have_no_end_or_keep_a_transaction_open(
     assert [*map(sim.count, queries)] == [sent, 0, 0]
 
 
-def test_a_write_has_no_result_to_wait_for(sim, session):
-    session.run("BEGIN")
-    interrupt(sim, session, INSERT, FOR_EVER)
-    assert (sim.clock.elapsed, sim.told.warnings, sim.is_locked) == (0, [], False)
-
-
 def test_no_query_of_a_recursive_view_is_sent_along(sim, session):
     session.run(f"CREATE VIEW v AS {MANY_ROWS}")
     queries = [SELECT, "SELECT * FROM v"]
@@ -190,26 +181,12 @@ def test_the_exit_waits_for_a_thread_that_closes_a_connection(sim, session):
     assert (is_discarding(), sim.was_cut) == (False, False)
 
 
-def test_a_node_that_has_reset_the_connection_is_not_waited_for(sim, session):
-    _kept = session.run(MANY_ROWS)
-    sim.streams[0].send = raising(BrokenPipeError())
-    session.close()
-    assert (sim.clock.elapsed, sim.told.warnings) == (0, [])
-
-
 def test_the_timeout_of_a_programs_alarm_is_not_taken_for_a_silent_node(sim, session):
     _kept = session.run(MANY_ROWS)
     sim.streams[0].receive_into = raising(TimeoutError())
     with pytest.raises(TimeoutError):
         session.close()
     assert not is_discarding()
-
-
-def test_a_query_that_was_sent_along_may_take_longer_than_one_that_was_given_up(sim, session):
-    sim.fail(SELECT, held_up(31))
-    session.run(COUNT, behind=[Statement(SELECT)])
-    session.close()
-    assert (sim.was_cut, sim.told.warnings) == (False, [])
 
 
 @pytest.mark.parametrize(
@@ -277,15 +254,6 @@ def test_a_large_query_that_was_sent_along_may_stay_open_on_a_deposed_node(sim, 
     assert (sim.was_cut, sim.told.warnings) == (True, [Facts("failed", f"restart {N1}")] * warns)
 
 
-def test_a_large_query_that_was_skipped_to_its_end_costs_no_restart(sim, threads):
-    sim.kind = V1_18_2
-    session = sim.session()
-    session.run(COUNT, behind=[Statement(SELECT)])
-    sim.fail(COUNT, held_up(CTRL_C, FOR_EVER).but(deposes=True))
-    failure(session, COUNT)
-    assert (sim.was_cut, sim.told.warnings) == (True, [])
-
-
 def test_a_deposed_node_that_still_sends_is_heard_to_the_end(sim, session):
     sim.fail(MANY_ROWS, held_up(0.3, pages=1).but(deposes=True))
     sim.fail(SELECT, held_up(0.3))
@@ -303,26 +271,9 @@ def test_the_first_signal_waits_for_the_rest_and_the_second_gives_it_up(sim, ses
     assert (sim.was_cut, is_marked(sim), is_discarding()) == (signals == 2, signals == 2, False)
 
 
-def test_the_second_ctrl_c_is_not_postponed(sim, session, hears):
-    with pytest.raises(Cancelled):
-        close_during_result(sim, session, CTRL_C, CTRL_C)
-    assert (sim.was_cut, interrupts.forget()) == (True, False)
-
-
 def test_our_own_ctrl_c_is_kept_for_whatever_waits_next(sim, session, hears):
     close_during_result(sim, session, CTRL_C)
     assert (sim.was_cut, interrupts.forget()) == (False, True)
-
-
-@pytest.mark.parametrize("first", [KeyboardInterrupt(), Interrupted("interrupted")], ids=repr)
-@pytest.mark.parametrize("second", [KeyboardInterrupt(), SystemExit()], ids=repr)
-def test_after_an_interrupt_the_next_signal_is_the_second_and_only_an_exit_replaces_it(sim, session, first, second):
-    sim.fail(MANY_ROWS, held_up(second, pages=1))
-    _kept = session.run(MANY_ROWS)
-    with pytest.raises((type(first), SystemExit)) as caught, session:
-        raise first
-    assert (caught.value is first) != isinstance(second, SystemExit)
-    assert (sim.was_cut, sim.told.warnings) == (True, [Facts("cut off", "interrupted")])
 
 
 def test_a_closed_output_does_not_cut_the_result(sim, session):
@@ -361,66 +312,6 @@ def test_the_prompt_names_the_danger_and_the_cure(sim, threads, kind, voters, pa
     assert (notice, "restart" in notice, "transfer" in notice) == (Facts(danger), False, not needs_restart)
 
 
-@pytest.mark.parametrize(("seconds", "times"), [(2, 0), (20, 1)])
-def test_the_prompt_advises_a_restart_only_for_a_query_that_goes_on(sim, session, threads, seconds, times):
-    sim.told.works_on = True
-    interrupt(sim, session, MANY_ROWS, seconds, pages=0)
-    threads.run_for(1)
-    assert sum("kill -9" in notice for notice in sim.told.notices) == times
-
-
-@pytest.mark.parametrize("checker", ["nobody", "listener", "connection"])
-def test_the_prompt_tells_a_check_that_goes_on_from_the_users_query(sim, session, threads, checker):
-    sim.told.works_on, sim.told.is_checking = True, checker == "listener"
-    session.run(SELECT).fetchall()
-    session._state.link.connection.is_checking = checker == "connection"
-    interrupt(sim, session, MANY_ROWS, 1, END, pages=1)
-    threads.run_for(1)
-    assert sim.told.notices == [Facts("cannot cancel" if checker == "nobody" else "was not sent")]
-
-
-@pytest.mark.parametrize("pause", [0.2, 2])
-def test_a_node_that_is_silent_before_the_prompts_checks_gets_nothing_to_wait_for(sim, session, threads, pause):
-    session.run(SELECT).fetchall()
-    sim.told.works_on = sim.told.is_checking = True
-    sim.clock.elapsed += pause
-    sim.fail(SCHEMA_VERSION, held_up(CTRL_C, FOR_EVER))
-    with pytest.raises(Interrupted):
-        session.own_queries.run([FINITE])
-    assert not is_discarding()
-    finish_all()
-    assert (sim.clock.elapsed < pause + 1, sim.told.notices, sim.told.warnings) == (True, [], [])
-
-
-@pytest.mark.parametrize(("is_awaited", "is_stuck"), [(True, True), (True, False), (False, True)])
-def test_a_connection_remembers_whether_its_last_request_was_acknowledged(sim, monkeypatch, is_awaited, is_stuck):
-    connection = sim.network.connect(N1)
-    connection.open("db")
-    monkeypatch.setattr(connection, "_lacks_acknowledgement", lambda: is_stuck)
-    if is_awaited:
-        sim.fail(INSERT, DROPPED)
-    with connection, suppress(DatabaseError):
-        connection.exec(INSERT)
-    assert bool(connection.was_unacknowledged) == (is_awaited and is_stuck)
-
-
-def test_only_a_session_with_the_write_lock_blocks_writers(sim, session, monkeypatch):
-    idle = sim.session(SELECT)
-    monkeypatch.setattr(background, "_all", [session.keeper, idle.keeper])
-    found = []
-    for sql in "BEGIN", SELECT, INSERT, "COMMIT":
-        session.run(sql).fetchall()
-        found.append(background.blocks_writers())
-    assert found == [False, False, True, False]
-
-
-def test_the_advice_to_transfer_is_taken_back_when_the_rows_stop(sim, session, threads):
-    sim.told.works_on = True
-    interrupt(sim, session, MANY_ROWS, 5, END, pages=1)
-    threads.run_for(1)
-    assert sim.told.notices == [Facts("transfer"), Facts("no rows", "would block")]
-
-
 @pytest.mark.parametrize(("seconds", "is_cut"), [(29, False), (FOR_EVER, True)])
 def test_the_limit_begins_when_the_prompt_is_left(sim, session, threads, seconds, is_cut):
     sim.told.works_on = True
@@ -430,30 +321,14 @@ def test_the_limit_begins_when_the_prompt_is_left(sim, session, threads, seconds
     assert (sim.was_cut, len(sim.told.warnings), is_discarding()) == (is_cut, is_cut, False)
 
 
-@pytest.mark.parametrize("most_threads", [0, 9])
-@pytest.mark.parametrize("seconds", [0, 1])
-def test_a_failure_is_told_once_whoever_meets_it(sim, session, threads, most_threads, seconds):
-    sim.told.works_on, threads.most = True, most_threads
-    interrupt(sim, session, MANY_ROWS, 2, DROPPED.answer, pages=1)
-    if seconds:
-        threads.run_for(seconds)
-    for _ in range(2):
-        finish_all()
-        threads.run_for(1)
-    assert (sim.told.warnings, is_discarding()) == ([Facts("failed")], False)
-
-
-def test_a_signal_that_waits_at_the_prompt_leaves_the_rest_to_the_background(sim, session):
-    sim.told.works_on = True
-    with suppress(SystemExit):
-        close_during_result(sim, session, SystemExit(), 2)
-    assert (sim.was_cut, is_discarding()) == (False, True)
-
-
-def test_a_result_that_ends_while_another_is_waited_for_is_left_alone(sim, session, threads):
-    sim.told.works_on = True
-    for _ in range(2):
-        interrupt(sim, session, MANY_ROWS, 2, pages=1)
-    sim.told.discarding = lambda _: current_thread() is main_thread() and threads.run_for(0)
-    finish_all()
-    assert (sim.was_cut, is_discarding(), sim.told.warnings) == (False, False, [])
+@pytest.mark.parametrize("kind", [NEWEST, V1_18_2])
+@pytest.mark.parametrize("sql", [COUNT, MANY_ROWS])
+@pytest.mark.parametrize("at_prompt", [False, True])
+@pytest.mark.parametrize("keys", [[], [CTRL_C]])
+def test_a_time_limit_and_ctrl_c_say_not_to_move_the_leadership(sim, threads, kind, sql, at_prompt, keys):
+    sim.kind, sim.told.works_on = kind, at_prompt
+    sim.fail(sql, held_up(*keys, 20, pages=0))
+    failure(sim.session(limits=Limits(wait=3, idle=0, statement=1)), sql)
+    threads.run_for(1)
+    said = " ".join([*sim.told.notices, *sim.told.warnings])
+    assert ("Do not move the leadership yet" in said) == (kind is NEWEST), said
