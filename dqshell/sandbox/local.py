@@ -103,8 +103,6 @@ class Sandbox(SandboxRecord):
             raise _already_exists(home)
         count = nodes + spares
         last = 65536 - count  # the highest possible port for the first node
-        if nodes < 1:
-            raise SandboxError(f"a cluster has at least one node, not {nodes}")
         if port is not None and not 0 < port <= last:
             raise SandboxError(
                 f"port {port} is not possible for {nodes} nodes", advice=f"Choose a port from 1 to {last}."

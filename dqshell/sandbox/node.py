@@ -35,11 +35,9 @@ WITHOUT_VERSION = "before 1.8.0"  # these releases have no function that reports
 FATAL_SNAPSHOTS = 11700, 11701, 11702, 11800, 11801
 ENTRIES_PER_RARE_SNAPSHOT = 1 << 15
 
-# Exit codes; 1 is any other failure.
-EXIT_USAGE = 2
+# Exit codes of the failures for which starting.py has advice; 1 is any other failure.
 EXIT_NO_LIBRARY = 3
 EXIT_PORT_TAKEN = 4
-EXIT_NO_DIRECTORY = 5
 EXIT_OLD_LIBRARY = 6
 
 
@@ -157,9 +155,9 @@ def enter(directory: str) -> None:
     try:
         os.chdir(directory)
     except OSError as error:
-        raise NodeError(EXIT_NO_DIRECTORY, f"{directory} cannot be used: {error.strerror}") from error
+        raise NodeError(1, f"{directory} cannot be used: {error.strerror}") from error
     if not os.access(".", os.W_OK | os.X_OK):
-        raise NodeError(EXIT_NO_DIRECTORY, f"{directory} is not writable")
+        raise NodeError(1, f"{directory} is not writable")
 
 
 def undo_truncation() -> None:
@@ -256,9 +254,6 @@ def run(
 def main(arguments: list[str]) -> int:
     # Close files, locks and pipes that belong to the shell that started us.
     os.closerange(3, 1024)
-    if len(arguments) not in (5, 7):
-        print("error: usage: node.py ID ADDRESS DIRECTORY LATENCY_MS FAILURE_DOMAIN [CERT KEY]", flush=True)
-        return EXIT_USAGE
     node_id, address, directory, latency_ms, failure_domain, *pair = arguments
     try:
         run(int(node_id), address, directory, int(latency_ms), int(failure_domain), pair)

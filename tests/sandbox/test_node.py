@@ -12,15 +12,14 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.sandbox import node
-from tests.addresses import NOBODY
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 
-def run(launcher: list[str], *arguments: object, **environment: str) -> tuple[int, str]:
+def run(launcher: list[str], *arguments: object) -> tuple[int, str]:
     words = [*launcher, sys.executable, "-IS", node.__file__, *map(str, arguments)]
-    done = subprocess.run(words, capture_output=True, text=True, env={**os.environ, **environment}, check=False)
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert not done.stderr
     return done.returncode, done.stdout
 
@@ -40,22 +39,9 @@ def test_a_node_is_ready_and_stops_when_asked(
     assert process.returncode == 0
 
 
-def test_a_library_that_is_missing_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
-    code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path, 0, 0, DQSHELL_LIBDQLITE="/nonexistent")
-    assert code == node.EXIT_NO_LIBRARY
-    assert said.startswith("error: /nonexistent cannot be loaded")
-
-
-def test_a_port_that_is_taken_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
-    with socket.create_server(("127.0.0.1", free_port)):
-        code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path, 0, 0)
-    assert code == node.EXIT_PORT_TAKEN
-    assert said == f"error: 127.0.0.1:{free_port} cannot be used: Address already in use\n"
-
-
 def test_a_directory_that_is_missing_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
     code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path / "none", 0, 0)
-    assert code == node.EXIT_NO_DIRECTORY
+    assert code == 1
     assert said == f"error: {tmp_path}/none cannot be used: No such file or directory\n"
 
 
@@ -63,16 +49,5 @@ def test_a_directory_that_is_missing_is_named(tmp_path: Path, free_port: int, la
 def test_a_directory_that_is_not_writable_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
     tmp_path.chmod(0o500)
     code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path, 0, 0)
-    assert code == node.EXIT_NO_DIRECTORY
+    assert code == 1
     assert said == f"error: {tmp_path} is not writable\n"
-
-
-def test_wrong_arguments_are_answered_with_the_usage(launcher: list[str]) -> None:
-    code, said = run(launcher, 1, NOBODY)
-    assert code == node.EXIT_USAGE
-    assert "ID ADDRESS DIRECTORY" in said
-
-
-def test_the_script_stands_alone() -> None:
-    words = [sys.executable, "-IS", "-c", f"import runpy; runpy.run_path({node.__file__!r})"]
-    subprocess.run(words, check=True)

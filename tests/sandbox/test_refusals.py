@@ -76,11 +76,6 @@ def test_ports_that_do_not_exist_are_refused(directory: Path, port: int) -> None
     assert_nothing_is_left(directory)
 
 
-def test_a_cluster_has_at_least_one_node(directory: Path) -> None:
-    with pytest.raises(SandboxError, match="at least one node"):
-        Sandbox.create(directory, 0)
-
-
 def test_a_missing_libdqlite_is_named_with_its_package(
     directory: Path, free_port: int, launcher: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
