@@ -39,7 +39,6 @@ class RecentStatement:
         self.seconds = 0.0  # until the answer, or its first rows
         self.rows: int | None = None  # the number of rows in its result; None if not counted, or if it has no result
         self.changed: int | None = None  # the number of changed rows
-        self.error = ""
         self.was_run = True  # False if it was never sent; see `add_unsent`
         self.went_on = False  # whether the rest of the result took much longer than the first rows
         self._read_time = read_time or clock.monotonic
@@ -63,7 +62,6 @@ class RecentStatement:
         # the transaction, so `RecentStatements.add` decides it.
         if not error.stays:
             self.outcome = error.outcome
-        self.error = error.message
 
 
 class RecentStatements:

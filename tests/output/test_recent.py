@@ -26,10 +26,9 @@ def test_a_statement_by_itself_is_applied_or_not(shell: Shell) -> None:
         "CREATE TABLE t (a PRIMARY KEY); INSERT INTO t VALUES (1), (2); INSERT INTO t VALUES (1); SELECT a FROM t;"
     )
     assert [outcome for _, outcome in outcomes(shell)] == [APPLIED, APPLIED, NOT_APPLIED, APPLIED]
-    created, inserted, failed, selected = shell.interpreter.recent.last(9, shell.interpreter.session.transaction)
+    created, inserted, _, selected = shell.interpreter.recent.last(9, shell.interpreter.session.transaction)
     assert (created.rows, created.changed, inserted.changed, selected.rows) == (None, None, 2, 2)
     assert inserted.node == shell.interpreter.session.node
-    assert "UNIQUE constraint failed" in failed.error
     assert 0 < selected.seconds < 60
     assert abs(selected.began - created.began) < 60
 
@@ -66,6 +65,5 @@ def test_what_stays_of_a_statement_that_failed_shares_the_fate_of_its_transactio
     shell.run(
         f"CREATE TABLE t (a UNIQUE);\nBEGIN;\n{failing}ROLLBACK;\nBEGIN;\n{failing}COMMIT;\nDELETE FROM t;\n{failing}"
     )
-    session = shell.interpreter.session
-    found = [done.outcome for done in shell.interpreter.recent.last(9, session.transaction) if done.error]
+    found = [outcome for sql, outcome in outcomes(shell) if "OR FAIL" in sql]
     assert found == [Outcome.NOT_APPLIED, Outcome.APPLIED, Outcome.APPLIED]
