@@ -13,13 +13,11 @@ from typing import TYPE_CHECKING, BinaryIO
 from ..errors import InterfaceError, Interrupted
 from ..output.console import Console
 from ..output.report import InputPlace
-from .script_file import readable
+from .script_file import MAX_SCRIPT_DEPTH, readable
 
 if TYPE_CHECKING:
     from ..output.output_file import OutputFile
     from ..output.progress import ProgressLine
-
-_MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
 
 
 class InputPosition:
@@ -75,8 +73,8 @@ class InputPosition:
     @contextmanager
     def inside(self, file: BinaryIO | Iterable[bytes], name: str) -> Iterator[None]:
         """Make a script the innermost one for the block. Raises InterfaceError if there are too many."""
-        if self.depth == _MAX_SCRIPT_DEPTH:
-            raise InterfaceError(f"{name}: scripts are nested more than {_MAX_SCRIPT_DEPTH} deep")
+        if self.depth == MAX_SCRIPT_DEPTH:
+            raise InterfaceError(f"{name}: scripts are nested more than {MAX_SCRIPT_DEPTH} deep")
         outer = self.file, self.script
         self.file, self.script = file, name
         self.depth += 1

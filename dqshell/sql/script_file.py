@@ -22,6 +22,7 @@ from ..errors.classes import InterfaceError, reason_of
 from ..system.decoding import encoding_of, recoded
 from ..system.environment import InputFile
 
+MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
 PIECE_BYTES = 1 << 20  # bytes of a line that are processed together
 _READ_BYTES = 1 << 16
 

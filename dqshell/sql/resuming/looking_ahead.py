@@ -32,13 +32,11 @@ from ...errors import Error
 from ...output.report import InputPlace
 from ...system.environment import InputFile
 from ..script import Item
-from ..script_file import open_script, readable
+from ..script_file import MAX_SCRIPT_DEPTH, open_script, readable
 from .ledger import Ledger
 from .needs import ProcessState
 from .shell_lines import files_printed
 from .upcoming import InputNotVisible, NestedInput, ScriptPieces
-
-_MAX_SCRIPT_DEPTH = 25  # levels of scripts
 
 Describe = Callable[[Ledger, Item, str], NestedInput | None]
 """Tells a ledger what an item of the script with this path does. Returns the input that the item runs, if any."""
@@ -117,7 +115,7 @@ class LookAhead:
 
     def _enter(self, nested: NestedInput) -> None:
         self._check_that_more_matters()
-        if self._depth == _MAX_SCRIPT_DEPTH:
+        if self._depth == MAX_SCRIPT_DEPTH:
             raise InputNotVisible
         self._depth += 1
         if nested.path:
