@@ -26,18 +26,7 @@ COLUMNS = ("column", "type", "nullable", "default")
 _VERBS_IN_TRIGGERS = CHANGING_VERBS | {"SELECT", "VALUES", "WITH"}
 
 
-class Relation:
-    """A table, view, index or trigger that can be described."""
-
-    def __init__(self, entry: SchemaObject) -> None:
-        self.schema = entry.schema  # "main" or "temp"
-        self.name = entry.name
-        self.table = entry.table  # the table that an index or a trigger belongs to
-        self.sql = entry.sql
-        self.kind = "virtual table" if entry.is_virtual else entry.kind  # or "table", "view", "index", "trigger"
-
-
-def definition_of(session: Session, relation: Relation) -> str:
+def definition_of(session: Session, relation: SchemaObject) -> str:
     """The CREATE statement of an index or a trigger, or the constraint for which SQLite has made the index."""
     if relation.sql:
         return relation.sql
@@ -48,7 +37,7 @@ def definition_of(session: Session, relation: Relation) -> str:
     return ""  # another client has just dropped it
 
 
-def relations(session: Session, pattern: str) -> list[Relation]:
+def relations(session: Session, pattern: str) -> list[SchemaObject]:
     """The tables and views with this name, or whose names match it, if it contains `*` or `?`.
 
     If no table or view fits, return the indexes and triggers that do. If nothing fits, raise ProgrammingError, whose
@@ -66,7 +55,7 @@ def relations(session: Session, pattern: str) -> list[Relation]:
         matches = [entry for entry in known if fold(entry.name) == fold(pattern)]
     if matches:
         tables = [entry for entry in matches if entry.kind in ("table", "view")]
-        return [Relation(entry) for entry in tables or matches]
+        return tables or matches
     names = {fold(entry.name): entry.name for entry in known}
     near = [names[name] for name in similar(fold(pattern), names)]
     raise ProgrammingError(f"no such table: {pattern}", advice=did_you_mean(near) or None)
@@ -79,9 +68,9 @@ class Description:
     parentheses, and its `options` the words after them, such as STRICT.
     """
 
-    def __init__(self, session: Session, relation: Relation) -> None:
+    def __init__(self, session: Session, relation: SchemaObject) -> None:
         schema = schema_of(session, relation.schema)
-        is_ordinary = relation.kind == "table"
+        is_ordinary = relation.kind == "table" and not relation.is_virtual
         # A table is described part by part. Anything else is shown as it was written.
         if is_ordinary:
             definition, verbatim = Definition(relation.sql), []

@@ -18,11 +18,11 @@ from ...errors import InterfaceError
 from ...output.output_file import OutputFile
 from ...output.recent import RecentStatement
 from ...render.renderer import Page
-from ...sql.description import COLUMNS, Description, Relation, definition_of, relations
+from ...sql.description import COLUMNS, Description, definition_of, relations
 from ...sql.habits import PSQL_HELP, hint_for_psql
 from ...sql.schema import in_columns, schema_of
 from ...sqltext.quoting import fold
-from ...sqltext.schema import MAIN_AND_TEMP
+from ...sqltext.schema import MAIN_AND_TEMP, SchemaObject
 from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
 from .other_shells import columns_query, is_of_mysql
@@ -195,7 +195,8 @@ def _describe(shell: Shell, pattern: str = "") -> None:
             _dot("indexes", shell, relation.name)
             continue
         description = Description(shell.session, relation)
-        console.line(f"{relation.kind} {relation.name}")
+        kind = "virtual table" if relation.is_virtual else relation.kind
+        console.line(f"{kind} {relation.name}")
         if description.columns:
             console.show(COLUMNS, description.columns)
         for title, lines in description.facts.items():
@@ -204,7 +205,7 @@ def _describe(shell: Shell, pattern: str = "") -> None:
                 console.line(f"  {line}")
 
 
-def _describe_index_or_trigger(shell: Shell, relation: Relation) -> None:
+def _describe_index_or_trigger(shell: Shell, relation: SchemaObject) -> None:
     definition = definition_of(shell.session, relation)
     if not shell.console.is_for_a_person:
         _show(
