@@ -28,7 +28,6 @@ from ..system.environment import Environment
 from ..system.interrupts import raise_if_interrupted
 from .asking import AskingConsole
 from .colours import in_red
-from .fitting import fitted, table_width
 from .messages import Verbosity, safe
 from .report import json_line
 
@@ -232,6 +231,8 @@ class Console(AskingConsole):
         if not (self.has_colours and self.settings.mode in MODES_FOR_PEOPLE):
             red = ""
         if self.fits_tables and rows:
+            from .fitting import fitted, table_width
+
             cells = [[safe(str(cell)) for cell in row] for row in (columns, *texts)]
             if table_width(cells) > self.environment.width:
                 lines = fitted(cells, self.environment.width, names, optional)
