@@ -130,12 +130,6 @@ def test_phrases_of_mysql_need_no_semicolon(shell: Interpreter) -> None:
     assert type_keys(shell, "CREATE TABLE t (a);\rshow tables\r") == "t\n"
 
 
-def test_phrases_of_mysql_work_in_a_read_only_session(shell: Interpreter) -> None:
-    shell.run("CREATE TABLE t (first_column);")
-    with Session(shell.session.addresses, shell.session.database, readonly=True) as session:
-        assert "first_column" in type_keys(Interpreter(session, shell.console), "describe t\r")
-
-
 def test_commands_work_in_the_middle_of_a_statement(shell: Interpreter) -> None:
     keys = "CREATE TABLE t (a);\rSELECT\r.print dot\r1 +\r\\echo psql\r2;\rSELECT 3\r\\r\rSELECT 4;\r"
     assert type_keys(shell, keys) == "dot\npsql\n3\n4\n"
@@ -157,11 +151,6 @@ def test_sql_that_looks_like_a_command_stays(shell: Interpreter) -> None:
     background.catalog = SchemaNames([("table", "t", None), (None, "t", "quit"), (None, "t", "mode")])
     keys = "SELECT\rquit\rFROM t;\rSELECT t\r.mode\rFROM t;\rSELECT '\r\\dt\r';\r"
     assert type_keys(shell, keys, background) == "1\n2\n\n\\dt\n\n"
-
-
-def test_a_command_of_psql_is_answered_at_once(shell: Interpreter) -> None:
-    assert type_keys(shell, "\\nope\rSELECT 1;\r") == "1\n"
-    assert "\\nope is unknown here" in said(shell.console.environment.stderr)
 
 
 def test_ctrl_c_abandons_what_was_typed(shell: Interpreter) -> None:

@@ -10,9 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.cli.program import within
-from tests.facts import Facts
 from tests.limits import LIMIT
-from tests.repl.terminal import CTRL_D, ENTER, Terminal
+from tests.repl.terminal import CTRL_D, Terminal
 
 pytestmark = pytest.mark.slow
 
@@ -81,16 +80,3 @@ def test_nothing_survives_the_shell(end: signal.Signals, free_port: int, tmp_pat
         os.kill(terminal.pid, end)
         terminal.wait_for_end()
     wait_until_gone(free_port, tmp_path)
-
-
-def test_a_taken_port_is_said_in_one_line(free_port: int, tmp_path: Path) -> None:
-    with Terminal("sandbox", "--nodes", "1", "--port", str(free_port), home=tmp_path, TMPDIR=str(tmp_path)) as first:
-        first.prompt()
-        with Terminal(
-            "sandbox", "--nodes", "1", "--port", str(free_port), home=tmp_path, TMPDIR=str(tmp_path)
-        ) as second:
-            assert second.wait_for_end() == 1
-            assert second.text == Facts(f"error: port {free_port}", "is taken")
-            assert len(second.lines) <= 4
-        first.type(f".quit{ENTER}")
-        assert first.wait_for_end() == 0

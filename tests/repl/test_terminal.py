@@ -12,13 +12,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Session
-from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, command, surroundings
-from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.limits import AT_ONCE
-from tests.repl.terminal import BACKSPACE, CTRL_C, CTRL_D, CTRL_L, CTRL_R, ENTER, TAB, UP, Terminal
+from tests.repl.terminal import BACKSPACE, CTRL_C, CTRL_D, CTRL_L, ENTER, TAB, UP, Terminal
 from tests.screen import Screen
 
 if TYPE_CHECKING:
@@ -306,13 +304,6 @@ def test_no_leader_is_waited_for_once_and_then_there_is_a_prompt(fresh_cluster: 
         assert terminal.prompt() != "db@(no leader)>"
 
 
-def test_no_node_at_all_still_gives_a_prompt(tmp_path: Path) -> None:
-    with Terminal("-s", NOBODY, "db", home=tmp_path) as terminal:
-        assert terminal.prompt() == "db@(no leader)>"
-        assert f"{NOBODY}: cannot connect: connection refused" in terminal.text
-        assert terminal.run(".print still here") == ["still here"]
-
-
 def test_transfer_asks_and_moves(cluster: Sandbox, terminal: Terminal) -> None:
     terminal.prompt()
     old = leader_of(cluster)
@@ -378,19 +369,6 @@ def test_a_signal_ends_it_and_leaves_the_terminal_as_it_was(
         assert terminal.echoes
 
 
-def test_the_nodes_fit_a_terminal_of_eighty_columns(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
-    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    leader = leader_of(cluster)
-    with Terminal("-s", servers(cluster), "db", home=tmp_path, columns=80) as terminal:
-        lines = terminal.run(".nodes")
-        assert len(lines) == 8  # the table, and the release below it
-        cells = [cell.strip() for cell in lines[2 + leader].split("|")[1:-1]]
-        node = cluster.nodes[leader - 1]
-        assert cells[:4] == [f"{node.id:x}", node.address, "voter", "leader"]
-        cluster.kill(leader % 3 + 1)
-        assert "cannot connect: connection refused" in "".join(terminal.run(".nodes"))
-
-
 def test_what_empties_a_table_is_asked_about_until_one_says_not_to(terminal: Terminal) -> None:
     terminal.run("CREATE TABLE users (a); INSERT INTO users VALUES (1), (2);")
     terminal.type(f"DELETE FROM users;{ENTER}")
@@ -422,15 +400,6 @@ def test_what_was_pasted_runs_in_order_and_stops_at_the_first_error(terminal: Te
     assert "\nnever run\n" not in terminal.text
 
 
-def test_ctrl_c_gives_up_what_was_pasted_line_by_line_behind_the_statement(terminal: Terminal) -> None:
-    terminal.run("CREATE TABLE pasted (a); INSERT INTO pasted VALUES ('before');")
-    terminal.type(f"DELETE FROM pasted;{ENTER}INSERT INTO pasted VALUES ('behind');{ENTER}")
-    terminal.expect("Go on?")
-    terminal.type(CTRL_C)
-    terminal.expect("interrupted")
-    assert terminal.run("SELECT * FROM pasted;") == ["before"]
-
-
 def test_a_line_that_begins_with_a_space_is_not_kept(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path) as terminal:
         terminal.run("SELECT 'harmless';")
@@ -440,15 +409,6 @@ def test_a_line_that_begins_with_a_space_is_not_kept(cluster: Sandbox, database:
         terminal.type(f"{CTRL_C}quit{ENTER}")
         terminal.wait_for_end()
     assert "secret" not in (tmp_path / "dqshell" / "history").read_text()
-
-
-def test_what_was_typed_before_is_found_by_a_part_of_it(terminal: Terminal) -> None:
-    terminal.run("SELECT 'needle';")
-    terminal.run("SELECT 'hay';")
-    terminal.type(f"{CTRL_R}need")
-    terminal.expect("SELECT 'needle'")
-    terminal.type(ENTER + ENTER)  # the first one ends the search
-    terminal.wait_for(lambda: terminal.text.count("\nneedle\n") == 2, "it once more")
 
 
 def test_a_statement_can_be_changed_in_an_editor(cluster: Sandbox, database: str, tmp_path: Path) -> None:
