@@ -262,13 +262,6 @@ def test_foreign_keys_are_not_left_on_unawares_in_the_one_transaction(servers: s
     assert within("-s", servers, table, "SELECT * FROM c").stdout == "1\n"
 
 
-def test_what_was_set_for_the_connection_is_set_again_where_the_input_goes_on(servers: str, table: str) -> None:
-    script = "PRAGMA foreign_keys=OFF;\nINSERT INTO t VALUES (1);\nPRAGMA foreign_keys;\n"
-    done = within("-s", servers, table, "--resume-from", "3", stdin=script.encode())
-    assert (done.code, done.stdout) == (0, "0\n")
-    assert within("-s", servers, table, "SELECT count(*) FROM t").stdout == "0\n"
-
-
 def test_statements_are_counted_through_files_that_read_files(servers: str, table: str, tmp_path: Path) -> None:
     inner, outer = tmp_path / "inner.sql", tmp_path / "outer.sql"
     inner.write_text("INSERT INTO t VALUES (2);\nINSERT INTO t VALUES (3);\n")

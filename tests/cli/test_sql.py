@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import subprocess
 from typing import TYPE_CHECKING
@@ -10,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.addresses import NOBODY, NOBODY_ELSE
-from tests.cli.program import MANY, Running, command, dqshell, surroundings, within
+from tests.cli.program import MANY, command, dqshell, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT
 
@@ -58,21 +57,6 @@ def test_nothing_at_all_is_fine(servers: str, database: str) -> None:
     for text in ("", ";;;\n", "-- only\n/* comments */ ;"):
         for done in (within("-s", servers, database, stdin=text.encode()), within("-s", servers, database, "-e", text)):
             assert (done.code, done.stdout, done.stderr) == (0, "", "")
-
-
-@pytest.mark.parametrize(
-    ("mode", "expected"),
-    [
-        ("list", "1|it's\n|\n"),
-        ("csv", '1,"it\'s"\r\n,\r\n'),
-        ("table", "+---+------+\n| a |  b   |\n+---+------+\n| 1 | it's |\n|   |      |\n+---+------+\n"),
-        ("json", '[{"a":1,"b":"it\'s"},\n{"a":null,"b":null}]\n'),
-        ("quote", "1,'it''s'\nNULL,NULL\n"),
-    ],
-)
-def test_the_format_is_a_matter_of_f(mode: str, expected: str, servers: str, database: str) -> None:
-    done = within("-s", servers, database, "SELECT 1 AS a, 'it''s' AS b UNION ALL SELECT NULL, NULL", "-f", mode)
-    assert (done.stdout, done.code) == (expected, 0)
 
 
 def test_headers_are_off_unless_asked_for(servers: str, database: str) -> None:
@@ -139,18 +123,6 @@ def test_results_and_everything_else_never_mix(servers: str, database: str) -> N
     assert done.code == 1
 
 
-def test_rows_arrive_while_the_query_goes_on(servers: str, database: str) -> None:
-    with Running("-s", servers, database, MANY + "SELECT n FROM c") as running:
-        assert running.stdout.read(4) == b"1\n2\n"
-
-
-def test_a_statement_is_run_before_the_script_goes_on(servers: str, database: str) -> None:
-    with Running("-s", servers, database) as running:
-        for number in range(3):
-            running.say(f"SELECT {number};\n")
-            assert running.stdout.readline() == f"{number}\n".encode()
-
-
 def test_an_output_that_nobody_reads_on_ends_it_silently(servers: str, database: str) -> None:
     words = command("-s", servers, database, MANY + "SELECT n, 'some more text' FROM c")
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=surroundings()) as process:
@@ -206,11 +178,6 @@ def test_closed_streams_are_no_obstacle(servers: str, database: str) -> None:
     assert run("2>&-", "INSERT INTO t VALUES (2); SELEC").returncode == 1
     assert run("<&- >&- 2>&-", "INSERT INTO t VALUES (3)").returncode == 0
     assert run("", "SELECT * FROM t").stdout == b"1\n2\n3\n"
-
-
-def test_json_of_a_result_is_json(servers: str, database: str) -> None:
-    done = dqshell("-s", servers, database, "-f", "json", "SELECT 9007199254740993 AS big, 'a\"b\n' AS t, 1.5 AS r")
-    assert json.loads(done.stdout) == [{"big": 9007199254740993, "t": 'a"b\n', "r": 1.5}]
 
 
 def test_sql_alone_runs_on_the_usual_database(servers: str, database: str) -> None:

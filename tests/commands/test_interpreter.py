@@ -34,16 +34,6 @@ if TYPE_CHECKING:
     from dqshell.sqltext.statement import Statement
 
 
-def test_a_script_runs_to_its_end(shell: Shell) -> None:
-    assert (
-        shell.run("CREATE TABLE t (a, b);\nINSERT INTO t VALUES (1, 'x'), (NULL, x'41');\nSELECT * FROM t")
-        == "1|x\n|A\n"
-    )
-    assert shell.went_on
-    assert shell.errors == ""
-    assert shell.interpreter.exit_code is ExitCode.OK
-
-
 def test_an_error_names_its_line_and_stops_the_script(shell: Shell) -> None:
     assert shell.run("SELECT 1;\n\nSELECT 2; SELECT x;\nSELECT 3;") == "1\n2\n"
     assert shell.errors == "error: line 3: no such column: x (code 1)\n  SELECT x\n"

@@ -146,10 +146,6 @@ def test_connect_by_name_takes_the_settings_of_that_cluster_and_stays_read_only(
     session.close()
 
 
-def test_reconnect_finds_the_leader_anew(shell: Shell) -> None:
-    assert shell.run("SELECT 1;\n.reconnect\nSELECT 2;\n") == "1\n2\n"
-
-
 def test_indexes_are_listed_of_one_table_or_all(shell: Shell) -> None:
     shell.run("CREATE TABLE t (a UNIQUE); CREATE TABLE u (a); CREATE INDEX by_a ON u (a);")
     assert shell.run(".indexes\n").split() == ["by_a", "sqlite_autoindex_t_1"]

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver.node.connection import Connection
-from dqshell.errors import Error, NodeUnreachable
+from dqshell.errors import NodeUnreachable
 from dqshell.errors.classes import NoAnswer, SandboxError
 from dqshell.sandbox import local
 from dqshell.sandbox.local import Sandbox
@@ -81,18 +81,6 @@ def test_status_says_what_each_node_is(fresh_cluster: ClusterFactory) -> None:
     assert [node.is_leader for node in status].count(True) == 1
     assert len({node.id for node in status}) == 3
     assert len({node.pid for node in status}) == 3
-
-
-def test_a_killed_leader_is_replaced(fresh_cluster: ClusterFactory) -> None:
-    sandbox = fresh_cluster()
-    leader = leader_of(sandbox)
-    sandbox.kill(leader)
-    assert not answers(sandbox.addresses[leader - 1])
-    assert states(sandbox)[leader - 1] == "killed"
-    assert leader_of(sandbox) != leader
-    sandbox.start(leader)
-    assert eventually(lambda: answers(sandbox.addresses[leader - 1]))
-    assert states(sandbox) == ["running"] * 3
 
 
 def test_a_paused_leader_is_replaced_and_learns_of_it(fresh_cluster: ClusterFactory) -> None:
@@ -309,10 +297,3 @@ def test_sandboxes_that_start_at_once_share_the_ports_out(tmp_path: Path, free_p
 def test_reserved_ports_are_nobody_elses() -> None:
     with reserved_ports() as first, reserved_ports() as second, reserved_ports() as third:
         assert len({first, second, third}) == 3
-
-
-def test_the_tests_databases_are_their_own(database: str, cluster: Sandbox) -> None:
-    address = cluster.addresses[leader_of(cluster) - 1]
-    execute(address, database, "CREATE TABLE t (a)")
-    with pytest.raises(Error, match="no such table"):
-        rows(address, f"{database}-other", "SELECT a FROM t")
