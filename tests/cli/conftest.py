@@ -1,4 +1,4 @@
-"""The program on a simulated cluster."""
+"""The clusters that the program runs on: the shared one, or a simulated one."""
 
 from __future__ import annotations
 
@@ -6,12 +6,19 @@ from collections.abc import Callable
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, within
 from tests.driver.simulated import N1, SimulatedCluster, sim
 
 __all__ = ["sim"]
 
 Program = Callable[..., Finished]
+
+
+@pytest.fixture
+def servers(cluster: Sandbox) -> str:
+    """The addresses of the shared cluster, as a value for -s."""
+    return ",".join(cluster.addresses)
 
 
 @pytest.fixture

@@ -34,11 +34,6 @@ INSERT INTO t SELECT n, randomblob({}) FROM c;
 """
 
 
-@pytest.fixture
-def servers(cluster: Sandbox) -> str:
-    return ",".join(cluster.addresses)
-
-
 def count(path: Path) -> int:
     with closing(sqlite3.connect(path)) as database:
         found: int = database.execute("SELECT count(*) FROM t").fetchone()[0]

@@ -53,11 +53,6 @@ def new() -> str:
 
 
 @pytest.fixture
-def servers(cluster: Sandbox) -> str:
-    return ",".join(cluster.addresses)
-
-
-@pytest.fixture
 def warning(cluster: Sandbox) -> str:
     """What is said before the first notice about a database that is created, if the server is one of some."""
     with Connection.connect(cluster.addresses[0]) as connection:

@@ -24,8 +24,6 @@ from tests.memory import console
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from dqshell.sandbox.local import Sandbox
-
     Run = Callable[..., Finished]
 
 ROWS = 30_001  # more than a batch, and more than is read at once
@@ -42,11 +40,6 @@ FILES = {
 REFUSAL = Facts("not valid UTF-8", f"line {ROWS + 1}", "0xe9", "--encoding cp1252")
 EACH_ROW_ONCE = f"{ROWS}|{ROWS}|café\n"
 SUMMARY = "SELECT count(*), count(DISTINCT a), max(b) FROM t"
-
-
-@pytest.fixture
-def servers(cluster: Sandbox) -> str:
-    return ",".join(cluster.addresses)
 
 
 @pytest.fixture

@@ -13,7 +13,6 @@ from tests.render.oracle import needs_sqlite3
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from dqshell.sandbox.local import Sandbox
 
 MODES = "list csv json line quote insert tabs column table box markdown html ascii tcl qbox".split()
 
@@ -44,11 +43,6 @@ DECLARED = "CREATE TABLE declared(b BOOLEAN, d DATETIME, t TIMESTAMP);\n" + "".j
     f"INSERT INTO declared VALUES ({row});\n"
     for row in ("1, '2026-11-25 10:00:00', 1764061200", "0, 'not a date', -1", "7, '', 0", "-1, 'a,b', 9e18")
 ).replace("9e18", "9000000000000000000")
-
-
-@pytest.fixture
-def servers(cluster: Sandbox) -> str:
-    return ",".join(cluster.addresses)
 
 
 def filled(values: list[str], rows: int = 1) -> str:

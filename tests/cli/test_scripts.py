@@ -32,11 +32,6 @@ DUMP = "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nINSERT INTO t VALUES ({0})
 
 
 @pytest.fixture
-def servers(cluster: Sandbox) -> str:
-    return ",".join(cluster.addresses)
-
-
-@pytest.fixture
 def table(servers: str, database: str) -> str:
     """The database, in which there is a table t (a UNIQUE)."""
     assert within("-s", servers, database, "CREATE TABLE t (a UNIQUE)").code == 0

@@ -19,11 +19,6 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 
-@pytest.fixture
-def servers(cluster: Sandbox) -> str:
-    return ",".join(cluster.addresses)
-
-
 def test_statements_come_from_arguments_and_then_from_options_and_files_in_their_order(
     servers: str, database: str, tmp_path: Path
 ) -> None:

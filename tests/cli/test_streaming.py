@@ -27,11 +27,6 @@ if TYPE_CHECKING:
     from tests.conftest import ClusterFactory
 
 
-@pytest.fixture
-def servers(cluster: Sandbox) -> str:
-    return ",".join(cluster.addresses)
-
-
 def test_a_program_that_waits_for_each_answer_gets_it(servers: str, database: str) -> None:
     with Running("-s", servers, database) as running:
         for number in range(20):
