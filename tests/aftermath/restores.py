@@ -1,7 +1,7 @@
 """End restores in every way, beside a reader and a writer. The old content or the new one must be whole each time.
 
-Run it by `./dev soak --restores [RUNS] [FIRST_SEED]`. SQLite computes what each content adds up to: in the file, and on
-the server, through a client that shares no code with dqshell. Every command that was printed for the way back is typed.
+Run it by `./dev soak --restores`. SQLite computes what each content adds up to: in the file, and on the server,
+through a client that shares no code with dqshell. Every command that was printed for the way back is typed.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import subprocess
 import sys
 import threading
 import time
-from collections import Counter
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from random import Random
@@ -21,6 +20,7 @@ from tempfile import TemporaryDirectory
 
 from dqshell.errors.classes import SandboxError
 from tests.cli.program import command, surroundings
+from tests.soak import runner
 
 from . import check
 from .client import Client, Failure
@@ -144,7 +144,7 @@ class Drill:
             assert self.ask("SELECT count(*) FROM visits")[0][0] > len(written), "rows of the writer are lost"
         self._follow_advice(found)
         check.check(self.cluster, DATABASE)
-        return f"exit code {code}, content {found}"
+        return f"{found}, code {code}"
 
     def _follow_advice(self, found: str) -> None:
         health = self.type("health", DATABASE)
@@ -208,24 +208,17 @@ def _stays_locked(client: Client) -> bool:
     return True
 
 
-def main(runs: int = 100, first_seed: int = 0) -> int:
-    verdicts: Counter[str] = Counter()
-    for seed in range(first_seed, first_seed + runs):
-        with TemporaryDirectory(prefix="dqshell-restores-") as home, check.running_cluster() as cluster:
-            drill = Drill(seed, cluster, Path(home).resolve())
-            try:
-                verdict = details = drill.run()
-            except (AssertionError, SandboxError, OSError, subprocess.SubprocessError) as error:
-                verdict, details = "FAILED", f"FAILED: {error!r}\n{drill.said}"
-        verdicts[verdict] += 1
+def play(seed: int) -> runner.Report:
+    with TemporaryDirectory(prefix="dqshell-restores-") as home, check.running_cluster() as cluster:
+        drill = Drill(seed, cluster, Path(home).resolve())
         room = "" if drill.has_room else " without room"
-        print(
-            f"seed {seed}: {drill.megabytes:.0f} MB{room}, {drill.ending} at {drill.moment:.0%}: {details}", flush=True
-        )
-    for verdict, count in verdicts.most_common():
-        print(f"{count:4} {verdict}")
-    return int("FAILED" in verdicts)
+        name = f"seed {seed}, {drill.megabytes:.0f} MB{room}, {drill.ending} at {drill.moment:.0%}"
+        try:
+            return runner.Report(name, drill.ending, drill.run(), False, drill.said)
+        except (AssertionError, SandboxError, OSError, subprocess.SubprocessError) as error:
+            return runner.Report(name, drill.ending, "FAILED", True, f"{error!r}\n{drill.said}")
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:])))
+    options = runner.parser("restores", __doc__, runs=100).parse_args()
+    sys.exit(runner.summarize(runner.run(runner.seeds(options), play, options)))

@@ -89,11 +89,11 @@ class Report:
         lines = self.said.splitlines()
         shown = [*filter(_RESTART.search, lines[:-12]), *lines[-12:]]
         said = "".join(f"\n    | {line[:300]}" for line in shown if line.strip())
-        return f"{self.plan}: {self.verdict} {self.problem} (exit code {self.code}){said}"
+        return f"{self.problem} (exit code {self.code}){said}".lstrip()
 
 
-class Runner:
-    """Runs one plan after another. It keeps a cluster with TLS and one without, for as long as they are sound."""
+class Clusters:
+    """A cluster with TLS and one without. Each serves one plan after another, for as long as it is sound."""
 
     def __init__(self) -> None:
         self._files = TemporaryDirectory(prefix="dqshell-aftermath-")

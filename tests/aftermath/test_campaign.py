@@ -12,7 +12,7 @@ from dqshell.config.sandbox import SandboxNode
 
 from . import campaign
 from .endings import ENDINGS
-from .run import FAILED, Plan, Runner, advised_nodes
+from .run import FAILED, Clusters, Plan, advised_nodes
 from .uses import USES, WITHOUT_NODES
 
 if TYPE_CHECKING:
@@ -50,16 +50,16 @@ SHORT = [
 
 
 @pytest.fixture(scope="module")
-def runner() -> Iterator[Runner]:
-    with closing(Runner()) as runner:
-        yield runner
+def clusters() -> Iterator[Clusters]:
+    with closing(Clusters()) as clusters:
+        yield clusters
 
 
 @pytest.mark.sampled(3)
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize(("seed", "use", "ending"), SHORT)
-def test_no_node_is_harmed(runner: Runner, seed: int, use: str, ending: str) -> None:
-    report = runner.run(Plan.of(seed, [use], [ending]))
+def test_no_node_is_harmed(clusters: Clusters, seed: int, use: str, ending: str) -> None:
+    report = clusters.run(Plan.of(seed, [use], [ending]))
     assert report.verdict != FAILED, str(report)
 
 

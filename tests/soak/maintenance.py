@@ -1,6 +1,6 @@
 """Every maintenance command beside large writes and long queries, and SIGKILL for dqshell at random moments.
 
-    ./dev soak --maintenance [MINUTES] [SEED] [OPTION...]
+    ./dev soak --maintenance [MINUTES] [OPTION...]
 
 Each round has a new cluster with libdqlite's own timing, and repeats one job on it, such as a drain and its undrain. A
 command that was killed is run again, and a node that dqshell has marked for a restart is restarted. Then a bare client
@@ -28,8 +28,9 @@ import time
 from collections import Counter, defaultdict
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
-from random import Random, randrange
+from random import Random
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
@@ -41,6 +42,7 @@ from tests.cli.program import ROOT, command, surroundings
 from tests.cluster.reboots import term_of
 from tests.twin.releases import mixed_cluster
 
+from . import runner
 from .heavy_load import DATABASES, FIRST, SECOND, HeavyLoad, create_tables, write_a_row
 
 if TYPE_CHECKING:
@@ -87,7 +89,6 @@ class Tally:
     elections: dict[str, list[int]] = field(default_factory=lambda: defaultdict(list))
     events: Counter[str] = field(default_factory=Counter)
     pauses: list[float] = field(default_factory=list)
-    findings: list[str] = field(default_factory=list)
 
     def __str__(self) -> str:
         lines = [f"{'command':18}{'killed':>6}  {'elections (most)':18}exit codes"]
@@ -102,7 +103,7 @@ class Tally:
             f"{len(outages):6}  outages of over {_OUTAGE_SECONDS:g} s, together {sum(outages):.1f} s of "
             f"{sum(self.pauses):.0f} s; the longest pause was {max(self.pauses, default=0):.1f} s"
         )
-        return "\n".join([*lines, f"{len(self.findings):6}  findings", *(f"        {one}" for one in self.findings)])
+        return "\n".join(lines)
 
 
 class Round:
@@ -251,43 +252,34 @@ class Round:
         self._cluster.start(node.number)
 
 
-def play(job: str, seed: int, tally: Tally, releases: Sequence[str], moments: Sequence[str], source: Path) -> Round:
-    """Play a round on nodes of these releases, with the dqshell in `source`."""
-    random = Random(seed)
+def play(options: argparse.Namespace, tally: Tally, seed: int) -> runner.Report:
+    """Play a round on a new cluster."""
+    releases, jobs = options.mix or [os.environ.get(LAUNCHER_VARIABLE, "")], options.job or list(JOBS)
+    job, random = jobs[seed % len(jobs)], Random(seed)
     spares = int(random.random() < 0.2)
     of_nodes = [*random.sample(releases, len(releases))] * 4
     with mixed_cluster(*of_nodes[: 3 + spares], spares=spares, latency_ms=0) as cluster, TemporaryDirectory() as home:
-        variables = surroundings(HOME=home, PYTHONPATH=str(source), DQSHELL_CREATE="")
-        round_ = Round(cluster, random, variables, moments, tally)
+        variables = surroundings(HOME=home, PYTHONPATH=str(options.source.resolve()), DQSHELL_CREATE="")
+        round_ = Round(cluster, random, variables, options.kill or list(MOMENTS), tally)
         try:
             round_.play(job)
         except (check.Damage, SandboxError) as damage:
             round_.findings.append(f"damage: {damage}")
-    tally.findings += [f"{finding} (--job {job}, seed {seed})" for finding in round_.findings]
-    return round_
+    verdict = " and ".join(sorted({re.split("[ :]", finding)[0].upper() for finding in round_.findings})) or "sound"
+    story = "\n".join([*round_.findings, *round_.transcript])
+    return runner.Report(f"seed {seed}, {job}", job, verdict, bool(round_.findings), story)
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="./dev soak --maintenance", description=__doc__.splitlines()[0])
-    parser.add_argument("minutes", nargs="?", type=float, default=10.0, help="for which new rounds begin (10)")
-    parser.add_argument("seed", nargs="?", type=int, default=randrange(1_000_000), help="of the first round")
+    parser = runner.parser("maintenance", __doc__)
     parser.add_argument("--job", action="append", choices=JOBS, help="play only this job; can be repeated")
     parser.add_argument("--kill", action="append", choices=MOMENTS, help="only at this moment; can be repeated")
     parser.add_argument("--mix", nargs="+", metavar="RELEASE", help="system, trixie, forky, or launchers")
     parser.add_argument("--source", type=Path, default=ROOT, metavar="TREE", help="of another dqshell")
-    parser.add_argument("--verbose", action="store_true", help="show what dqshell has said in each round")
-    options = parser.parse_args()
-    releases, jobs = options.mix or [os.environ.get(LAUNCHER_VARIABLE, "")], options.job or list(JOBS)
-    tally, seed, end = Tally(), options.seed, time.monotonic() + 60 * options.minutes
-    while seed == options.seed or time.monotonic() < end:
-        job = jobs[seed % len(jobs)]
-        round_ = play(job, seed, tally, releases, options.kill or list(MOMENTS), options.source.resolve())
-        print(f"seed {seed}, {job}: {'; '.join(round_.findings) or 'sound'}", flush=True)
-        if round_.findings or options.verbose:
-            print(*(f"    {line}" for line in round_.transcript), sep="\n", flush=True)
-        seed += 1
+    options, tally = parser.parse_args(), Tally()
+    reports = runner.run(runner.seeds(options), partial(play, options, tally), options)
     print(tally)
-    return 1 if tally.findings else 0
+    return runner.summarize(reports)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
 """Random scripts are disturbed at a random place, and continued as the message says. Do they end as if undisturbed?
 
-    ./dev soak --scripts [RUNS] [SEED]
+    ./dev soak --scripts [MINUTES] [OPTION...]
 
 Each script runs twice on three real nodes: undisturbed, and with a failover or an interrupt. The files, and the
 databases as a bare client sees them, must then be equal, unless dqshell has refused to go on and said why. An ordinary
-script must never be refused. A failure prints its own seed, with which `--scripts 1 SEED` repeats it.
+script must never be refused.
 
 dqshell runs inside this process, which makes a run cheap, and lets the disturbance hit a chosen request.
 """
@@ -14,20 +14,18 @@ from __future__ import annotations
 import gzip
 import json
 import os
-import random
 import re
 import select
 import socket
 import sys
-import time
 import zipfile
-from collections import Counter
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from threading import current_thread, main_thread
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -35,10 +33,11 @@ from dqshell.driver.transport.stream import Stream
 from dqshell.wire.framing import FAILURE
 from tests.aftermath.check import on_leader
 from tests.cli.program import Finished, within
-from tests.conftest import UNHURRIED_MS, running_sandbox, server_version
+from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.nodes import leader_of, transfer
 from tests.interrupt import Interrupt
 
+from . import runner
 from .random_scripts import DATABASES, EDITOR, MAIN, SCHEMA, RandomScript
 
 if TYPE_CHECKING:
@@ -57,13 +56,6 @@ _ANSWER_SECONDS = 10.0
 _HEADER_BYTES, _TYPE_OFFSET = 8, 4  # of a response
 # How dqshell says that it does not go on, and why.
 _REFUSALS = re.compile(r"cannot be resumed|would be wrong here")
-
-
-class Verdict(NamedTuple):
-    kind: str
-    disturbance: str
-    is_ordinary: bool
-    story: str  # what happened, for a failure or a refusal
 
 
 class Failover:
@@ -195,15 +187,16 @@ def _unpacked(file: Path) -> bytes:
     return file.read_bytes()
 
 
-def try_script(cluster: Sandbox, seed: int) -> Verdict:
+def try_script(cluster: Sandbox, seed: int) -> runner.Report:
     """Run one random script undisturbed and disturbed, and compare."""
     chance = Random(seed)
     script = RandomScript(chance, cluster.addresses[0])
     kind = chance.choice([FAILOVER, LOST_REQUEST, LOST_ANSWER, INTERRUPT, INTERRUPT])
 
-    def verdict(outcome: str, story: str) -> Verdict:
+    def verdict(outcome: str, story: str) -> runner.Report:
         texts = "".join(f"--- {name}\n{text}" for name, text in script.files.items() if name.endswith(".sql"))
-        return Verdict(outcome, kind, script.is_ordinary, f"seed {seed}, {kind}\n{texts}--- what happened\n{story}")
+        row, story = "ordinary scripts" if script.is_ordinary else "others", f"{texts}--- what happened\n{story}"
+        return runner.Report(f"seed {seed}, {kind}", row, outcome, outcome == WRONG, story)
 
     with TemporaryDirectory(prefix="dqshell-scripts-") as directory:
         undisturbed = Trial(cluster, script, Path(directory, "undisturbed"))
@@ -235,23 +228,11 @@ def try_script(cluster: Sandbox, seed: int) -> Verdict:
     return verdict(WRONG if differences or done.code else outcome, trial.story)
 
 
-def main(runs: str = "300", seed: str = "") -> int:
-    first = int(seed) if seed else random.randrange(1_000_000)
-    version = ".".join(map(str, server_version()))
-    print(f"seed {first}, {runs} scripts, on a libdqlite that calls itself {version}", flush=True)
-    begun = time.monotonic()
-    counts: Counter[tuple[str, str]] = Counter()
+def main() -> int:
+    options = runner.parser("scripts", __doc__, runs=300).parse_args()
     with running_sandbox(3, UNHURRIED_MS) as cluster:
-        for number in range(first, first + int(runs)):
-            verdict = try_script(cluster, number)
-            counts[verdict.kind, "ordinary" if verdict.is_ordinary else "other"] += 1
-            if verdict.kind == WRONG:
-                print(verdict.story, flush=True)
-    for kind in UNSTOPPED, RESUMED, REFUSED, WRONG:
-        print(f"{kind:25} {counts[kind, 'ordinary']:4} ordinary scripts, {counts[kind, 'other']:4} others")
-    print(f"{time.monotonic() - begun:.0f} s (seed {first})")
-    return 1 if counts[WRONG, "ordinary"] or counts[WRONG, "other"] else 0
+        return runner.summarize(runner.run(runner.seeds(options), partial(try_script, cluster), options))
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    sys.exit(main())

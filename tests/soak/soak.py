@@ -1,6 +1,6 @@
 """Writers, readers and administrators on a cluster that is being broken: does dqshell tell each of them the truth?
 
-    ./dev soak [--partitions] [MINUTES] [SEED]
+    ./dev soak [--partitions] [MINUTES] [--seed SEED]
 
 All run dqshell, which is interrupted now and then. In the end, what it claimed is held against the tables and the
 members. It prints what was tried and how often each outcome came, and exits with 1 if one claim was a lie. The same
@@ -10,14 +10,14 @@ instead (partitions.py). Otherwise all_or_nothing.py follows, for half as long a
 
 from __future__ import annotations
 
-import random
+import argparse
 import sys
 import threading
 import time
 import traceback
 import warnings
 from pathlib import Path
-from random import Random
+from random import Random, randrange
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
@@ -25,11 +25,11 @@ import hypothesis
 from hypothesis.stateful import run_state_machine_as_test
 
 from dqshell.system import interrupts
-from tests.conftest import UNHURRIED_MS, running_sandbox, server_version
+from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.workload import SessionWriter, ShellWriter, Writer
 from tests.partitions.switch import obstacle
 
-from . import partitions
+from . import partitions, runner
 from .actors import Copier, Operator, Reader
 from .actors import Writer as ProgramWriter
 from .all_or_nothing import STEPS, AllOrNothing
@@ -135,28 +135,29 @@ def transactions(seconds: float, seed: int, claims: Claims) -> None:
         claims.counts["transactions", outcome] = times
 
 
-def main(minutes: str = "10", seed: str = "", *, has_partitions: bool = False) -> int:
-    if has_partitions and (reason := obstacle()):
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser("./dev soak", description=__doc__)
+    parser.add_argument("minutes", nargs="?", type=float, default=10.0)
+    parser.add_argument("--seed", type=int, default=randrange(1_000_000))
+    parser.add_argument("--partitions", action="store_true", help="break the network instead of the nodes")
+    options = parser.parse_args(arguments)
+    if options.partitions and (reason := obstacle()):
         print(f"cannot run with --partitions: {reason}", file=sys.stderr)
         return 2
-    number = int(seed) if seed else random.randrange(1_000_000)
-    version = ".".join(map(str, server_version()))
-    print(f"seed {number}, {minutes} minutes, on a libdqlite that calls itself {version}", flush=True)
-    begun = time.monotonic()
-    if has_partitions:
-        claims = partitions.episodes(float(minutes) * 60, number)
+    runner.announce(options.seed)
+    if options.partitions:
+        claims = partitions.episodes(options.minutes * 60, options.seed)
     else:
         with running_sandbox(3, UNHURRIED_MS, spares=2) as cluster:
-            claims = run(cluster, float(minutes) * 60, number)
-        transactions(float(minutes) * 30, number, claims)
+            claims = run(cluster, options.minutes * 60, options.seed)
+        transactions(options.minutes * 30, options.seed, claims)
     for (what, outcome), times in sorted(claims.counts.items()):
         print(f"{what:20} {outcome:40} {times:6}")
-    print(f"{len(claims.lies)} lies in {time.monotonic() - begun:.0f} s (seed {number})")
+    print(f"{len(claims.lies)} lies (seed {options.seed})")
     for lie in claims.lies[:20]:  # each was printed in full when it was found
         print(f"  {lie.splitlines()[0]}")
     return 1 if claims.lies else 0
 
 
 if __name__ == "__main__":
-    words = [word for word in sys.argv[1:] if word != "--partitions"]
-    sys.exit(main(*words, has_partitions="--partitions" in sys.argv))
+    sys.exit(main(sys.argv[1:]))

@@ -11,15 +11,15 @@ from dqshell.commands.prompt.psql import _COMMANDS as PSQL_COMMANDS
 from tests.conftest import UNHURRIED_MS
 
 from .random_scripts import LEFT_OUT, RandomScript
-from .resumed_scripts import RESUMED, WRONG, try_script
+from .resumed_scripts import RESUMED, try_script
 
 
 @pytest.mark.slow
 def test_a_disturbed_script_ends_like_an_undisturbed_one_or_is_refused(fresh_cluster):
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    verdicts = [try_script(cluster, seed) for seed in range(1, 9)]
-    assert [verdict.story for verdict in verdicts if verdict.kind == WRONG] == []
-    assert RESUMED in {verdict.kind for verdict in verdicts}
+    reports = [try_script(cluster, seed) for seed in range(1, 9)]
+    assert [f"{report}\n{report.story}" for report in reports if report.has_failed] == []
+    assert RESUMED in {report.verdict for report in reports}
 
 
 def test_the_random_scripts_have_every_command():

@@ -31,7 +31,7 @@ def test_without_root_the_soak_with_partitions_says_so(
 ) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(soak, "obstacle", obstacle.__wrapped__)
-    assert soak.main(has_partitions=True) == 2
+    assert soak.main(["--partitions"]) == 2
     assert "need root" in capsys.readouterr().err
 
 

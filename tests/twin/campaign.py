@@ -8,29 +8,23 @@ is 1 if dqshell did worse than the twin, if a command ended otherwise than expec
 from __future__ import annotations
 
 import argparse
-import compileall
-import subprocess
 import sys
-import time
 import traceback
-from collections import Counter
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import pytest
-from tabulate import tabulate
 
 from tests.aftermath.client import Failure
 from tests.conftest import ROOT
 from tests.peers.conftest import lxd_release
+from tests.soak import runner
 
 from . import clients, looking, lxd, mistakes, upgrades
-from .harm import Harm
-from .scene import BOTH_FAIL, MISBEHAVED, SOUND, WORSE, Report, Scene, judge
+from .scene import MISBEHAVED, WORSE, Scene, judge
+
+_NOT_PLAYED = "not played"
 
 
 def all_scenes(
@@ -47,49 +41,16 @@ def all_scenes(
     return {scene.name: scene for scene in scenes}
 
 
-def _check_out(commit: str, directory: Path) -> Path:
-    archive = subprocess.run(["git", "archive", commit, "dqshell"], cwd=ROOT, stdout=subprocess.PIPE, check=True)
-    subprocess.run(["tar", "-x"], cwd=directory, input=archive.stdout, check=True)
-    compileall.compile_dir(directory, quiet=1)
-    return directory
-
-
-def _play(source: Path, options: argparse.Namespace, scene: Scene) -> Report | None:
+def _play(options: argparse.Namespace, scene: Scene) -> runner.Report:
+    family = scene.name.partition("/")[0]
     try:
-        report = judge(scene, source, both=options.both)
+        report = judge(scene, options.source.resolve(), both=options.both)
     except pytest.skip.Exception as reason:
-        print(f"{scene.name}: not played: {reason}", flush=True)
-        return None
-    except (Failure, OSError) as error:  # the other scenes of a long campaign are still worth playing
-        report = Report(scene.name, Harm(), [f"the scene broke off: {error}"], traceback.format_exc().splitlines())
-    if options.verbose or report.verdict in (WORSE, MISBEHAVED):
-        print(report, flush=True)
-    elif report.harm or any(report.by_hand):
-        print(replace(report, transcript=[]) if scene.expects_harm else report, flush=True)
-    else:
-        print(f"{scene.name}: {SOUND}", flush=True)
-    return report
-
-
-def _print_losses(releases: dict[str, list[Report]]) -> None:
-    """Of several tries by hand, the last one counts, since it has decided the verdict."""
-
-    def spread(harms: list[Harm]) -> str:
-        losses = Counter(harm.lost_voters for harm in harms)
-        return " / ".join(str(losses[count]) for count in range(4))
-
-    rows = [
-        [
-            release,
-            len(reports),
-            spread([report.harm for report in reports]),
-            spread([report.by_hand[-1] for report in reports if report.by_hand]),
-            sum(report.verdict == WORSE for report in reports),
-        ]
-        for release, reports in releases.items()
-    ]
-    print("\nRuns that lost 0 / 1 / 2 / 3 voters:")
-    print(tabulate(rows, ["release", "runs", "with dqshell", "by hand, if played", "worse"], disable_numparse=True))
+        return runner.Report(f"{scene.name} ({reason})", family, _NOT_PLAYED, False)
+    except (Failure, OSError):  # the other scenes of a long campaign are still worth playing
+        return runner.Report(scene.name, family, "BROKE OFF", True, traceback.format_exc())
+    name = f"{scene.name}, {report.harm}" if report.harm else scene.name
+    return runner.Report(name, family, report.verdict, report.verdict in (WORSE, MISBEHAVED), str(report))
 
 
 def _named_release(text: str) -> tuple[str, str]:
@@ -103,7 +64,7 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser("./dev soak --twin", description=__doc__)
     parser.add_argument("patterns", nargs="*", default=["*"], metavar="PATTERN", help="the scenes (default: all)")
     parser.add_argument("--list", action="store_true", help="only print their names")
-    parser.add_argument("--commit", help="run the dqshell of this commit, instead of the working tree's")
+    parser.add_argument("--source", type=Path, default=ROOT, metavar="TREE", help="of another dqshell")
     parser.add_argument("--releases", nargs=2, metavar=("OLD", "NEW"), help="each system, trixie, forky or a launcher")
     parser.add_argument(
         "--on",
@@ -116,8 +77,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--seed", type=int, default=0, help="the first seed of clients and mistakes (default: 0)")
     parser.add_argument("--runs", type=int, default=300, help="the number of these seeds (default: 300)")
     parser.add_argument("--both", action="store_true", help="play each scene by hand, too")
-    parser.add_argument("--workers", type=int, default=3, help="scenes at a time (default: 3, for two cores)")
-    parser.add_argument("--verbose", action="store_true", help="print what dqshell said in sound scenes, too")
+    runner.add_ways_to_run(parser, workers=3)
     return parser
 
 
@@ -132,30 +92,12 @@ def main(arguments: list[str]) -> int:
         print("\n".join(names))
         return 0
 
-    begun = time.monotonic()
-    with TemporaryDirectory() as directory, ThreadPoolExecutor(options.workers) as pool:
-        source = _check_out(options.commit, Path(directory)) if options.commit else ROOT
-        played = pool.map(partial(_play, source, options), [known[name] for name in names])
-        reports: list[Report] = []
-        try:
-            reports.extend(report for report in played if report)
-        except KeyboardInterrupt:
-            print("The scenes that have begun are being finished.", flush=True)
-    verdicts = Counter(report.verdict for report in reports)
-    print(f"\n{len(reports)} of {len(names)} scenes were played, in {time.monotonic() - begun:.0f} s")
-    if any(report.name.startswith("lxd/") for report in reports):
+    reports = runner.run([known[name] for name in names], partial(_play, options), options)
+    played = [report for report in reports if report.verdict != _NOT_PLAYED]
+    if any(report.row == "lxd" for report in played):
         print(f"The release of LXD was {lxd_release()}.")
-    for verdict in SOUND, BOTH_FAIL, WORSE, MISBEHAVED:
-        print(f"{verdicts[verdict]:5} {verdict}")
-    if options.both:
-        print(f"By hand, {sum(bool(report.by_hand[0]) for report in reports)} failed at the first try.")
-    releases: dict[str, list[Report]] = {}
-    for report in reports:
-        if release := known[report.name].release:
-            releases.setdefault(release, []).append(report)
-    if releases:
-        _print_losses(releases)
-    return 1 if verdicts[WORSE] or verdicts[MISBEHAVED] or not reports else 0
+    print(f"{len(played)} of {len(names)} scenes were played")
+    return runner.summarize(played)
 
 
 if __name__ == "__main__":

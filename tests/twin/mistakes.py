@@ -294,7 +294,7 @@ def scene(title: str, release: str, seed: int) -> Scene:
     turn, index = divmod(seed, len(PAIRS))
     kind, maintenance = PAIRS[index]
     play = partial(_play, release, kind, maintenance, seed, knows_database=(turn + index) % 2 == 0)
-    return Scene(f"mistakes/{title}/{kind}/{maintenance}/{seed}", play, twins=3, release=title, expects_harm=True)
+    return Scene(f"mistakes/{title}/{kind}/{maintenance}/{seed}", play, twins=3, expects_harm=True)
 
 
 def _play(

@@ -135,7 +135,6 @@ class Scene:
     name: str
     play: Callable[[Dqshell | None], None]
     twins: int = 1
-    release: str = ""  # its row in the table of lost voters, if it has one
     expects_harm: bool = False  # its exit codes allow for lost nodes, so that harm excuses no fault
 
 
@@ -143,7 +142,6 @@ class Scene:
 class Report:
     """What came of a scene."""
 
-    name: str
     harm: Harm
     faults: list[str]
     transcript: list[str]
@@ -159,18 +157,18 @@ class Report:
         return BOTH_FAIL if self.harm else SOUND
 
     def __str__(self) -> str:
-        lines = [f"{self.name}: {self.verdict}", f"with dqshell: {self.harm}"]
+        lines = [f"with dqshell: {self.harm}"]
         lines += [f"by hand: {harm}" for harm in self.by_hand]
         lines += [f"unexpected: {fault}" for fault in self.faults]
         lines += [f"| {line[:300]}" for line in self.transcript]
-        return "\n    ".join(lines)
+        return "\n".join(lines)
 
 
 def judge(scene: Scene, source: Path = ROOT, *, both: bool = False) -> Report:
     """Play a scene with the dqshell in `source`. The twin is played if that does harm, or if `both` says so."""
     with TemporaryDirectory(prefix="dqshell-twin-", dir=place_in_memory()) as top:
         dqshell = Dqshell(source, Path(top))
-        report = Report(scene.name, _harm(scene, dqshell), dqshell.faults, dqshell.transcript, [], scene.expects_harm)
+        report = Report(_harm(scene, dqshell), dqshell.faults, dqshell.transcript, [], scene.expects_harm)
     if both:
         report.by_hand.append(_harm(scene, None))
     while report.verdict == WORSE and len(report.by_hand) < scene.twins:

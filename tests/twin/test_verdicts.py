@@ -8,7 +8,7 @@ from tests.aftermath import check
 from tests.aftermath.check import Damage
 from tests.aftermath.client import Client
 
-from . import campaign, mistakes
+from . import campaign
 from .application import DATABASE, Application
 from .harm import Harm, Harmed, counting_losses, measure
 from .releases import mixed_cluster
@@ -45,7 +45,7 @@ def test_the_verdict_of_a_campaign(line: str, harmful: list[str], verdict: str, 
 
     monkeypatch.setattr(campaign.lxd, "scenes", lambda: [Scene("example", play)])
     assert campaign.main(["exam*"]) == code
-    assert f"example: {verdict}" in capsys.readouterr().out
+    assert capsys.readouterr().out.splitlines()[0].endswith(verdict)
 
 
 @pytest.mark.parametrize(
@@ -61,23 +61,12 @@ def test_the_verdict_of_a_campaign(line: str, harmful: list[str], verdict: str, 
     ],
 )
 def test_harm_by_hand_excuses_no_greater_harm(harm: Harm, by_hand: list[Harm], verdict: str) -> None:
-    assert Report("example", harm, [], [], by_hand).verdict == verdict
+    assert Report(harm, [], [], by_hand).verdict == verdict
 
 
 def test_expected_harm_excuses_no_wrong_exit_code() -> None:
     harm = Harm(lost_voters=1)
-    assert Report("example", harm, ["exit code 0"], [], [harm], expects_harm=True).verdict == MISBEHAVED
-
-
-def test_a_campaign_counts_the_lost_voters_of_each_release(monkeypatch, capsys) -> None:
-    def play(release: str, kind: str, maintenance: str, seed: int, dqshell: Dqshell | None, **_: bool) -> None:
-        if release == "env A=b":
-            raise Harmed(Harm(lost_voters=2 if dqshell and seed else 1))
-
-    monkeypatch.setattr(mistakes, "_play", play)
-    assert campaign.main(["mistakes/*", "--runs", "3", "--on", "1.10=env A=b", "--on", "forky"]) == 1
-    rows = [line.replace(" / ", "/").split() for line in capsys.readouterr().out.splitlines()[-2:]]
-    assert rows == [["1.10", "3", "0/1/2/0", "0/3/0/0", "2"], ["forky", "3", "3/0/0/0", "0/0/0/0", "0"]]
+    assert Report(harm, ["exit code 0"], [], [harm], expects_harm=True).verdict == MISBEHAVED
 
 
 @pytest.mark.slow

@@ -7,8 +7,6 @@ import os
 import shlex
 import shutil
 import sys
-import time
-from collections import Counter
 from functools import partial
 from itertools import cycle, islice
 from pathlib import Path
@@ -19,9 +17,10 @@ from typing import TYPE_CHECKING
 
 from tests.cli.program import command
 from tests.partitions.switch import obstacle
+from tests.soak import runner
 from tests.soak.production import failover, reboots, rolling_restart, table_restore, updating_import
 from tests.soak.production.cluster import FAULTS, FIVE_HOSTS, HOSTS, Cluster, production_cluster
-from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, VERDICTS, Finding, User
+from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, Finding, User
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -57,15 +56,6 @@ def _aftermath(cluster: Cluster) -> Finding:
     return Finding(subject, RIGHT)
 
 
-def table(findings: Sequence[Finding]) -> str:
-    counts = Counter((finding.subject, finding.verdict) for finding in findings)
-    rows = [["", *VERDICTS]]
-    for subject in sorted({finding.subject for finding in findings}, key=str.lower):
-        cells = [str(counts[subject, verdict] or "-") for verdict in VERDICTS]
-        rows.append([subject, *cells])
-    return "\n".join("{:22}{:>7}{:>9}{:>10}{:>13}{:>5}".format(*row) for row in rows)
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev soak --production", description=__doc__)
     parser.add_argument("--failovers", type=int, default=30, metavar="N", help="kill, SIGTERM and freeze in turn (30)")
@@ -91,16 +81,14 @@ def main() -> int:
     scenes += [partial(rolling_restart.play, is_slow=left == 1) for left in range(options.restarts, 0, -1)]
     print(f"seed {options.seed}: {shlex.join(program)}", flush=True)
     findings: list[Finding] = []
-    begun = time.monotonic()
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     try:
         findings.extend(play(scenes, program, launcher))
         findings.extend(play([reboots.play] * options.reboots, program, launcher, FIVE_HOSTS))
     finally:  # also after Ctrl-C, or the loss of the cluster
-        print(table(findings))
-    failures = sum(finding.is_failure for finding in findings)
-    print(f"{failures} failures in {time.monotonic() - begun:.0f} s, with the seed {options.seed}")
-    return 1 if failures else 0
+        reports = [runner.Report(one.subject, one.subject, one.verdict, one.is_failure) for one in findings]
+        code = runner.summarize(reports)
+    return code
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-VERDICTS = RIGHT, EXCUSED, NEEDLESS, FALSE_CAUSE, LIE = "right", "excused", "needless", "false cause", "lie"
+RIGHT, EXCUSED, NEEDLESS, FALSE_CAUSE, LIE = "right", "excused", "needless", "false cause", "lie"
 
 
 @dataclass
