@@ -125,8 +125,17 @@ class Client:
         answer.number()
         return answer.text()
 
+    def members(self) -> list[tuple[int, str, int]]:
+        """The id, the address and the role of each member."""
+        answer = self.ask(CLUSTER, 1)
+        return [(answer.number(), answer.text(), answer.number()) for _ in range(answer.number())]
+
     def roles(self) -> dict[int, int]:
         """The role of each member, by its id."""
-        answer = self.ask(CLUSTER, 1)
-        members = [(answer.number(), answer.text(), answer.number()) for _ in range(answer.number())]
-        return {id: role for id, _, role in members}
+        return {id: role for id, _, role in self.members()}
+
+    def weight(self) -> int:
+        """The node's weight, in which dqshell keeps its markers."""
+        answer = self.ask(DESCRIBE, 0)
+        answer.number()  # the failure domain
+        return answer.number()

@@ -11,9 +11,8 @@ import signal
 import sqlite3
 import subprocess
 import sys
-import threading
 import time
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
@@ -21,6 +20,7 @@ from tempfile import TemporaryDirectory
 from dqshell.errors.classes import SandboxError
 from tests.cli.program import command, surroundings
 from tests.soak import runner
+from tests.twin.application import repeating
 
 from . import check
 from .client import Client, Failure
@@ -55,29 +55,6 @@ def make_file(path: Path, age: str, megabytes: float) -> dict[str, list]:
             INSERT INTO visits VALUES (1, '{age}', 1); INSERT INTO words VALUES ('{age}')"""
         )
         return {sql: file.execute(sql).fetchall() for sql in (_SUMS, _GLANCE, _OBJECTS)}
-
-
-@contextmanager
-def repeating(cluster, step):
-    """Run a step on the leader again and again, as an application does."""
-    stop = threading.Event()
-
-    def work() -> None:
-        while not stop.wait(0.02):
-            with (
-                suppress(Failure, OSError, check.Damage),
-                Client(cluster, check.leader(cluster).address, DATABASE, timeout=3.0) as client,
-            ):
-                while not stop.wait(0.02):
-                    step(client)
-
-    thread = threading.Thread(target=work)
-    thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        thread.join()
 
 
 class Drill:
@@ -126,8 +103,8 @@ class Drill:
         seen, written = [], []
         insert = "INSERT INTO visits(age) VALUES ('live')"
         with (
-            repeating(self.cluster, lambda client: seen.append(client.query(_GLANCE))),
-            repeating(self.cluster, lambda client: written.append(client.execute(insert))),
+            repeating(self.cluster, DATABASE, lambda client: seen.append(client.query(_GLANCE))),
+            repeating(self.cluster, DATABASE, lambda client: written.append(client.execute(insert))),
         ):
             code = self._restore_and_end()
         for node in advised_nodes(self.cluster.nodes, self.said):

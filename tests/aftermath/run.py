@@ -21,7 +21,7 @@ from tests.conftest import server_version
 from tests.limits import LIMIT
 
 from . import check, shop
-from .client import DESCRIBE, Client
+from .client import Client
 from .endings import CLEAN, END_THE_ENDLESS, ENDINGS, LOST_LEADER, SETTINGS, TIMEOUT, Scene
 from .process import Process
 from .uses import USES
@@ -230,6 +230,4 @@ def _is_listed_limit(report: Report) -> bool:
 def _is_marked(cluster: Sandbox, node: SandboxNode) -> bool:
     """Whether `health` would demand a restart."""
     with Client(cluster, node.address) as client:
-        answer = client.ask(DESCRIBE, 0)
-    answer.number()  # the failure domain
-    return split_weight(answer.number())[1] is not None
+        return split_weight(client.weight())[1] is not None

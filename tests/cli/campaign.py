@@ -15,11 +15,12 @@ from random import Random
 from time import monotonic, sleep
 from typing import TYPE_CHECKING
 
-from dqshell.driver import SPARE, VOTER, Connection, Session
+from dqshell.driver import SPARE, VOTER, Session
 from dqshell.errors import Error
 from dqshell.wire.messages import ROLE_NAMES
 from tests.cli.program import dqshell
 from tests.driver.nodes import wait_until
+from tests.soak.bare import Seen
 
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
@@ -27,36 +28,6 @@ if TYPE_CHECKING:
 
 _UNCHANGED = (2, 4, 7)  # exit codes that say so
 _BACK = 40.0  # seconds in which a cluster that is whole again has a leader
-
-
-class Seen:
-    """What a bare client learns from the nodes: the leader that a majority names, its members, and all weights.
-    `lists`: the members as each node has them."""
-
-    def __init__(self, cluster: Sandbox) -> None:
-        named: dict[str, str] = {}
-        lists = self.lists = dict[str, dict[str, int]]()
-        self.weights: dict[str, int] = {}
-        for address in cluster.addresses:
-            try:
-                with Connection.connect(address, 0.5) as connection:
-                    named[address] = connection.leader().address
-                    lists[address] = {member.address: member.role for member in connection.cluster()}
-                    self.weights[address] = connection.describe().weight
-            except Error:
-                pass
-        self.leader = ""
-        self.was_moved = False  # the leadership, in order to learn this
-        self.roles: dict[str, int] = {}
-        for address, roles in lists.items():
-            voters = [other for other, role in roles.items() if role == VOTER]
-            if named[address] == address and 2 * sum(named.get(voter) == address for voter in voters) > len(voters):
-                self.leader, self.roles = address, roles
-        self.online = set(named)
-
-    def works_without(self, address: str) -> bool:
-        voters = {voter for voter, role in self.roles.items() if role == VOTER}
-        return 2 * len(voters & self.online - {address}) > len(voters)
 
 
 class Campaign:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from dqshell.driver import VOTER, Connection
-from dqshell.errors import Error
-from tests.cli.campaign import Seen
+from tests.aftermath.client import TRANSFER, VOTER, Client, Failure, Row
 from tests.driver.workload import DATABASE
 
 if TYPE_CHECKING:
@@ -29,6 +28,42 @@ class Deadlock(ClusterLost):
         self.members = members
 
 
+class Seen:
+    """What the nodes say at one moment.
+
+    leader     the one that a majority of its voters names, or ""
+    roles      the members of that leader, by their addresses
+    lists      the members as each node has them
+    was_moved  the leadership had to be moved in order to learn this
+    """
+
+    def __init__(self, cluster: Sandbox) -> None:
+        named: dict[str, str] = {}
+        self.lists: dict[str, dict[str, int]] = {}
+        self.weights: dict[str, int] = {}
+        for address in cluster.addresses:
+            with suppress(Failure, OSError), Client(cluster, address, timeout=0.5) as client:
+                named[address] = client.leader()
+                self.lists[address] = _roles(client)
+                self.weights[address] = client.weight()
+        self.online = set(named)
+        self.leader = ""
+        self.roles: dict[str, int] = {}
+        self.was_moved = False
+        for address, roles in self.lists.items():
+            voters = [other for other, role in roles.items() if role == VOTER]
+            if named[address] == address and 2 * sum(named.get(voter) == address for voter in voters) > len(voters):
+                self.leader, self.roles = address, roles
+
+    def works_without(self, address: str) -> bool:
+        voters = {voter for voter, role in self.roles.items() if role == VOTER}
+        return 2 * len(voters & self.online - {address}) > len(voters)
+
+
+def _roles(client: Client) -> dict[str, int]:
+    return {address: role for _, address, role in client.members()}
+
+
 def settled(cluster: Sandbox) -> Seen:
     """What a leader says that has just committed something: what earlier ones were told has happened by then, or never
     will. A majority of the voters has to say the same. A leader may lack the last change for good (libraft before
@@ -45,16 +80,12 @@ def settled(cluster: Sandbox) -> Seen:
                 outdated_since, was_moved = None, True
         elif seen.leader:
             outdated_since = None
-            try:
-                with Connection.connect(seen.leader, 2.0) as connection:
-                    connection.open(DATABASE)
-                    connection.exec("UPDATE marker SET at = at + 1")
-                    roles = {member.address: member.role for member in connection.cluster()}
-                    if connection.leader().address == seen.leader and roles == seen.roles:
-                        seen.was_moved = was_moved
-                        return seen
-            except Error:
-                pass  # another writer, or another leader
+            # It fails if there is another writer, or another leader.
+            with suppress(Failure, OSError), Client(cluster, seen.leader, DATABASE, 2.0) as client:
+                client.execute("UPDATE marker SET at = at + 1")
+                if _roles(client) == seen.roles and client.leader() == seen.leader:
+                    seen.was_moved = was_moved
+                    return seen
         time.sleep(0.05)
     lists = Seen(cluster).lists
     for address, roles in lists.items():
@@ -66,22 +97,14 @@ def settled(cluster: Sandbox) -> Seen:
 
 def move_leadership(cluster: Sandbox) -> None:
     """To any other voter: the leader forgets what it was ordered and has not begun."""
-    leader = Seen(cluster).leader
-    try:
-        if leader:
-            with Connection.connect(leader, 2.0) as connection:
-                connection.transfer(0)
-    except Error:
-        pass  # it has moved, or nobody else can take it
+    if leader := Seen(cluster).leader:
+        # It fails if the leadership has moved, or if nobody else can take it.
+        with suppress(Failure, OSError), Client(cluster, leader, timeout=2.0) as client:
+            client.ask(TRANSFER, 0)
 
 
-def rows(cluster: Sandbox, sql: str) -> list[tuple[object, ...]]:
+def rows(cluster: Sandbox, sql: str) -> list[Row]:
     """What a query finds on the leader."""
     while True:
-        leader = settled(cluster).leader
-        try:
-            with Connection.connect(leader, 10.0) as connection:
-                connection.open(DATABASE)
-                return connection.query(sql).fetchall()  # type: ignore[return-value]
-        except Error:
-            continue
+        with suppress(Failure, OSError), Client(cluster, settled(cluster).leader, DATABASE) as client:
+            return client.query(sql)

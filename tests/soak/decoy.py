@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from dqshell.driver import Connection
+from tests.aftermath.client import ADD, Client
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.workload import DATABASE
 
@@ -24,13 +24,12 @@ _SPARE_ID = 0xDEC0DEC0DEC0DEC0
 @contextmanager
 def decoy_beside(cluster: Sandbox, claims: Claims) -> Iterator[None]:
     """A write to the decoy is a lie. The readers notice if they read there, because its tables are empty."""
-    with running_sandbox(1, UNHURRIED_MS) as decoy, Connection.connect(decoy.addresses[0], 10.0) as referee:
-        referee.open(DATABASE)
-        referee.exec("CREATE TABLE t (n INTEGER)")
-        referee.exec("CREATE TABLE fixed (i INTEGER PRIMARY KEY, data TEXT)")
-        with Connection.connect(settled(cluster).leader, 10.0) as leader:
-            leader.add(_SPARE_ID, decoy.addresses[0])
-        before = referee.query("PRAGMA data_version").fetchall()
+    with running_sandbox(1, UNHURRIED_MS) as decoy, Client(decoy, decoy.addresses[0], DATABASE) as referee:
+        referee.execute("CREATE TABLE t (n INTEGER)")
+        referee.execute("CREATE TABLE fixed (i INTEGER PRIMARY KEY, data TEXT)")
+        with Client(cluster, settled(cluster).leader) as leader:
+            leader.ask(ADD, _SPARE_ID, decoy.addresses[0])
+        before = referee.query("PRAGMA data_version")
         yield
-        if referee.query("PRAGMA data_version").fetchall() != before:
-            claims.lie("another cluster was written to", referee.query("SELECT n FROM t").fetchall())
+        if referee.query("PRAGMA data_version") != before:
+            claims.lie("another cluster was written to", referee.query("SELECT n FROM t"))

@@ -5,9 +5,10 @@ from __future__ import annotations
 from random import Random
 
 from dqshell.config.sandbox import SandboxNode
-from dqshell.driver import VOTER
-from tests.cli.campaign import Seen
+from tests.aftermath.client import VOTER
 from tests.partitions.sites import CLIENT, PORT, Site, host
+
+from .bare import Seen
 
 AMONG_NODES = (
     *(

@@ -37,7 +37,7 @@ from typing import TYPE_CHECKING
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox.local import LAUNCHER_VARIABLE
 from tests.aftermath import check
-from tests.aftermath.client import DESCRIBE, VOTER, Client, Failure
+from tests.aftermath.client import VOTER, Client, Failure
 from tests.cli.program import ROOT, command, surroundings
 from tests.cluster.reboots import term_of
 from tests.twin.releases import mixed_cluster
@@ -241,9 +241,7 @@ class Round:
     def _restart_marked(self, also_the_leader: bool) -> None:
         for node in self._cluster.nodes:
             with suppress(OSError), Client(self._cluster, node.address) as client:
-                answer = client.ask(DESCRIBE, 0)
-                _failure_domain, weight = answer.number(), answer.number()
-                if weight >> 53 and (also_the_leader or client.leader() != node.address):
+                if client.weight() >> 53 and (also_the_leader or client.leader() != node.address):
                     self._tally.events["restarts of marked nodes"] += 1
                     self._restart(node)
 

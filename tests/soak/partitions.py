@@ -30,16 +30,16 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 from dqshell.config.sandbox import SandboxNode
-from dqshell.driver import VOTER, Limits, Network, Session
+from dqshell.driver import Limits, Network, Session
 from dqshell.errors import Busy, Error, Outcome
 from dqshell.errors.facts import ExitCode
-from tests.cli.campaign import Seen
+from tests.aftermath.client import ADD, ASSIGN, VOTER, WEIGHT, Client, Failure
 from tests.cli.program import Finished, Running
 from tests.driver.workload import DATABASE
 from tests.partitions.sites import Site, running_site
 
 from .actors import Actor, Copier, Reader, Writer
-from .bare import ClusterLost, Deadlock, move_leadership, rows, settled
+from .bare import ClusterLost, Deadlock, Seen, move_leadership, rows, settled
 from .claims import Claims, Write
 from .faults import AMONG_NODES, OF_THE_CLIENT, cause
 from .program import LIMITS
@@ -292,21 +292,21 @@ class Referee:
         """Take one step towards the first roles, without dqshell's commands. Returns whether one was needed."""
         site = self._site
         voters = len(site.nodes) - (len(site.nodes) % 2 == 0)
-        with suppress(Error):
+        with suppress(Failure, OSError):
             for node in site.nodes:
                 if seen.weights.get(node.address):
-                    with site.network.connect(node.address) as connection:
-                        connection.weight(0)
+                    with Client(site, node.address) as client:
+                        client.ask(WEIGHT, 0)
         for record in self._home.rglob("*.json"):  # of drains
             record.unlink()
         missing = [node for node in site.nodes if node.address not in seen.roles]
         idle = [node for node in site.nodes if seen.roles.get(node.address, VOTER) != VOTER]
         lacks_voter = len(seen.roles) - len(idle) < voters
-        with suppress(Error), site.network.connect(seen.leader) as leader:
+        with suppress(Failure, OSError), Client(site, seen.leader, timeout=60.0) as leader:
             if missing:
-                leader.add(missing[0].id, missing[0].address)
+                leader.ask(ADD, missing[0].id, missing[0].address)
             elif lacks_voter:
-                leader.assign(idle[0].id, VOTER, 60.0)
+                leader.ask(ASSIGN, idle[0].id, VOTER)
         return bool(missing) or lacks_voter
 
 

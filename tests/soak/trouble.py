@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING
 from dqshell.driver import VOTER, Connection
 from dqshell.errors import Error
 from dqshell.errors.classes import SandboxError
-from tests.cli.campaign import Seen
 from tests.cli.program import dqshell
 from tests.limits import LIMIT
+
+from .bare import Seen
 
 if TYPE_CHECKING:
     from random import Random

@@ -6,7 +6,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, suppress
 from itertools import count
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox.starting import start_nodes
@@ -33,6 +33,31 @@ def in_background(work: Callable[[threading.Event], None]) -> Iterator[None]:
         finally:
             ended.set()
         future.result()
+
+
+def repeating(
+    cluster: Sandbox,
+    database: str,
+    step: Callable[[Client], object],
+    *,
+    pause: float = _PAUSE,
+    timeout: float = 2.0,
+    reconnects: bool = False,
+) -> AbstractContextManager[None]:
+    """Repeat a step during a block, on whichever node leads. `reconnects`: each time on a new connection."""
+
+    def repeat(ended: threading.Event) -> None:
+        while not ended.wait(_PAUSE):
+            for node in cluster.nodes:
+                if not check.leads(cluster, node, timeout=0.5):
+                    continue
+                with suppress(Failure, OSError), Client(cluster, node.address, database, timeout) as client:
+                    while not ended.wait(pause):
+                        step(client)
+                        if reconnects:
+                            break
+
+    return in_background(repeat)
 
 
 class Application:
@@ -65,23 +90,8 @@ class Application:
         with self.repeating(self.write, timeout=20.0):
             yield
 
-    def repeating(
-        self, step: Callable[[Client], object], *, pause: float = _PAUSE, timeout: float = 2.0, reconnects: bool = False
-    ) -> AbstractContextManager[None]:
-        """Repeat a step during a block, on whichever node leads. `reconnects`: each time on a new connection."""
-
-        def repeat(ended: threading.Event) -> None:
-            while not ended.wait(_PAUSE):
-                for node in self._cluster.nodes:
-                    if not check.leads(self._cluster, node, timeout=0.5):
-                        continue
-                    with suppress(Failure, OSError), Client(self._cluster, node.address, DATABASE, timeout) as client:
-                        while not ended.wait(pause):
-                            step(client)
-                            if reconnects:
-                                break
-
-        return in_background(repeat)
+    def repeating(self, step: Callable[[Client], object], **options: Any) -> AbstractContextManager[None]:
+        return repeating(self._cluster, DATABASE, step, **options)
 
     def write(self, client: Client) -> None:
         number = next(self._numbers)

@@ -5,15 +5,13 @@ By hand, that is a bare DUMP request to the leader.
 
 from __future__ import annotations
 
-import threading
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from tests.aftermath import check
-from tests.aftermath.client import DUMP, Client, Failure
+from tests.aftermath.client import DUMP, Client
 
-from .application import DATABASE, Application, in_background
+from .application import DATABASE, Application
 from .harm import counting_losses
 from .releases import mixed_cluster
 from .scene import Dqshell, Scene
@@ -21,7 +19,6 @@ from .scene import Dqshell, Scene
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from dqshell.sandbox.local import Sandbox
 
 COMMANDS = {
     "backup": f"backup {DATABASE} copy.db",
@@ -33,7 +30,7 @@ COMMANDS = {
 _TWO_MEGABYTES = """WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 2000)
     INSERT INTO bulk SELECT hex(zeroblob(480)) FROM s"""
 _PAGES = 200  # that each commit of the fast writer changes
-_PAUSE = 0.1  # seconds
+_PAUSE = 0.07  # seconds; the search for the leader adds 0.03
 _LATENCY_MS = 200  # which gives dqlite's own election timeout
 
 
@@ -54,17 +51,14 @@ def _play(release: str, megabytes: int, line: str, dqshell: Dqshell | None) -> N
     with mixed_cluster(release, release, release, latency_ms=_LATENCY_MS) as cluster, counting_losses(cluster):
         application = Application(cluster, _PAGES)
         check.on_leader(cluster, DATABASE, partial(add_bulk, megabytes=megabytes), "fill the database")
-        with application.writing(), in_background(partial(_write_fast, cluster)):
+        # It takes a new connection to end a node that has a long reader.
+        fast_writer = application.repeating(
+            lambda client: client.execute("UPDATE stock SET n = n + 1"), pause=_PAUSE, timeout=20.0, reconnects=True
+        )
+        with application.writing(), fast_writer:
             if dqshell:
                 dqshell.variables["DQSHELL_SERVERS"] = ",".join(cluster.addresses)
                 dqshell.run(f"--readonly {line}")
             else:
                 check.on_leader(cluster, "", lambda client: client.ask(DUMP, DATABASE), "copy the database")
         application.check_aftermath()
-
-
-def _write_fast(cluster: Sandbox, ended: threading.Event) -> None:
-    """Each time on a new connection, which is what ends a node that has a long reader."""
-    while not ended.wait(_PAUSE):
-        with suppress(Failure, OSError), Client(cluster, check.leader(cluster).address, DATABASE) as client:
-            client.execute("UPDATE stock SET n = n + 1")

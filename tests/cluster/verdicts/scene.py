@@ -6,7 +6,7 @@ from pathlib import Path
 
 from dqshell.cluster.leadership.old_leader import Protection
 from dqshell.driver import Connection
-from tests.aftermath.client import DESCRIBE, Client
+from tests.aftermath.client import Client
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS
 from tests.driver.nodes import leader_of
@@ -48,9 +48,7 @@ class Scene:
 
     def _weight(self, node):
         with self.client(node=node) as client:
-            answer = client.ask(DESCRIBE, 0)
-        answer.number()  # the failure domain
-        return answer.number()
+            return client.weight()
 
     def has_logged(self, text):
         """Whether the files of the first node contain these bytes."""

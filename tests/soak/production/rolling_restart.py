@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.aftermath.client import DESCRIBE, WEIGHT, Client
+from tests.aftermath.client import WEIGHT, Client
 from tests.cluster.reboots import term
 from tests.soak.production.cluster import DATABASE, HOSTS, Cluster
 from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, Finding, User
@@ -72,9 +72,7 @@ def _undrain_by_hand(cluster: Cluster) -> list[str]:
     for address, process in cluster.processes.items():
         if process.poll() is None:
             with Client(cluster, address) as client:
-                answer = client.ask(DESCRIBE, 0)
-                _failure_domain, weight = answer.number(), answer.number()
-                if weight:
+                if client.weight():
                     drained.append(address)
                     client.ask(WEIGHT, 0)
     return drained
