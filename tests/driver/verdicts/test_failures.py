@@ -56,6 +56,10 @@ UNANSWERED = {
 FAULTS = {name: fault for name, (fault, _) in UNANSWERED.items()} | {"not leader": NOT_LEADER}
 
 
+def goes_on(fault):
+    return (Effect.MAY_STILL_RUN,) if fault == "stuck" else ()
+
+
 def failure(session, sql, *params):
     with pytest.raises(Error) as caught:
         session.run(sql, *params).fetchall()
@@ -77,7 +81,7 @@ def test_a_write_without_an_answer_is_unknown_and_is_sent_only_once(sim, name, h
     session = session_of(sim)
     sim.fail(INSERT, fault.but(runs=has_run))
     error = failure(session, INSERT)
-    assert (type(error), error.outcome, error.exit_code, error.effects) == (expected, Outcome.UNKNOWN, 5, ())
+    assert (type(error), error.outcome, error.exit_code, error.effects) == (expected, Outcome.UNKNOWN, 5, goes_on(name))
     assert (error.node, error.statement, session.node) == (N1, INSERT, None)
     session.run(OTHER_INSERT)
     assert (sim.count(INSERT), sim.rows) == (1, [1, 2] if has_run else [2])
@@ -198,7 +202,8 @@ def test_a_failure_of_the_cluster_inside_a_transaction_loses_all_of_it(sim, name
     error = failure(session, sql)
     assert (type(error), error.outcome, error.exit_code) == (errors.TransactionLost, Outcome.NOT_APPLIED, 4)
     caution = f"{ANSWERS_NOTHING}\n" if name == "stuck" else ""
-    assert (error.effects, error.advice) == ((Effect.TRANSACTION_LOST,), caution + errors.TransactionLost.advice)
+    assert error.effects == (*goes_on(name), Effect.TRANSACTION_LOST)
+    assert error.advice == caution + errors.TransactionLost.advice
     assert (session.transaction.is_lost, sim.count(sql), sim.rows) == (True, 1, [])
 
 
@@ -209,7 +214,7 @@ def test_a_commit_without_an_answer_is_unknown_and_ends_the_transaction(sim, nam
     session = session_of(sim, begin, INSERT)
     sim.fail(commit, fault.but(runs=True))
     error = failure(session, commit)
-    assert (type(error), error.exit_code, error.effects) == (expected, 5, (Effect.TRANSACTION_IN_DOUBT,))
+    assert (type(error), error.exit_code, error.effects) == (expected, 5, (*goes_on(name), Effect.TRANSACTION_IN_DOUBT))
     assert (session.transaction.state, sim.count(commit), sim.rows) == (TransactionState.DISCONNECTED, 1, [1])
 
 
