@@ -204,6 +204,10 @@ class Error(Exception):
         return "advice" in vars(self)
 
     @property
+    def advice_after_caution(self) -> str:
+        return self.advice[len(self.caution) :].lstrip()
+
+    @property
     def for_log(self) -> str:
         """The class and the code. The message must not be logged: it may quote the SQL, or values of the database."""
         name = type(self).__name__

@@ -172,11 +172,6 @@ ANSWERS_NOTHING = (
 )
 
 
-def advice_without(error: Error, caution: str) -> str:
-    """The error's advice. If the error has this `caution`, with which its advice then begins, that part is cut off."""
-    return error.advice[len(caution) :].lstrip() if error.caution == caution else error.advice
-
-
 def interrupted(loss: str, *, node: str | None = None, statement: str | None = None, runs: bool = False) -> Interrupted:
     """The error for an interrupt.
 

@@ -156,13 +156,6 @@ def meanings_of(code: int) -> dict[type[DatabaseError], str]:
     return found
 
 
-def about_condition(condition: str) -> str:
-    """The sentence that explains a condition of `meanings_of`."""
-    if _ALREADY_OPEN in condition:
-        return "In this case, no lock is involved: the client has tried to open a second database on one connection."
-    return "In this case, the code does not have its usual meaning."
-
-
 def from_failure(code: int, message: str, *, request: str, node: str, statement: str | None = None) -> DatabaseError:
     """The exception for a FAILURE response of `node`; see `failure_class`."""
     kind = failure_class(code, message, request)

@@ -22,7 +22,6 @@ from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted, ProgrammingError
-from ..errors.classes import ANSWERS_NOTHING, advice_without
 from ..errors.facts import Effect
 from ..output.asking import NO
 from ..output.console import MODES_FOR_PEOPLE, Console, SeenEnough
@@ -303,13 +302,13 @@ class PromptConsole(Console):
 def _for_this_release(error: Interrupted, session: Session) -> Error:
     """Reword the error for an interrupted statement that may still run, with what this release of dqlite does.
 
-    The new advice replaces the general words of MAY_STILL_RUN and ANSWERS_NOTHING. `session.kind.may(X)` tells whether
+    The new advice replaces the general words of MAY_STILL_RUN, and the caution. `session.kind.may(X)` tells whether
     the node's release may have the behaviour X. With RUNS_ALONE, a node answers nothing else during a statement. With
     WAITS_FOR_STATEMENTS, it stops answering if it loses the leadership meanwhile.
     """
     if error.details:  # they would be lost
         return error
-    advice = advice_without(error, ANSWERS_NOTHING)
+    advice = error.advice_after_caution
     if not is_discarding():  # while a result is being discarded, the background gives this advice
         state = ", and may answer nothing meanwhile" if session.kind.may(RUNS_ALONE) else ""
         if session.kind.may(WAITS_FOR_STATEMENTS):

@@ -20,7 +20,7 @@ from typing import Protocol
 
 from ..driver.sessions.large_loads import LoadStopped
 from ..errors import Abandoned, Error, Interrupted, Outcome
-from ..errors.classes import ANSWERS_NOTHING, advice_without, reason_of
+from ..errors.classes import reason_of
 from ..errors.facts import Effect, ExitCode, Partial
 from ..output.asking import Declined
 from ..output.console import Console
@@ -240,7 +240,7 @@ def not_run(error: Error) -> Error:
         return Declined("the statement was not run", statement=error.statement)
     if not (isinstance(error, Interrupted) or Effect.MAY_STILL_RUN in error.effects):
         return error
-    advice = advice_without(error, ANSWERS_NOTHING)  # drops the warning about a node that still runs our query
+    advice = error.advice_after_caution  # drops the warning about a node that still runs our query
     plain = type(error)(error.reason, node=error.node, advice=advice or None)
     effects = [effect for effect in error.effects if effect not in (Effect.INCOMPLETE_RESULT, Effect.MAY_STILL_RUN)]
     return plain.amended(Effect.NOT_RUN, *effects, asks_for_rollback=error.asks_for_rollback)

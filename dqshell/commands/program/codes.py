@@ -12,7 +12,7 @@ from inspect import getdoc
 import click
 
 from ...errors import InterfaceError
-from ...errors.server_codes import about_condition, known_codes, meanings_of, name_of
+from ...errors.server_codes import known_codes, meanings_of, name_of
 from ...output.wrapping import wrapped
 from ..framework import parsing
 from ..framework.call import Call
@@ -97,7 +97,7 @@ def _explanations(code: int) -> Iterator[tuple[str, str]]:
             title += f", {condition}"
         yield "", f"{title}:"
         if condition:
-            yield "  ", about_condition(condition)
+            yield "  ", "In this case, the code does not have its usual meaning."
         yield "  ", (getdoc(kind) or "").replace("\n\n", "\n")
         yield "  ", f"statement: {kind.outcome.value}; exit code {int(kind.exit_code)}; class {kind.__name__}"
         if kind.advice:

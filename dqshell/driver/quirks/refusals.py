@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import logging
 from itertools import islice
+from typing import NamedTuple
 
 from ...errors.classes import EndangersServer
 from ...shell_command import exact_command, shell_command
@@ -79,30 +80,34 @@ _SCHEMA_TABLES = ("sqlite_master", "sqlite_schema")
 _TEMPORARY_SCHEMA_TABLES = ("sqlite_temp_master", "sqlite_temp_schema")
 
 
-def danger_of_name(name: str) -> str:
-    """Why a database of this name crashes the server when it is opened or first written to; "" if it does not."""
+class HarmfulName(NamedTuple):
+    """Why a database's name crashes the server, and which name to choose instead."""
+
+    harm: str
+    instead: str
+
+
+def danger_of_name(name: str) -> HarmfulName | None:
+    """Whether a database of this name crashes the server when it is opened or first written to."""
     if not name or name == ":memory:" or name.startswith("file:"):
-        return "the first write to it crashes the server; choose an ordinary name, such as 'shop'"
+        return HarmfulName("the first write to it crashes the server", "an ordinary name, such as 'shop'")
     if name.endswith(("-wal", "-journal")):
-        return (
-            "servers mistake a name that ends in -wal or -journal for a file of another database, and some crash; "
-            "choose another name"
-        )
+        harm = "servers mistake a name that ends in -wal or -journal for a file of another database, and some crash"
+        return HarmfulName(harm, "another name")
     if len(name.encode("utf-8", "surrogateescape")) > MAX_DATABASE_NAME_BYTES:
-        return f"names of more than {MAX_DATABASE_NAME_BYTES} bytes crash the server; choose a shorter one"
-    return ""
+        return HarmfulName(f"names of more than {MAX_DATABASE_NAME_BYTES} bytes crash the server", "a shorter one")
+    return None
 
 
 def check_database(name: str) -> None:
     """Refuse a name that crashes the server. Raises EndangersServer."""
-    if reason := danger_of_name(name):
-        _log.info("the name of a database is refused: %s", reason)
-        harm, _, step = reason.partition("; ")
-        problem = f"the database name {name[:40]!r} is refused: {harm}"
+    if danger := danger_of_name(name):
+        _log.info("the name of a database is refused: %s", danger.harm)
+        problem = f"the database name {name[:40]!r} is refused: {danger.harm}"
         if not name:
             problem = "the database name is empty. The first write to a database without a name crashes the server"
         unsafe = shell_command("dqshell", "sql", "--unsafe")
-        raise EndangersServer(problem, advice=f"{step.capitalize()}. To accept the risk instead, use `{unsafe}`.")
+        raise EndangersServer(problem, advice=f"Choose {danger.instead}. To accept the risk instead, use `{unsafe}`.")
 
 
 def check_statement(statement: Statement, kind: Releases) -> None:

@@ -231,8 +231,8 @@ class IdleTransaction:
             self._version = None
             return
         connection.exec(ROLLBACK)
-        setting = " (see the setting idle_timeout)" if self._is_by_limit else ""
-        transaction.was_undone(f"{self._reason}{setting}", is_outdated=True)
+        setting = "; see the setting idle_timeout" if self._is_by_limit else ""
+        transaction.was_undone(f"{self._reason}, and another client may have written since{setting}")
         if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)  # SQLITE_BUSY_SNAPSHOT
         raise transaction.refuse(statement, "")

@@ -23,13 +23,13 @@ from ...errors.classes import NotLeader
 from ...errors.facts import ExitCode
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.threads import ask_all
-from ...wire.messages import ServerInfo, voters_in
+from ...wire.messages import voters_in
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from ..routing.cluster_identity import same_cluster
 from ..routing.link import Link
+from ..routing.probe import ask_all
 
 _log = logging.getLogger(__name__)
 
@@ -187,24 +187,14 @@ class Load:
         named: dict[str, str] = {}
         leader, voters = None, voters_in(self._link.members)
         missing = voters
-        for address, its_leader, its_members in ask_all(self._ask, self._link.addresses, self._answer_seconds):
-            named[address] = its_leader
+        network = self._link.network
+        for reply in ask_all(self._link.addresses, network, network.brief(_VOTER_ANSWER_SECONDS)):
+            named[reply.address] = reply.named_leader or ""
             # The application may have given the vote to another node by now.
-            if its_leader == address and same_cluster(self._link.members, its_members):
-                leader, voters = address, voters_in(its_members)
+            if reply.claims_to_lead and same_cluster(self._link.members, reply.members):
+                leader, voters = reply.address, voters_in(reply.members)
             missing = [voter for voter in voters if named.get(voter, "") != leader]
             after_a_failure = len(voters) - len(missing) - 1
             if not missing or 2 * after_a_failure > len(voters):
                 return []  # without waiting for the others
         return missing
-
-    @property
-    def _answer_seconds(self) -> float:
-        return self._link.network.brief(_VOTER_ANSWER_SECONDS)
-
-    def _ask(self, address: str) -> tuple[str, str, list[ServerInfo]]:
-        try:
-            with self._link.network.connect(address, self._answer_seconds) as connection:
-                return address, connection.leader().address, connection.cluster()
-        except DatabaseError:
-            return address, "", []

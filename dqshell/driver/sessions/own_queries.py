@@ -135,7 +135,7 @@ class OwnQueries:
                 self._state.declared.rolled_back()
                 _begin_again(connection, openers, requests)
             elif failures and transaction.is_open and not partial_effects.is_open(connection):
-                transaction.was_undone(failures[0].message)  # as after a lack of memory
+                transaction.was_undone(failures[0].message, failures[0].code)  # as after a lack of memory
         except BaseException:
             connection.close()  # the server may have no transaction now, so the user's statement must not follow
             raise

@@ -64,7 +64,7 @@ class Suspect:
     params      the values of a single statement
     sent_along  the queries that were sent in advance; the node may have come to any of them
     changes     the earlier writes of its transaction
-    grounds     why it may be the cause, to follow "the statement"; "" if it cannot be, and None until that is known
+    objection   why it is not retried, and what to do; "" if it cannot be the cause, and None until that is known
     """
 
     node: str
@@ -72,7 +72,7 @@ class Suspect:
     params: Sequence[Value]
     sent_along: Sequence[str]
     changes: Changes
-    grounds: str | None = None
+    objection: str | None = None
 
 
 class RetryRule:
@@ -139,7 +139,8 @@ class RetryRule:
         changes = self._changes if had_changes else Changes()
         suspect = Suspect(connection.address, parts=(), params=values, sent_along=(), changes=changes)
         if error.may_have_crashed and self._unsafe:
-            suspect.grounds = "was sent without the checks for what crashes a node"
+            why = "The statement was sent without the checks for what crashes a node"
+            suspect.objection = _objection(suspect.node, why)
             self.suspect = suspect
         elif _may_have_been_running(error, connection, statement):
             if not self._was_quick(statement, params):
@@ -158,11 +159,12 @@ class RetryRule:
         suspect = self.suspect
         if suspect is None:
             return ""
-        if suspect.grounds is None:
-            grounds = _why_long(self._link, suspect)
-            suspect.grounds = "" if grounds and self._answers_again(suspect.node) else grounds
-            _log.info("the statement %s have stopped %s", "may" if suspect.grounds else "cannot", suspect.node)
-        return _advice_about(suspect, suspect.grounds) if suspect.grounds else ""
+        if suspect.objection is None:
+            reason = _why_long(self._link, suspect)
+            is_cleared = not reason or self._answers_again(suspect.node)
+            suspect.objection = "" if is_cleared else _objection_by_estimate(suspect, reason)
+            _log.info("the statement %s have stopped %s", "cannot" if is_cleared else "may", suspect.node)
+        return suspect.objection
 
     def check_next(self, statement: Statement, had_changes: bool) -> None:
         """Refuse a statement that may run for long, while the node that the suspect may have hung is still missing.
@@ -236,16 +238,21 @@ class Attempts:
         return self._rule.objection()
 
 
-def _advice_about(suspect: Suspect, grounds: str) -> str:
-    """Why the suspect was not retried, and what to do."""
-    is_estimate = grounds.startswith("may ")
-    may_set_off = is_estimate and any(Statement(sql).changes_rows for sql, _ in suspect.parts)
-    subject = "The statement, or a trigger or foreign key that it sets off," if may_set_off else "The statement"
-    why = f"{subject} {grounds}{' (a worst-case estimate)' if is_estimate else ''}."
-    check = f"Before you try again, check {'the triggers, and ' if may_set_off else ''}any SQL that you have written. "
+def _objection_by_estimate(suspect: Suspect, reason: str) -> str:
+    """The objection to a suspect that may run for long, for the `reason` that `_why_long` has given."""
+    estimate = f"{reason} (a worst-case estimate)"
+    if any(Statement(sql).changes_rows for sql, _ in suspect.parts):
+        why = f"The statement, or a trigger or foreign key that it sets off, {estimate}"
+        return _objection(suspect.node, why, to_check="the triggers, and any SQL")
+    return _objection(suspect.node, f"The statement {estimate}")
+
+
+def _objection(node: str, why: str, to_check: str = "any SQL") -> str:
+    """Why a statement was not retried, and what to do."""
     return (
-        f"The statement was not retried, because it may have stopped {suspect.node}, and could stop the next leader, "
-        f"too. {why}\n{check}If {suspect.node} does not come back, kill its process and start it again."
+        f"The statement was not retried, because it may have stopped {node}, and could stop the next leader, too. "
+        f"{why}.\nBefore you try again, check {to_check} that you have written. If {node} does not come back, kill "
+        "its process and start it again."
     )
 
 

@@ -153,17 +153,16 @@ class Settlement:
             # After COMMIT, nothing more is meant for the transaction. A program that catches the error of OR ROLLBACK
             # knows that, too, but the rest of a script does not. A full disk comes as a surprise to all.
             is_caught = isinstance(verdict, IntegrityError) and not self._state.transaction.is_scripted
-            is_expected = would_commit or is_caught
-            surprise = "" if is_expected else verdict.message
+            surprise = None if would_commit or is_caught else verdict
             self._check_still_open(link.connection, surprise, quietly=is_taken_back)
         elif would_commit:  # the error of the COMMIT tells the user, who need not roll back
             self._state.transaction.ended()
 
-    def _check_still_open(self, connection: Connection, surprise: str, quietly: bool) -> None:
+    def _check_still_open(self, connection: Connection, surprise: Error | None, quietly: bool) -> None:
         """Ask the server whether the transaction is still open.
 
-        `surprise` is the error's message if the user cannot expect it to end a transaction. The statements that follow
-        are then refused, because they were meant for that transaction.
+        `surprise` is the error, if the user cannot expect it to end a transaction. The statements that follow are then
+        refused, because they were meant for that transaction.
         """
         state = self._state
         try:
@@ -173,8 +172,8 @@ class Settlement:
             state.lose(error)
             return
         _log.info("the error has ended the transaction on the server")
-        if surprise:
-            state.transaction.was_undone(surprise)
+        if surprise is not None:
+            state.transaction.was_undone(surprise.message, surprise.code)
         else:
             state.transaction.ended()
         if not quietly:

@@ -21,6 +21,7 @@ any other.
 from __future__ import annotations
 
 from enum import Enum, IntEnum, auto
+from typing import NamedTuple
 
 from ...errors import TransactionLost
 from ...errors.facts import Effect
@@ -31,6 +32,7 @@ from ...system import clock
 RUN_AGAIN = "It is safe to run the whole transaction again."
 BEGIN_AGAIN = "Run BEGIN again, and repeat the whole transaction. To give it up instead, run ROLLBACK"
 _MAKE_ROOM = "But first check the free space on the leader's disk, and the limit of PRAGMA max_page_count."
+_SQLITE_FULL = 13
 
 
 class TransactionState(Enum):
@@ -116,6 +118,14 @@ class Lock(IntEnum):
     WRITE = 3
 
 
+class _Loss(NamedTuple):
+    """How a transaction was lost although its connection lives. `code` is that of the server's error, if any."""
+
+    reason: str
+    advice: str
+    code: int | None = None
+
+
 class Transaction:
     """The transaction of one session. Only its methods change it.
 
@@ -123,8 +133,6 @@ class Transaction:
     lock         what it holds; also set for a single statement that we wrap in a transaction
     has_changes  a rollback may undo something, if only in a temporary table
     began        when it was opened
-    unbegun      if it is lost: the error for which it did not begin, or ""
-    undone       if it is lost: the reason for which it was rolled back, or ""
     is_scripted  its statements come from a script or the prompt, so OR ROLLBACK and RAISE(ROLLBACK) leave it lost
     """
 
@@ -134,8 +142,7 @@ class Transaction:
         self.lock = Lock.NONE
         self.has_changes = self.is_scripted = False
         self.began = 0.0
-        self.unbegun = self.undone = ""
-        self._is_outdated = False  # see `was_undone`
+        self._loss: _Loss | None = None
         self._is_connected = False
         self._failed_savepoint: str | None = None  # the name of the SAVEPOINT that has failed to begin it, if any
         self._has_seen_data = False  # whether it has read; a PRAGMA that only sets the connection does not count
@@ -155,7 +162,7 @@ class Transaction:
         self._has_seen_data, self._deferral = False, []
         self._savepoints.clear()
         if stage is Stage.NONE:
-            self.unbegun = self.undone = ""
+            self._loss = None
         return True
 
     # Questions.
@@ -170,10 +177,6 @@ class Transaction:
         if self.in_progress:
             return TransactionState.OPEN if self.is_open else TransactionState.LOST
         return TransactionState.IDLE if self._is_connected else TransactionState.DISCONNECTED
-
-    @property
-    def is_inherited(self) -> bool:
-        return self.stage is Stage.INHERITED
 
     @property
     def may_have_written(self) -> bool:
@@ -238,16 +241,14 @@ class Transaction:
     def did_not_begin(self, statement: Statement, reason: str) -> None:
         """This BEGIN or SAVEPOINT has failed. The statements that were meant for it must not run on their own."""
         if self._on(Event.BEGIN_FAILED):
-            self.unbegun = reason
+            advice = "Run BEGIN again, or ROLLBACK to continue without a transaction."
+            self._loss = _Loss(f"the transaction did not begin ({reason})", advice)
             self._failed_savepoint = statement.savepoint if statement.control == SAVEPOINT else None
 
-    def was_undone(self, reason: str, is_told: bool = True, is_outdated: bool = False) -> None:
-        """It was rolled back, for example on a full disk. `is_told`: the user hears of that right now.
-
-        `is_outdated`: it had only read, and could have gone on if the data were still the same.
-        """
+    def was_undone(self, reason: str, code: int | None = None, is_told: bool = True) -> None:
+        """It was rolled back, for example by an error with this `code`. `is_told`: the user hears of that right now."""
         if self._on(Event.ROLLED_BACK if is_told else Event.EXPIRED):
-            self.undone, self._is_outdated = reason, is_outdated
+            self._loss = _Loss(f"the transaction was rolled back ({reason})", f"{BEGIN_AGAIN}.", code)
 
     def gave_up_snapshot(self) -> None:
         """It had only read, and was replaced by one that holds nothing yet."""
@@ -278,27 +279,18 @@ class Transaction:
 
     def refusal(self, statement: Statement, reason: str) -> TransactionLost:
         """The error of `refuse`, without its transition."""
-        if self.is_inherited:
+        if self.stage is Stage.INHERITED:
             return TransactionLost(
                 "the open transaction belongs to the process that forked this one; this statement was not run",
                 advice="Run ROLLBACK, which leaves that transaction alone. Better, commit before you fork.",
             )
-        advice = "Run BEGIN again, or ROLLBACK to continue without a transaction."
-        if self.unbegun:
-            error = TransactionLost(f"the transaction did not begin ({self.unbegun})", advice=advice)
-        elif self.undone and self._is_outdated:
-            error = TransactionLost(
-                f"the transaction was rolled back, because {self.undone}. It cannot be continued, since another "
-                "client may have written in the meantime",
-                advice=f"{BEGIN_AGAIN}.",
-            )
-        elif self.undone:
-            error = TransactionLost(f"the transaction was rolled back ({self.undone})", advice=f"{BEGIN_AGAIN}.")
-        else:
+        if self._loss is None:
             error = TransactionLost(f"the transaction was lost ({reason})")
+        else:
+            error = TransactionLost(self._loss.reason, advice=self._loss.advice)
         if statement.control == COMMIT:
             advice = RUN_AGAIN
-            if "disk is full" in self.undone:
+            if self._loss is not None and self._loss.code == _SQLITE_FULL:
                 advice += f" {_MAKE_ROOM}"
             return error.amended(Effect.NOTHING_OF_IT_APPLIED, advice=advice)
         return error.amended(Effect.NOTHING_OF_IT_APPLIED, Effect.NOT_RUN)
