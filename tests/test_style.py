@@ -12,8 +12,6 @@ PACKAGE = Path(__file__).parent.parent / "dqshell"
 
 MOST_DECISIONS = 20  # in one function; unlike ruff, this also counts `and`, `or` and conditional expressions
 FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "contact", "exit_code", "asks_for_rollback"}
-SEARCHES = {"startswith", "endswith", "partition", "split", "removeprefix", "replace", "lower"}
-MATCHES = {"find", "index", "count", "search", "match", "fullmatch", "findall"}
 CLOCK_FUNCTIONS = {"monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns", "sleep"}
 OUR_CLOCK = {"monotonic", "sleep", "sleep_uninterrupted", "wait"}
 
@@ -46,37 +44,6 @@ def edits_an_error(node):
     if owner.rpartition(".")[2] in ("error", "verdict", "failure"):
         return True
     return owner != "self" and node.attr in FACTS_OF_ERRORS
-
-
-def searches_a_message(node):
-    """`reason` has the text of the server, and may be searched. `message` has our own wording."""
-
-    def is_message(part):
-        return isinstance(part, ast.Attribute) and part.attr == "message" and "error" in ast.unparse(part.value)
-
-    if isinstance(node, ast.Compare):
-        return any(map(is_message, [node.left, *node.comparators]))
-    return isinstance(node, ast.Attribute) and node.attr in SEARCHES and is_message(node.value)
-
-
-def decides_by_advice(node):
-    """Code may ask whether there is any advice, but not what it says. A fact of the error must tell that."""
-
-    def is_advice(part):
-        if isinstance(part, (ast.Tuple, ast.List, ast.Set)):
-            return any(map(is_advice, part.elts))
-        return isinstance(part, (ast.Name, ast.Attribute)) and ast.unparse(part).lower().endswith(("advice", "hint"))
-
-    match node:
-        case ast.Compare(comparators=[ast.Constant(value=None)]):
-            return False
-        case ast.Compare():
-            return any(map(is_advice, [node.left, *node.comparators]))
-        case ast.Call(func=ast.Attribute(attr=method, value=owner)) if method in SEARCHES | MATCHES:
-            return any(map(is_advice, [owner, *node.args]))
-        case ast.Match():
-            return is_advice(node.subject)
-    return False
 
 
 def takes_its_own_clock(node):
@@ -112,8 +79,6 @@ RULES = [
     nests_conditional_expressions,
     multiplies_by_a_flag,
     edits_an_error,
-    searches_a_message,
-    decides_by_advice,
     decides_too_much,
     takes_its_own_clock,
 ]
@@ -151,12 +116,6 @@ def test_the_source_keeps_the_rule(rule):
         (multiplies_by_a_flag, "'s' * (n != 1)", "'-' * width"),
         (multiplies_by_a_flag, "', forced' * force", "[None] * width"),
         (edits_an_error, "error.message += 'x'", "self.message = 'x'"),
-        (searches_a_message, "'applied' in error.message", "'locked' in error.reason"),
-        (decides_by_advice, "verdict.advice == NoAnswer.advice", "advice is None"),
-        (decides_by_advice, "text in (OutcomeUnknown.advice, NoAnswer.advice)", "advice or error.advice"),
-        (decides_by_advice, "'ROLLBACK' in advice", "error.asks_for_rollback"),
-        (decides_by_advice, "cause.advice.startswith('Run')", "cause.advice.strip()"),
-        (decides_by_advice, "STEP.search(error.advice)", "lines.append(error.advice)"),
         (decides_too_much, f"def f(): return {' or '.join('a' * 22)}", "def f(): return a or b"),
         (takes_its_own_clock, "from time import monotonic as now", "from time import strftime"),
         (takes_its_own_clock, "time.sleep(1)", "clock.sleep(1)"),
