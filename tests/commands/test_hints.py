@@ -39,8 +39,8 @@ NOT_OPTIONS_OF_COMMANDS = (
 )
 ONLY_WHILE_CONNECTING = ("driver.", "commands.framework.call.Call.", "commands.framework.security.")
 ONLY_IF_THE_COMMAND_HAS_IT = {
-    ("output.console.Console.confirm", "--yes"),  # see the test below
-    ("output.console.Console.stuck", "--statement-timeout"),  # likewise
+    ("output.asking.AskingConsole.confirm", "--yes"),  # see the test below
+    ("output.messages.MessageConsole.stuck", "--statement-timeout"),  # likewise
     ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
     ("commands.sql.offline.open_offline", "--at"),  # only if it was given
     ("tools.history.selection.uncertain_time", "--at"),  # likewise
