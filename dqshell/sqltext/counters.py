@@ -8,7 +8,8 @@ whether a statement such as `INSERT INTO item VALUES (last_insert_rowid())` depe
 from __future__ import annotations
 
 from .quoting import folded_name
-from .tokens import tokens
+from .statement import Statement
+from .tokens import read_tokens, tokens
 
 LAST_INSERT_ROWID, CHANGES, TOTAL_CHANGES = COUNTERS = ("last_insert_rowid", "changes", "total_changes")
 
@@ -21,3 +22,36 @@ def counters_called(sql: str) -> set[str]:
     words = [word for word in tokens(sql) if word != "*"]  # SQLite takes changes(*) for changes()
     names = {folded_name(word) for place, word in enumerate(words) if words[place + 1 : place + 3] == ["(", ")"]}
     return names.intersection(COUNTERS)
+
+
+def evaluates_expressions(statement: Statement) -> bool:
+    """Whether the statement calls the functions in its text. CREATE VIEW only stores them, for example."""
+    if statement.changes_rows or statement.verb in ("SELECT", "VALUES"):
+        return True
+    target = statement.target
+    if statement.verb != "CREATE" or target is None or target.kind != "table":
+        return False
+    return next(tokens(statement.sql, target.end), "") == "AS"
+
+
+def called_by(statement: Statement) -> set[str]:
+    """The counters whose values from before the statement are read by its own text."""
+    sql = statement.sql
+    called = counters_called(sql)
+    if not called or not evaluates_expressions(statement):
+        return set()
+    if statement.returning and trigger_events(statement) == {"INSERT"}:
+        # After RETURNING, last_insert_rowid() is that of the new row.
+        returning = next(word for word in read_tokens(sql) if word.depth == 0 and word.upper() == "RETURNING")
+        called.discard(LAST_INSERT_ROWID)
+        called |= counters_called(sql[: returning.begin])
+    return called
+
+
+def trigger_events(statement: Statement) -> set[str]:
+    """The kinds of triggers that a change of rows may set off."""
+    if statement.verb not in ("INSERT", "REPLACE"):
+        return {statement.verb}
+    if "UPDATE" in tokens(statement.sql):  # ON CONFLICT DO UPDATE
+        return {"INSERT", "UPDATE"}
+    return {"INSERT"}

@@ -10,7 +10,15 @@ a foreign key, such as ON DELETE CASCADE.
 
 from __future__ import annotations
 
-from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, counters_called
+from ...sqltext.counters import (
+    CHANGES,
+    COUNTERS,
+    LAST_INSERT_ROWID,
+    called_by,
+    counters_called,
+    evaluates_expressions,
+    trigger_events,
+)
 from ...sqltext.definition import after_keyword, in_parentheses
 from ...sqltext.inserts import insert_head
 from ...sqltext.quoting import fold, folded_name
@@ -21,30 +29,6 @@ from ...sqltext.triggers import Trigger
 
 Uses = dict[str, str]
 """For each counter that is read, what calls it, such as "the view v"; or "" for the statement itself."""
-
-
-def evaluates_expressions(statement: Statement) -> bool:
-    """Whether the statement calls the functions in its text. CREATE VIEW only stores them, for example."""
-    if statement.changes_rows or statement.verb in ("SELECT", "VALUES"):
-        return True
-    target = statement.target
-    if statement.verb != "CREATE" or target is None or target.kind != "table":
-        return False
-    return next(tokens(statement.sql, target.end), "") == "AS"
-
-
-def called_by(statement: Statement) -> set[str]:
-    """The counters whose values from before the statement are read by its own text."""
-    sql = statement.sql
-    called = counters_called(sql)
-    if not called or not evaluates_expressions(statement):
-        return set()
-    if statement.returning and _events(statement) == {"INSERT"}:
-        # After RETURNING, last_insert_rowid() is that of the new row.
-        returning = next(word for word in read_tokens(sql) if word.depth == 0 and word.upper() == "RETURNING")
-        called.discard(LAST_INSERT_ROWID)
-        called |= counters_called(sql[: returning.begin])
-    return called
 
 
 class CounterUses:
@@ -84,7 +68,7 @@ class CounterUses:
         if entry.kind == "table":
             return _through_defaults(entry, statement)
         trigger = Trigger(entry.sql)
-        if trigger.event not in _events(statement):
+        if trigger.event not in trigger_events(statement):
             return set()
         return self._through_trigger(trigger, within)
 
@@ -101,7 +85,7 @@ class CounterUses:
             read |= self.of(step, within).keys() - just_set
             if step.changes_rows:
                 just_set.add(CHANGES)
-            if "INSERT" in _events(step):
+            if "INSERT" in trigger_events(step):
                 just_set.add(LAST_INSERT_ROWID)
         return read
 
@@ -117,15 +101,6 @@ def _through_defaults(table: SchemaObject, statement: Statement) -> set[str]:
         if default[:1] == ["("] and folded_name(column[0]) not in head.columns:
             called |= counters_called(" ".join(in_parentheses(default)))
     return called
-
-
-def _events(statement: Statement) -> set[str]:
-    """The kinds of triggers that a change of rows may set off."""
-    if statement.verb not in ("INSERT", "REPLACE"):
-        return {statement.verb}
-    if "UPDATE" in tokens(statement.sql):  # ON CONFLICT DO UPDATE
-        return {"INSERT", "UPDATE"}
-    return {"INSERT"}
 
 
 def _query_of(view: SchemaObject) -> str:

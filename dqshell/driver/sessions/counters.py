@@ -11,23 +11,22 @@ interrupt, and when a result is given up. The counters are 0 there, and a script
     changes()             changed rows with its last write    the next INSERT, UPDATE or DELETE
     total_changes()       run any INSERT, UPDATE or DELETE    `forget`, which accepts the count of the new connection
 
-A counter is "disturbed" if our own statements have changed it on a connection that lives: the extra row that
-exactly_once writes with each commit (its commit token), or a batch that is run again. Reading it is refused, too.
-
-A virtual table, such as a full-text index, may overwrite changes() in a COMMIT or RELEASE that we add to the user's
-statement. The counter is then lost, too.
+Our own statements can also spoil a counter on a connection that lives: the extra row that exactly_once writes with each
+commit (its commit token), a batch that is run again, or a COMMIT in which a virtual table writes. `CounterState` has
+all cases.
 """
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
+from enum import Enum
 from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from ...errors import Error, IntegrityError, Outcome, Refused
-from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, counters_called
+from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, called_by, evaluates_expressions
 from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
 from ...wire.rows import Page
 from ..node.connection import Connection
@@ -43,13 +42,6 @@ _log = logging.getLogger(__name__)
 
 _INSERTS = ("INSERT", "REPLACE")
 
-_WITH_CONNECTION = "its value was lost with the last connection"
-_WITH_PROCESS = "its value comes from a statement that was skipped"
-_BY_VIRTUAL_TABLE = "a virtual table, such as a full-text index, has overwritten it"
-_BY_TOKEN = "it also counts the rows that dqshell writes for exactly_once"
-_COUNT_OF_BATCH = "after an earlier error, it may also count rows that were rolled back"
-_ROWID_OF_BATCH = "after an earlier foreign key error, it may return the id of a row that was rolled back"
-
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787
 
 _ADVICE = {
@@ -59,6 +51,25 @@ _ADVICE = {
     "its rows, in one transaction.",
     TOTAL_CHANGES: "Add up changes() after each write instead. To start again with all counters at 0, run .reconnect",
 }
+
+
+class CounterState(Enum):
+    """What is known about one counter. If it is wrong, the value is the reason."""
+
+    ZERO = "it is right, and would be so on a new connection"
+    SET = "it is right on this connection"
+    LOST = "its value was lost with the last connection"
+    SKIPPED = "its value comes from a statement that was skipped"
+    OVERWRITTEN = "a virtual table, such as a full-text index, has overwritten it"
+    COUNTS_TOKENS = "it also counts the rows that dqshell writes for exactly_once"
+    COUNTS_UNDONE_ROWS = "after an earlier error, it may also count rows that were rolled back"
+    NAMES_UNDONE_ROW = "after an earlier foreign key error, it may return the id of a row that was rolled back"
+
+
+_RIGHT = frozenset((CounterState.ZERO, CounterState.SET))
+# Only while a counter is in one of these states are views, triggers and defaults searched for calls. The search costs
+# requests, and commit tokens spoil counters all the time.
+_GONE = frozenset((CounterState.LOST, CounterState.SKIPPED, CounterState.OVERWRITTEN))
 
 
 class Counters:
@@ -83,13 +94,10 @@ class Counters:
 
     def forget(self) -> None:
         """Accept the values that the connection has."""
-        self._nonzero: set[str] = set()  # counters that the connection may have set
+        self._states = dict.fromkeys(COUNTERS, CounterState.ZERO)
         self._last_changes: int | None = 0  # what changes() should return; None if the server has not told us
-        self._lost: dict[str, str] = {}  # the lost counters, each with the reason
-        self._disturbed: dict[str, str] = {}  # the disturbed counters, each with the reason
-        # The counters that the running statement may have set when its connection ended. They are lost unless it turns
-        # out that the statement was not applied.
-        self._in_doubt: Collection[str] = ()
+        self._has_token = False  # whether exactly_once has written on this connection
+        self._is_cut_off = False  # whether the connection of the running statement has ended
 
     # The course of a statement.
 
@@ -99,11 +107,9 @@ class Counters:
         `behind` has the queries that will be run next, and that the caller wants to send in advance. The result
         is that list, cut off before the first query that would read a wrong value.
         """
-        if self._in_doubt:
-            # A statement is sent again only if it was not applied.
-            self._end_doubt(may_be_applied=statement is not self._running)
-        self._running = None
-        if self._lost or self._disturbed:
+        # A statement is sent again only if it was not applied.
+        self._finish(may_be_applied=statement is not self._running)
+        if not _RIGHT.issuperset(self._states.values()):
             if refusal := self._refusal(connection, statement):
                 raise refusal
             behind = list(takewhile(lambda sql: self._refusal(connection, Statement(sql)) is None, behind))
@@ -111,25 +117,23 @@ class Counters:
         return behind
 
     def before_token(self, statement: Statement) -> None:
-        """Note that exactly_once writes a row before this statement, which disturbs the counters.
-
-        Raises Refused if the statement reads a disturbed counter.
-        """
-        if statement.control in (BEGIN, SAVEPOINT) and TOTAL_CHANGES in self._disturbed:
+        """Note that exactly_once writes a row before this statement. Raises Refused if it would count that row."""
+        if statement.control in (BEGIN, SAVEPOINT) and self._has_token:
             return  # only the first transaction begins with a write, which adds the session's row
-        self._disturbed[TOTAL_CHANGES] = _BY_TOKEN
+        self._has_token = True
+        self._spoil(TOTAL_CHANGES, CounterState.COUNTS_TOKENS)
         if self._last_changes != 1:  # the token's row sets changes() to 1
-            self._disturbed[CHANGES] = _BY_TOKEN
-        if refusal := self._refusal_of_disturbed(statement):
-            raise refusal
+            self._spoil(CHANGES, CounterState.COUNTS_TOKENS)
+        for counter in sorted(called_by(statement)):
+            if self._states[counter] is CounterState.COUNTS_TOKENS:
+                raise _refusal(counter, CounterState.COUNTS_TOKENS.value, caller="")
 
     def succeeded(self, statement: Statement, result: Result) -> None:
-        self._running = None
-        if self._in_doubt:  # exactly_once has found out that the statement was applied on the old connection
-            self._end_doubt(may_be_applied=True)
-        elif statement.changes_rows:
+        """The statement was applied; perhaps on an earlier connection, as exactly_once has found out since."""
+        if statement.changes_rows and not self._is_cut_off:
             self._count(result.rows_affected)
             self._note_rowid(statement, result)
+        self._finish(may_be_applied=True)
 
     def _note_rowid(self, statement: Statement, result: Result) -> None:
         """Note whether a change of rows has set last_insert_rowid().
@@ -138,107 +142,95 @@ class Counters:
         the counter. A batch always may have, because `statement` is only its first one, and an INSERT may follow.
         """
         inserts = statement.verb in _INSERTS
+        if self._states[LAST_INSERT_ROWID] is CounterState.NAMES_UNDONE_ROW:
+            if not inserts or result.rows_affected == 0:
+                return
+            self._states[LAST_INSERT_ROWID] = CounterState.LOST  # until an answer shows the id of the new row
         if result.last_insert_id:  # on a new connection, it is 0 until a row is inserted
-            self._nonzero.add(LAST_INSERT_ROWID)
-            self._lost.pop(LAST_INSERT_ROWID, None)
+            self._states[LAST_INSERT_ROWID] = CounterState.SET
         elif result.last_insert_id is None and (inserts or not statement.returning):
-            self._nonzero.add(LAST_INSERT_ROWID)
-        if inserts and result.rows_affected != 0:
-            self._disturbed.pop(LAST_INSERT_ROWID, None)
+            self._may_have_set(LAST_INSERT_ROWID)
 
     def failed(self, error: Error) -> None:
         """Note what a failed change of rows may have set. An error that `stays` has left a part of the work done."""
-        statement, self._running = self._running, None
-        if statement is None or not statement.changes_rows:
-            return
+        statement = self._running
         may_be_applied = error.outcome is not Outcome.NOT_APPLIED or error.stays
-        if self._in_doubt:
-            self._end_doubt(may_be_applied)
-        elif may_be_applied:  # as with OR FAIL, which keeps the rows before the bad one
-            self._count(None)
-            self._nonzero.update(set_by(statement))
-        elif isinstance(error, IntegrityError):
-            self._count(0)
+        if statement is not None and statement.changes_rows and not self._is_cut_off:
+            if may_be_applied:  # as with OR FAIL, which keeps the rows before the bad one
+                self._count(None)
+                self._may_have_set(*set_by(statement))
+            elif isinstance(error, IntegrityError):
+                self._count(0)
+        self._finish(may_be_applied)
+
+    def _finish(self, may_be_applied: bool) -> None:
+        """No statement is running any more. If one was cut off and may have been applied, its counters are lost."""
+        if self._is_cut_off and may_be_applied and self._running is not None:
+            self._lose(set_by(self._running), CounterState.LOST)
+        self._running, self._is_cut_off = None, False
 
     def _count(self, changes: int | None) -> None:
         """A change of rows has set changes() on this connection."""
         self._last_changes = changes
-        self._lost.pop(CHANGES, None)
-        self._disturbed.pop(CHANGES, None)
-        self._nonzero.add(TOTAL_CHANGES)  # it also counts the work of triggers, which `changes` does not
-        if changes == 0:
-            self._nonzero.discard(CHANGES)
-        else:
-            self._nonzero.add(CHANGES)
+        self._states[CHANGES] = CounterState.ZERO if changes == 0 else CounterState.SET
+        self._may_have_set(TOTAL_CHANGES)  # it also counts the work of triggers, which `changes` does not
+
+    def _may_have_set(self, *counters: str) -> None:
+        for counter in counters:
+            if self._states[counter] is CounterState.ZERO:
+                self._states[counter] = CounterState.SET
 
     # Losses.
 
     def disconnected(self) -> None:
         """The connection ended."""
-        self._lose(self._nonzero, _WITH_CONNECTION)
-        self._nonzero.clear()
-        self._disturbed.clear()
-        self._last_changes = 0
-        self._uses = None
-        if self._running is not None:
-            self._in_doubt = set_by(self._running)
+        kept = {CounterState.ZERO, *_GONE}
+        self._lose([counter for counter, state in self._states.items() if state not in kept], CounterState.LOST)
+        self._last_changes, self._has_token, self._uses = 0, False, None
+        self._is_cut_off = self._running is not None
 
     def committed(self) -> None:
         """Our own COMMIT or RELEASE has followed the user's statement, and may have changed changes()."""
         if self._declared.has_virtual_tables:
-            self._lose([CHANGES], _BY_VIRTUAL_TABLE)
+            self._lose([CHANGES], CounterState.OVERWRITTEN)
 
     def skipped(self, counters: Iterable[str]) -> None:
         """A script is resumed after statements that have set these counters in another process."""
-        self._lose(counters, _WITH_PROCESS)
+        self._lose(counters, CounterState.SKIPPED)
 
     def batch_failed(self, error: Error) -> None:
         """Statements that were sent together were rolled back, and are run again. A rollback restores no counter."""
-        self._disturbed[TOTAL_CHANGES] = _COUNT_OF_BATCH
+        self._spoil(TOTAL_CHANGES, CounterState.COUNTS_UNDONE_ROWS)
         # INSERTs that we have joined into one add all their rows, and so set the rowid, before a foreign key fails.
         if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY:
-            self._disturbed[LAST_INSERT_ROWID] = _ROWID_OF_BATCH
+            self._lose([LAST_INSERT_ROWID], CounterState.NAMES_UNDONE_ROW)
 
-    def _end_doubt(self, may_be_applied: bool) -> None:
-        """Count the counters in `_in_doubt` as lost if their statement may have been applied on the old connection."""
-        if may_be_applied:
-            self._lose(self._in_doubt, _WITH_CONNECTION)
-        self._in_doubt = ()
+    def _spoil(self, counter: str, state: CounterState) -> None:
+        """Our own statement has changed the counter. If its value is gone already, that remains the reason."""
+        if self._states[counter] not in _GONE:
+            self._states[counter] = state
 
-    def _lose(self, counters: Iterable[str], reason: str) -> None:
+    def _lose(self, counters: Iterable[str], state: CounterState) -> None:
         for counter in counters:
-            if counter not in self._lost:
-                _log.debug("%s() is refused from now on: %s", counter, reason)
-            self._lost[counter] = reason
+            _log.debug("%s() is refused from now on: %s", counter, state.value)
+            self._states[counter] = state
 
     # Refusals.
 
     def _refusal(self, connection: Connection, statement: Statement) -> Refused | None:
-        if self._lost:
-            for counter, caller in sorted(self._read_by(connection, statement).items()):
-                if counter in self._lost and not self._is_right_again(connection, counter):
-                    return _refusal(counter, self._lost[counter], caller)
-        return self._refusal_of_disturbed(statement)
-
-    def _refusal_of_disturbed(self, statement: Statement) -> Refused | None:
-        """The error if the statement's own text reads a disturbed counter; otherwise None.
-
-        Views and triggers are not searched. That would cost requests, and commit tokens disturb counters all the time.
-        """
-        if not self._disturbed or not counters_called(statement.sql):
-            return None
-        from .counter_uses import called_by
-
-        called = called_by(statement)
-        for counter, reason in self._disturbed.items():
-            if counter in called:
-                return _refusal(counter, reason, "")
+        for counter, caller in sorted(self._read_by(connection, statement).items()):
+            state = self._states[counter]
+            is_tolerated = caller and state is CounterState.COUNTS_TOKENS  # as when no other counter is gone
+            if not (state in _RIGHT or is_tolerated or self._is_right_again(connection, counter)):
+                return _refusal(counter, state.value, caller)
         return None
 
     def _read_by(self, connection: Connection, statement: Statement) -> dict[str, str]:
         """The counters that the statement reads, each with the object that calls it; "" if the statement does."""
+        if _GONE.isdisjoint(self._states.values()):
+            return dict.fromkeys(called_by(statement), "")
         from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
-        from .counter_uses import CounterUses, evaluates_expressions
+        from .counter_uses import CounterUses
 
         # The schema is read even for a BEGIN, because a read inside the transaction could make its first write fail.
         if statement.control not in (BEGIN, SAVEPOINT) and not evaluates_expressions(statement):
@@ -252,10 +244,11 @@ class Counters:
 
     def _is_right_again(self, connection: Connection, counter: str) -> bool:
         """Whether a lost last_insert_rowid() was set again. The answer to an INSERT does not always tell, so ask."""
-        if counter != LAST_INSERT_ROWID or self._ask(connection, "SELECT last_insert_rowid()") == [(0,)]:
+        if counter != LAST_INSERT_ROWID or self._states[counter] not in _GONE:
             return False
-        del self._lost[counter]
-        self._nonzero.add(counter)
+        if self._ask(connection, "SELECT last_insert_rowid()") == [(0,)]:
+            return False
+        self._states[counter] = CounterState.SET
         return True
 
     def _ask(self, connection: Connection, sql: str, params: Sequence[str] = ()) -> Page:

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from ...driver.sessions.counters import set_by
 from ...output.report import InputPlace
-from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, counters_called
+from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, called_by, counters_called
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
 from .computed import ComputedValues
 from .needs import Key, Needs, ProcessState
@@ -232,11 +232,8 @@ class Ledger:
         sql, needs = statement.sql, self.needs
         if self._computed is not None and self._computed.use(sql, self.number):
             self._end_freshness()
-        if counters_called(sql):
-            from ...driver.sessions.counter_uses import called_by
-
-            for counter in called_by(statement):
-                needs.use((_COUNTER, counter), self.number)
+        for counter in called_by(statement):
+            needs.use((_COUNTER, counter), self.number)
         if "changes" in self.reports and self.output is not None:
             needs.use(_TOTAL_SHOWN, self.number)
         if statement.verb == "VACUUM":
