@@ -1,6 +1,7 @@
 """Talk to one node: send a request, wait for its answer, and close the connection without harming the node.
 
-    connection.py, exchange.py   the requests of dqlite's protocol, and the bytes and time limits below them
+    connection.py, requests.py   the requests of dqlite's protocol: those that run SQL, and all others
+    exchange.py                  the bytes and time limits below them
     silence.py                   tells a slow node from a lost connection
     cut_results.py, spool.py     read results that the caller wants late, or not at all
     crashes.py, wide_rows.py     keep requests from crashing nodes

@@ -1,7 +1,7 @@
 """Exchange requests and answers with one node, and limit every wait.
 
-This is the lower half of `Connection` (connection.py). It sends encoded requests, and reads frames: the messages of the
-protocol, of which a long result has many. Its errors tell the layers above whether the node may have got a request:
+This is the lowest layer of `Connection` (connection.py). It sends encoded requests, and reads frames: the messages of
+the protocol, of which a long result has many. Its errors tell whether the node may have got a request:
 
     NotSent            it certainly has not
     ConnectionLost     it may have, and the connection has ended
