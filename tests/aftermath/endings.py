@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import signal
 import time
-from contextlib import suppress
+from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from tests.limits import LIMIT
+from tests.soak.faults import OF_NODES
 
 from . import check
-from .client import BUSY, TRANSFER, Client, Failure
+from .client import BUSY, Client, Failure
 from .shop import DATABASE
 
 if TYPE_CHECKING:
@@ -39,6 +40,9 @@ class Scene:
     followers: list[SandboxNode]
     traffic: Callable[[], int]  # the bytes that the leader has read and written
 
+    def fault(self, name: str) -> AbstractContextManager[None]:
+        return OF_NODES[name](self.cluster, self.leader, self.followers)
+
 
 def _normal(scene: Scene) -> None:
     pass
@@ -58,11 +62,12 @@ def _interrupt_twice(scene: Scene) -> None:
     scene.process.signal(signal.SIGINT)
 
 
-def _time_out(scene: Scene) -> None:
-    """The leader is silent for longer than the process waits, but not for so long that another one is elected."""
-    scene.cluster.pause(scene.leader.number)
-    scene.process.wait(2 * TIMEOUT)
-    scene.cluster.resume(scene.leader.number)
+def _lasting(fault: str, seconds: float) -> Callable[[Scene], None]:
+    def cause(scene: Scene) -> None:
+        with scene.fault(fault):
+            scene.process.wait(seconds)
+
+    return cause
 
 
 def _stall(scene: Scene) -> None:
@@ -84,47 +89,21 @@ def _stall(scene: Scene) -> None:
     check.write_pages(scene.cluster, DATABASE)
 
 
-def _transfer(scene: Scene) -> None:
-    with suppress(Failure, OSError):  # the process may be moving the leadership itself
-        check.transfer(scene.cluster, scene.followers[0])
-
-
-def _slow_transfer(scene: Scene) -> None:
-    """The next leader is frozen, so that the present one refuses commits for a while, and then may lead on."""
-    scene.cluster.pause(scene.followers[0].number)
-    with suppress(OSError), Client(scene.cluster, scene.leader.address) as client:
-        client.send(TRANSFER, scene.followers[0].id)
-        scene.process.wait(1.0)
-        scene.cluster.resume(scene.followers[0].number)
-        with suppress(Failure):
-            client.receive()
-
-
-def _kill_leader(scene: Scene) -> None:
-    scene.cluster.kill(scene.leader.number)
-    scene.process.wait(0.5)
-    scene.cluster.start(scene.leader.number)
-
-
 def _freeze_leader(scene: Scene) -> None:
-    scene.cluster.pause(scene.leader.number)
-    _wait_for_election(scene)
-    scene.cluster.resume(scene.leader.number)
+    with scene.fault("leader-frozen"):
+        _wait_for_election(scene)
 
 
 def _kill_followers(scene: Scene) -> None:
     """What the leader commits from now on reaches no other log, and the next leader is one of the others."""
     scene.process.signal(signal.SIGSTOP)  # so that it is still at the same point afterwards
-    for node in scene.followers:
-        scene.cluster.kill(node.number)
-    scene.process.signal(signal.SIGCONT)
-    scene.process.wait(6.0, lambda: not check.leads(scene.cluster, scene.leader), poll=0.1)
-    scene.process.wait(0.1)
-    scene.cluster.pause(scene.leader.number)
-    for node in scene.followers:
-        scene.cluster.start(node.number)
-    _wait_for_election(scene)
-    scene.cluster.resume(scene.leader.number)
+    with ExitStack() as until_the_election:
+        with scene.fault("followers-killed"):
+            scene.process.signal(signal.SIGCONT)
+            scene.process.wait(6.0, lambda: not check.leads(scene.cluster, scene.leader), poll=0.1)
+            scene.process.wait(0.1)
+            until_the_election.enter_context(scene.fault("leader-frozen"))
+        _wait_for_election(scene)
 
 
 def _wait_for_election(scene: Scene) -> None:
@@ -145,16 +124,17 @@ CLEAN: dict[str, Callable[[Scene], None]] = {
     "stall": _stall,
 }
 LOST_LEADER = {
-    "transfer": _transfer,
-    "slow-transfer": _slow_transfer,
-    "leader-killed": _kill_leader,
+    "transfer": _lasting("transfer", 0.0),
+    "slow-transfer": _lasting("slow-transfer", 1.0),
+    "leader-killed": _lasting("leader-killed", 0.5),
     "leader-frozen": _freeze_leader,
     "followers-killed": _kill_followers,
 }
 ENDINGS = {
     **CLEAN,
     **LOST_LEADER,
-    "timeout": _time_out,
+    # The leader is silent for longer than the process waits, but not for so long that another one is elected.
+    "timeout": _lasting("leader-frozen", 2 * TIMEOUT),
     "sigint-twice": _interrupt_twice,
     "sigkill": _signal(signal.SIGKILL),
 }

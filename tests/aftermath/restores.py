@@ -20,6 +20,7 @@ from tempfile import TemporaryDirectory
 from dqshell.errors.classes import SandboxError
 from tests.cli.program import command, surroundings
 from tests.soak import runner
+from tests.soak.faults import OF_NODES
 from tests.twin.application import repeating
 
 from . import check
@@ -27,7 +28,7 @@ from .client import Client, Failure
 from .run import advised_nodes
 
 DATABASE = "shop"
-ENDINGS = ["kill -9", "Ctrl-C", "leader killed", "leader frozen"]
+ENDINGS = ["kill -9", "Ctrl-C", "leader-killed", "leader-frozen"]
 _LIMIT = 600  # seconds for one command
 
 _SCHEMA = """PRAGMA synchronous=OFF;
@@ -150,17 +151,16 @@ class Drill:
             while process.poll() is None and not self._is_time(leader):
                 time.sleep(0.02)
             time.sleep(self.chance.random() * 0.15)
-            if self.ending == "leader killed":
-                self.cluster.kill(leader.number)
-            elif self.ending == "leader frozen":
-                self.cluster.pause(leader.number)
-                check.leader(self.cluster, [node for node in self.cluster.nodes if node is not leader])
-                self.cluster.resume(leader.number)
+            followers = [node for node in self.cluster.nodes if node is not leader]
+            if self.ending in OF_NODES:
+                with OF_NODES[self.ending](self.cluster, leader, followers):
+                    check.leader(self.cluster, followers)
+                    if self.ending == "leader-killed":  # it stays down
+                        self.said = process.communicate(timeout=_LIMIT)[0]
+                        return process.returncode
             else:
                 process.send_signal(signal.SIGKILL if self.ending == "kill -9" else signal.SIGINT)
             self.said = process.communicate(timeout=_LIMIT)[0]
-        if self.ending == "leader killed":
-            self.cluster.start(leader.number)
         return process.returncode
 
     def _is_time(self, leader) -> bool:

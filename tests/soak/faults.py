@@ -1,23 +1,101 @@
-"""What happens to the network: between the nodes, and between the client and the nodes."""
+"""What the campaigns do to the nodes, and to the network between the nodes or between the client and the nodes."""
 
 from __future__ import annotations
 
-from random import Random
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from typing import TYPE_CHECKING
 
-from dqshell.config.sandbox import SandboxNode
-from tests.aftermath.client import VOTER
+from dqshell.errors.classes import SandboxError
+from tests.aftermath.client import TRANSFER, VOTER, Client, Failure
 from tests.partitions.sites import CLIENT, PORT, Site, host
 
-from .bare import Seen
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+    from random import Random
 
+    from dqshell.config.sandbox import SandboxNode
+    from dqshell.sandbox.local import Sandbox
+
+    from .bare import Seen
+
+    Nodes = Sequence[SandboxNode]
+
+
+@contextmanager
+def _killed(cluster: Sandbox, nodes: Nodes) -> Iterator[None]:
+    for node in nodes:
+        cluster.kill(node.number)
+    yield
+    for node in nodes:
+        cluster.start(node.number)
+
+
+@contextmanager
+def _frozen(cluster: Sandbox, nodes: Nodes, then_killed: bool = False) -> Iterator[None]:
+    for node in nodes:
+        cluster.pause(node.number)
+    yield
+    if then_killed:
+        with _killed(cluster, nodes):
+            return
+    for node in nodes:
+        cluster.resume(node.number)
+
+
+@contextmanager
+def _leader_stopped(cluster: Sandbox, leader: SandboxNode, _followers: Nodes) -> Iterator[None]:
+    try:
+        cluster.stop(leader.number)
+    except SandboxError:  # 1.18.2 may hang in its shutdown for minutes, so kill it, as systemd does
+        cluster.kill(leader.number)
+    yield
+    cluster.start(leader.number)
+
+
+@contextmanager
+def _transfer(cluster: Sandbox, leader: SandboxNode, followers: Nodes) -> Iterator[None]:
+    # It fails if the node leads no more, or dies of the request.
+    with suppress(Failure, OSError), Client(cluster, leader.address) as client:
+        client.ask(TRANSFER, followers[0].id)
+    yield
+
+
+@contextmanager
+def _slow_transfer(cluster: Sandbox, leader: SandboxNode, followers: Nodes) -> Iterator[None]:
+    """The next leader is frozen, so that the present one refuses commits for a while, and then may lead on."""
+    with ExitStack() as stack, _frozen(cluster, followers[:1]):
+        with suppress(OSError):
+            client = stack.enter_context(Client(cluster, leader.address))
+            client.send(TRANSFER, followers[0].id)
+            stack.callback(_await_any_answer, client)
+        yield
+
+
+def _await_any_answer(client: Client) -> None:
+    with suppress(Failure, OSError):
+        client.receive()
+
+
+# Each takes the cluster, its leader and the other voters, and lasts for a `with` block. It mends only the nodes that it
+# has hit, and raises SandboxError if one of them has ended by itself.
+OF_NODES: dict[str, Callable[[Sandbox, SandboxNode, Nodes], AbstractContextManager[None]]] = {
+    "transfer": _transfer,
+    "slow-transfer": _slow_transfer,
+    "leader-stopped": _leader_stopped,
+    "leader-killed": lambda cluster, leader, _: _killed(cluster, [leader]),
+    "leader-frozen": lambda cluster, leader, _: _frozen(cluster, [leader]),
+    "follower-killed": lambda cluster, _, followers: _killed(cluster, followers[:1]),
+    "follower-frozen": lambda cluster, _, followers: _frozen(cluster, followers[:1]),
+    "followers-killed": lambda cluster, _, followers: _killed(cluster, followers),
+    "followers-frozen": lambda cluster, _, followers: _frozen(cluster, followers),
+    "followers-frozen-and-killed": lambda cluster, _, followers: _frozen(cluster, followers, then_killed=True),
+    "all-killed": lambda cluster, leader, followers: _killed(cluster, [leader, *followers]),
+}
+
+# The faults of the network need a Site, and `cause` begins them.
 AMONG_NODES = (
-    *(
-        "deaf follower",
-        "mute follower",
-        "lagging follower",
-        "follower deaf to the leader",
-        "followers deaf to each other",
-    ),
+    *("deaf follower", "mute follower", "lagging follower"),
+    *("follower deaf to the leader", "followers deaf to each other"),
     *("deaf leader", "mute leader", "large packets to a follower"),
 )
 OF_THE_CLIENT = (
