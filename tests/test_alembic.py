@@ -12,6 +12,8 @@ from alembic.config import Config
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
 
+pytestmark = pytest.mark.slow
+
 
 def models(step):
     metadata = sa.MetaData()

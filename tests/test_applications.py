@@ -13,6 +13,8 @@ from sqlalchemy import orm
 from dqshell.errors import Outcome
 from tests.limits import LIMIT
 
+pytestmark = pytest.mark.slow
+
 
 class Base(orm.DeclarativeBase):
     pass

@@ -10,8 +10,9 @@ from itertools import product
 
 import pytest
 
-from tests import costs
 from tests.cli.program import ROOT, surroundings
+
+pytestmark = pytest.mark.slow
 
 SUITE = """
 import pytest
@@ -30,7 +31,7 @@ def test_fault(): assert False
 def test_a_run_samples_and_sums_up(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "test_it.py").write_text(SUITE)
-    words = [sys.executable, "-m", "pytest", "-p", "tests.sampling", "-p", "tests.summary", "-m", "not slow"]
+    words = [sys.executable, "-m", "pytest", "-p", "tests.marks", "-p", "tests.summary", "-m", "not slow"]
     variables = surroundings(DQSHELL_TEST_SUMMARY="summary", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
     shown = subprocess.run(words, env=variables, capture_output=True, text=True, check=False).stdout
     assert "1 failed, 2 passed, 3 skipped, 5 deselected" in shown
@@ -73,18 +74,6 @@ def test_a_deprecation_fails_only_in_ci(tmp_path, category, deprecations, code):
     assert ("1 failed" if code else "1 passed") in done.stdout
 
 
-def test_the_costliest_tests_are_left_out_but_no_file_and_no_scene_of_the_readme():
-    seconds = {
-        "a.py::cheap": [0.1] * 10,
-        "a.py::also_cheap": [0.2],
-        "a.py::costly": [10.0, 20.0],
-        "b.py::only": [2.0],
-        "tests/test_readme.py::short": [1.0],
-        "tests/test_readme.py::long": [3.0],
-    }
-    assert costs.choose_costly(seconds) == ["a.py::costly"]
-
-
 @pytest.mark.parametrize(
     ("chore", "code"),
     [("true", 0), ('[ "$1" != servers ]', 1), ('echo "NOT RUN: no lxd" >>"$DQSHELL_TEST_SUMMARY"', 1)],
@@ -123,11 +112,11 @@ def test_ci_and_its_rest_together_run_each_test_once_on_each_server_that_matters
     (tmp_path / "dev").chmod(0o755)
     subprocess.run(".ci/run && .ci/run --rest", shell=True, cwd=tmp_path, capture_output=True, check=True)
     runs = re.findall(r"(\w+)\|--marked\|([^|]+)", (tmp_path / "calls").read_text())
-    runs.append(("test", "not slow and not costly"))  # the README's command
-    for costly, servers, slowness in product([False, True], [False, True], range(3)):
-        marks = {"nodes": True, "costly": costly, "servers": servers, "slow": slowness > 0, "exhaustive": slowness > 1}
+    runs.append(("test", "not slow"))  # the README's command
+    for servers, slowness in product([False, True], range(3)):
+        marks = {"nodes": True, "servers": servers, "slow": slowness > 0, "exhaustive": slowness > 1}
         chosen = sorted(server for server, expression in runs if eval(expression, {}, marks))
-        assert chosen == (["forky", "test", "trixie"] if servers or not slowness else ["forky"]), marks
+        assert chosen == (["forky", "test", "trixie"] if servers or slowness < 2 else ["forky"]), marks
 
 
 def test_without_a_mirror_no_test_runs_on_the_wrong_server(tmp_path):

@@ -203,6 +203,7 @@ def test_the_file_of_a_backup_is_left_to_the_shell() -> None:
     assert complete("dqshell backup --verify ") == ["file"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("patient")
 def test_what_is_planned_is_completed_as_if_it_were_to_be_done(cluster: Sandbox) -> None:
     assert complete("dqshell plan dr") == ["drain"]
@@ -296,6 +297,7 @@ def test_bash_replaces_only_what_stands_behind_the_last_colon(cluster: Sandbox, 
     until(cluster.addresses[2].partition(":")[2] + "\n", complete)
 
 
+@pytest.mark.slow
 @needs("fish")
 def test_fish_shows_words_with_their_meaning(cluster: Sandbox, tmp_path: Path) -> None:
     def ask(line: str) -> list[str]:

@@ -14,6 +14,8 @@ from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from tests.cli.program import within
 from tests.driver.nodes import Notices
 
+pytestmark = pytest.mark.slow
+
 PACKAGE = Path(__file__).parent.parent / "dqshell"
 HARM = re.compile(r"\b(crash(es)?|aborts?|die|needs a restart|must be restarted)\b|\b(may|can|could)\b[^.;]* damage")
 # -q, --yes, --errors json, or a program without a listener hides what these say.

@@ -9,6 +9,8 @@ import pytest
 
 from tests.conftest import ROOT
 
+pytestmark = pytest.mark.slow
+
 _FILES = r"(data|director(y|ies)|folders?|files?|backups?|archives?|manifests?|snapshots?|segments?|cop(y|ies))\b"
 _PATH = r"\{[^}]*(path|director|home|shown|file|folder)"
 DELETION = re.compile(

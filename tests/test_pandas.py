@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-pytestmark = pytest.mark.filterwarnings("ignore:pandas only supports SQLAlchemy:UserWarning")
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:pandas only supports SQLAlchemy:UserWarning")]
 
 
 @pytest.fixture(params=["connection", "engine"])

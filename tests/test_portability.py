@@ -14,6 +14,8 @@ import pytest
 
 from tests.cli.program import ROOT
 
+pytestmark = pytest.mark.slow
+
 MISSING = re.compile(
     r"""memfd_create | MFD_\w+ | F_(ADD|GET)_SEALS | F_SEAL_\w+
     | pidfd_\w+ | P_PIDFD | PIDFD_\w+

@@ -12,7 +12,7 @@ import pytest
 from tests.cli.program import ROOT, surroundings
 from tests.facts import Facts
 
-pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="git is missing")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("git"), reason="git is missing")]
 
 CHORES = """#!/bin/sh
 echo "$0 $* $DQSHELL_TEST_LAUNCHER" >>build/calls

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
     Row = tuple[Value, ...]
 
+pytestmark = pytest.mark.slow
+
 TABLES = {
     "mixed": "s TEXT, b BLOB, i INTEGER, r REAL, id INTEGER NOT NULL",
     "single": "s TEXT",  # a NULL is an empty line in csv

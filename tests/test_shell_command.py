@@ -20,6 +20,8 @@ from tests.data_directory.build import Home, RaftConfiguration, StoredMember, fl
 if TYPE_CHECKING:
     from tests.memory import Shell
 
+pytestmark = pytest.mark.slow
+
 SINGLE = "'"
 HOSTILE = "q'; touch gotcha; '$(touch gotcha)`touch gotcha`\"!*~"
 PIECES = [*"'\"\\ $`;&|<>()*?[]#~=%!{}\n\t\r", "\x1b[2J", "ü", "\u202e", "\udcff", "-", "--", "a", "0", "7f"]

@@ -49,6 +49,7 @@ def lose_the_leader(connection: sa.Connection) -> None:
     driver_connection.session._state.link.connection.close()
 
 
+@pytest.mark.slow
 def test_objects_come_back_as_they_were_stored(engine: sa.Engine) -> None:
     bought, read = date(2026, 12, 24), datetime(2026, 12, 25, 3, 4, 5, 678)
     with Session(engine) as session:
@@ -61,6 +62,7 @@ def test_objects_come_back_as_they_were_stored(engine: sa.Engine) -> None:
     assert [column["name"] for column in sa.inspect(engine).get_columns("books")] == ["id", "title", "bought", "read"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["plain", "default", "expression", "another key", "upsert"])
 def test_many_rows_are_stored_as_in_sqlite(kind: str, engine: sa.Engine) -> None:
     table = sa.Table(
@@ -187,6 +189,7 @@ def test_an_idle_connection_of_the_pool_is_replaced(engine: sa.Engine) -> None:
         pinging.dispose()
 
 
+@pytest.mark.slow
 def test_the_garbage_collector_of_the_program_is_left_alone(engine: sa.Engine, monkeypatch: pytest.MonkeyPatch) -> None:
     switches = Mock()
     titles = [str(number) for number in range(2500)]

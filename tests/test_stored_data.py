@@ -165,6 +165,7 @@ def test_the_history():
     assert list(history.load_history_strings()) == inputs
 
 
+@pytest.mark.slow
 def test_the_history_and_a_saved_query_are_used(cluster, database, tmp_path):
     load("0ea4518/backup.db", cluster, database)
     shutil.copytree(RELEASED / "0ea4518/queries", "dqshell/queries")
@@ -448,6 +449,7 @@ def test_a_sandbox(free_port, launcher, tmp_path):
         assert (within(*on(sandbox), "leader").code, directory.exists()) == (3, False)
 
 
+@pytest.mark.slow
 def test_a_node_that_a_release_has_started_is_found(tmp_path):
     """Nothing but its command line tells that a process belongs to a sandbox. These are the words of 0ea4518."""
     text = (RELEASED / "0ea4518/sandbox.json").read_text()

@@ -16,6 +16,8 @@ from tests.on_path import with_dqshell
 from tests.tools.archive.recorded_node import RecordedNode
 from tests.units import UNITS, commands
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="there is no systemd-analyze")
 def test_systemd_accepts_them(tmp_path: Path) -> None:

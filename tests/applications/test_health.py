@@ -21,6 +21,8 @@ from tests.config.machines import cluster_yaml, write
 from tests.facts import Facts
 from tests.screens.commands import command_in
 
+pytestmark = pytest.mark.slow
+
 GHOST = "ghost.invalid:7443"
 
 

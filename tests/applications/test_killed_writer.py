@@ -11,6 +11,8 @@ import pytest
 from dqshell.applications.lxd import LXD
 from dqshell.tools.recovery.member_database import copy_database
 
+pytestmark = pytest.mark.slow
+
 # The large row does not fit into the cache, so SQLite writes the changed pages before the commit.
 KILLED = """
 import os, sqlite3, sys

@@ -122,6 +122,7 @@ def test_the_library_knows_the_names_of_applications(tmp_path, monkeypatch):
     assert from_settings.choose("lxd", {})["servers"] == "n1.invalid:8443"
 
 
+@pytest.mark.slow
 def test_no_code_outside_the_package_names_an_application():
     """But for the names of transports, which are settings."""
     names = re.compile(rf"""["']({"|".join(application.name for application in applications.ALL)}|raft_nodes)["']""")

@@ -84,6 +84,7 @@ def test_an_old_lxd_without_evacuation_is_in_service():
     strict_drain_of_the_last(examined(LXD, f"{NODES} ALTER TABLE nodes RENAME state TO pending")[1])
 
 
+@pytest.mark.slow
 def test_lxd_links_certificates_to_identities_since_6_8(certificates):  # noqa: F811
     valid, expired = certificates
     script = f"""{NODES}

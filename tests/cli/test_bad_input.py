@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 PATIENT = ("--timeout", "100", "--wait", "100")  # seconds
 
 

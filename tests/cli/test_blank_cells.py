@@ -44,6 +44,7 @@ def test_a_blank_cell_is_read_as_the_file_means_it(run, tmp_path, file, content,
     assert run("sql", "SELECT quote(n) FROM t") == values
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["a.tsv", "a.tsv.gz", "a.csv"])
 def test_an_empty_text_among_digits_survives_our_own_export(run, tmp_path, file):
     try:

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 KEYS = [
     "id",
     "address",

@@ -8,6 +8,8 @@ import pytest
 from tests.cli.program import Running, command, dqshell, surroundings
 from tests.limits import LIMIT
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def sh(fresh_cluster, tmp_path):

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.cli.program import Finished
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def path(tmp_path: Path) -> Path:

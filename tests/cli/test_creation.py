@@ -60,6 +60,7 @@ def warning(cluster: Sandbox) -> str:
     return f"notice: {SEVERAL_DATABASES}. {USE_ONLY_ONE}\n" if warns else ""
 
 
+@pytest.mark.slow
 def test_a_script_that_creates_a_database_is_told_so_once(servers: str, new: str, warning: str) -> None:
     done = creating("-s", servers, new, stdin="CREATE TABLE t (a);\nCREATE TABLE u (a); INSERT INTO u VALUES (7);")
     assert (done.code, done.stderr) == (0, f"{warning}notice: the database '{new}' is new\n")
@@ -67,6 +68,7 @@ def test_a_script_that_creates_a_database_is_told_so_once(servers: str, new: str
     assert (done.code, done.stdout, done.stderr) == (0, "7\n", "")
 
 
+@pytest.mark.slow
 def test_a_transaction_that_creates_a_database_is_none_the_worse_for_it(servers: str, new: str, warning: str) -> None:
     done = creating("-s", servers, new, stdin="BEGIN; CREATE TABLE t (a); INSERT INTO t VALUES (1); COMMIT;")
     assert (done.code, done.stderr) == (0, f"{warning}notice: the database '{new}' is new\n")
@@ -173,6 +175,7 @@ def test_commands_that_look_create_nothing_either(cluster: Sandbox, servers: str
     assert not is_there(cluster, new)
 
 
+@pytest.mark.slow
 def test_a_new_database_is_never_taken_for_another(servers: str, new: str) -> None:
     """Servers before 1.15.0 would write into the one whose name begins alike."""
     assert creating("-s", servers, f"{new}-orders", "CREATE TABLE t (a); INSERT INTO t VALUES (1)").code == 0
@@ -243,6 +246,7 @@ def test_a_transaction_that_begins_before_its_database_is_rolled_back(servers: s
     assert within("-s", servers, new, ".tables").stdout.strip() == "u"
 
 
+@pytest.mark.slow
 def test_a_table_that_is_missing_in_an_empty_database_is_explained(cluster: Sandbox, servers: str, new: str) -> None:
     with Session(cluster.addresses, new, create=True) as session:
         session.run("SELECT 1")  # without a look, this opens the database
@@ -260,6 +264,7 @@ def test_a_table_that_is_missing_in_an_empty_database_is_explained(cluster: Sand
     assert "hint" not in within("-s", servers, new, "SELECT * FROM books").stderr
 
 
+@pytest.mark.slow
 def test_no_create_runs_nothing_in_a_database_that_does_not_exist(servers: str, new: str) -> None:
     for sql in ("CREATE TABLE t (a)", "SELECT 1", "INSERT INTO t VALUES (1)", "BEGIN"):
         done = within("-s", servers, "--no-create", new, sql)
@@ -298,6 +303,7 @@ def test_a_variable_may_settle_it_for_a_script(servers: str, new: str) -> None:
     assert (done.code, done.first) == (2, "error: DQSHELL_CREATE: expected true or false, not 'perhaps'")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("answer", "tables"), [("y", 1), ("n", 0), ("", 0)])
 def test_at_a_terminal_it_is_asked(answer: str, tables: int, servers: str, new: str, tmp_path: Path) -> None:
     variables = with_dqshell(tmp_path, PS1="$ ", DQSHELL_SERVERS=servers, DQSHELL_CREATE="")
@@ -313,6 +319,7 @@ def test_at_a_terminal_it_is_asked(answer: str, tables: int, servers: str, new: 
     assert within("-s", servers, new, "SELECT count(*) FROM sqlite_schema").stdout == ("1\n" if tables else "")
 
 
+@pytest.mark.slow
 def test_a_prompt_needs_no_database(cluster: Sandbox, servers: str, new: str, tmp_path: Path) -> None:
     variables = with_dqshell(tmp_path, PS1="$ ", DQSHELL_CREATE="", XDG_STATE_HOME=os.environ["XDG_STATE_HOME"])
     assert creating("-s", servers, new, "CREATE TABLE books (a)").code == 0
@@ -341,6 +348,7 @@ def file(tmp_path: Path) -> str:
     return str(tmp_path / "file.db")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
     [

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 ROWS = 8_000
 
 SCHEMA = """

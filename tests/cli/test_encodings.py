@@ -89,6 +89,7 @@ def test_a_given_encoding_is_checked_too(run: Run, database: str) -> None:
     assert run(database, ".tables").stdout == ""
 
 
+@pytest.mark.slow
 def test_standard_input_from_a_file_is_checked_from_where_it_stands(run: Run, servers: str, database: str) -> None:
     Path("titled.csv").write_bytes(b"\x81\n" + CSV)
     for options, code in ((), 2), (("--encoding", "cp1252"), 0):
@@ -100,6 +101,7 @@ def test_standard_input_from_a_file_is_checked_from_where_it_stands(run: Run, se
     assert run(database, SUMMARY).stdout == EACH_ROW_ONCE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", "-H", "--batch 100000", "-f jsonl"])
 def test_a_pipe_is_resumed_without_duplicates(run: Run, database: str, options: str) -> None:
     words = "import", database, "-", "t", *options.split()
@@ -126,6 +128,7 @@ def test_a_dot_command_refuses_it_too(run: Run, database: str, line: str, has_ta
     assert run(database, "SELECT count(*) FROM t").stdout == ("0\n" if has_table else "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", [".import -H '|cat a.csv' t", r"\copy t from '|cat a.csv' csv header"])
 def test_a_dot_command_that_reads_a_pipe_is_resumed_without_duplicates(run: Run, database: str, line: str) -> None:
     done = run(database, "CREATE TABLE t (a, b)", line)
@@ -156,6 +159,7 @@ def test_a_text_that_is_not_utf_8_is_never_changed_on_its_way_back(run: Run, dat
     assert run(database, "SELECT hex(b) FROM t UNION ALL SELECT hex(b) FROM copied").stdout == "636166E9\n" * 2
 
 
+@pytest.mark.slow
 def test_a_script_with_the_line_ends_of_old_macs_runs_after_the_hinted_command(run: Run, database: str) -> None:
     Path("FILE").write_bytes(b"CREATE TABLE t (a);\r-- a comment\rINSERT INTO t VALUES (1);\r")
     done = run(database, "--read", "FILE")

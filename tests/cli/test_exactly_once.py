@@ -36,6 +36,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 
 def test_the_table_is_made_when_somebody_says_yes(cluster: Sandbox, database: str) -> None:
     servers = ",".join(cluster.addresses)

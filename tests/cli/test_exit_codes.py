@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 
 def servers(cluster: Sandbox) -> str:
     return ",".join(cluster.addresses)

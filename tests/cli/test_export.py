@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 FILL = (
     'CREATE TABLE t (a INTEGER, "b c" TEXT, at DATETIME, flag BOOLEAN, d AS (a + 1));'
     "INSERT INTO t VALUES (1, 'x,y', NULL, NULL), (2, 'é', '2024', 5), (3, NULL, 1.5, 'yes')"

@@ -58,6 +58,7 @@ def test_an_exported_file_has_a_mark_before_each_formula(where, database, words,
     assert texts_in(content, separator) == ["'=name", *MARKED]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "is_marked"),
     [
@@ -95,6 +96,7 @@ def test_each_cell_of_a_workbook_has_its_reference(where, database):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("ssconvert"), reason="needs Gnumeric")
 @pytest.mark.parametrize("name", ["t.csv", "t.xlsx"])
 def test_gnumeric_shows_the_texts(where, database, name):

@@ -13,6 +13,8 @@ from tests.render.oracle import needs_sqlite3
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.slow
+
 
 MODES = "list csv json line quote insert tabs column table box markdown html ascii tcl qbox".split()
 

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 DOUBT = "results may be out of date: only 1 of 3 voters confirms that "
 
 

@@ -36,6 +36,7 @@ def test_help_shows_no_empty_default():
     assert '""' not in within("import", "--help").stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("word", "meant"), [("tables", ".tables"), ("version", "--version"), ("databases", ".databases"), ("xDB", "test")]
 )
@@ -46,6 +47,7 @@ def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, r
     assert meant in done.stderr.partition("hint: ")[2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stdin", ["", "\n"])
 def test_an_unknown_word_without_sql_is_an_error(run, stdin):
     done = run("quite_another", stdin)
@@ -54,6 +56,7 @@ def test_an_unknown_word_without_sql_is_an_error(run, stdin):
     assert run("DB", stdin).code == 0
 
 
+@pytest.mark.slow
 def test_a_migration_without_statements_succeeds_on_a_new_database(run, cluster, tmp_path):
     (tmp_path / "empty.sql").touch()
     for line in "--read empty.sql", "-e '-- nothing'", "-e ''", "--transaction":

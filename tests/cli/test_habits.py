@@ -80,6 +80,7 @@ def test_the_hint_for_a_series_works(run):
     assert run("-e", "SELECT sha3('a')").stderr == Facts(".backup FILE", "sqlite3")
 
 
+@pytest.mark.slow
 def test_the_hints_for_files_store_one_and_get_it_back(run, cluster):
     Path("in").write_bytes(bytes(range(256)) * 1000)
     for function, names in ("readfile('f')", {"FILE": "in"}), ("writefile('f', 1)", {"FILE": "out", "...": "a = 2"}):

@@ -23,6 +23,8 @@ from tests.tools.history.recorded import Recorded
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.slow
+
 KEYS = ["entry", "term", "time", "database", "table", "change", "key", "before", "after"]
 
 STATEMENTS = (

@@ -23,6 +23,8 @@ from tests.facts import Facts
 from tests.tools.archive.recorded_node import RecordedNode
 from tests.tools.history.recorded import Recorded
 
+pytestmark = pytest.mark.slow
+
 LXD = by_name("lxd")
 TABLES = {
     "nodes": "id INTEGER PRIMARY KEY, name, heartbeat",

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 
 class Into:
     """Imports into one database."""

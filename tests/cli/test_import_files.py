@@ -48,6 +48,7 @@ def zipped(**members: str) -> bytes:
     return file.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.sampled(8)
 @pytest.mark.parametrize(
     ("data", "name", "options"),
@@ -80,6 +81,7 @@ def test_all_of_these_are_the_same_table(data: bytes, name: str, options: tuple[
     assert into.sql("SELECT name FROM pragma_table_info('t')") == "'id'\n'name'\n'city'\n"
 
 
+@pytest.mark.slow
 def test_what_was_found_out_is_said(into: Into) -> None:
     assert into.run("a;b\n1,5;2\n", "-H").stderr == Facts("separated by semicolons", "--delimiter")
     assert into.sql("SELECT * FROM t") == "1.5,2\n"
@@ -124,6 +126,7 @@ def test_json_as_people_have_it(data: str, name: str, into: Into) -> None:
     assert into.sql("SELECT a, b, d FROM t") == "1,'[1,{\"c\":2}]',NULL\nNULL,NULL,'é'\n"
 
 
+@pytest.mark.slow
 def test_long_arrays_take_no_more_memory_and_name_the_line_of_a_mistake(into: Into) -> None:
     item = '{"a": 1, "b": "' + "x" * 100 + '"}'
     data = "[\n" + ",\n".join([item] * 20_000)
@@ -136,6 +139,7 @@ def test_long_arrays_take_no_more_memory_and_name_the_line_of_a_mistake(into: In
     assert "nested too deeply" in into.run('[{"a": ' + "[" * 100_000, name="a.json").first
 
 
+@pytest.mark.slow
 def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
     done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,"2,5",,,z,""\n', "-H")
@@ -156,6 +160,7 @@ def test_the_first_bad_lines_are_shown_with_their_reasons(into: Into) -> None:
     assert done.stderr == Facts("10 rejected", "--reject FILE")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("separator", [",", ";", "\t", "|"])
 def test_a_header_may_name_only_some_of_the_columns(separator: str, into: Into) -> None:
     into.sql("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, price REAL, note TEXT DEFAULT 'none')")
@@ -174,6 +179,7 @@ def test_a_table_that_was_created_for_nothing_is_gone_again(into: Into) -> None:
     assert into.sql("SELECT name FROM sqlite_schema") == ""
 
 
+@pytest.mark.slow
 def test_spreadsheets_are_read(into: Into) -> None:
     book = Workbook()
     sheet = book.active
@@ -202,6 +208,7 @@ def test_spreadsheets_are_read(into: Into) -> None:
     assert "cannot be read" in into.run(b"PK\x03\x04 no", name="b.xlsx").first
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("format", ["tsv", "jsonl", "json"])
 def test_what_export_writes_comes_back_as_it_was(format: str, into: Into) -> None:
     into.sql("CREATE TABLE t (a INTEGER, b TEXT, c REAL, d)")
@@ -357,6 +364,7 @@ def test_an_integer_of_json_that_is_too_long_keeps_its_digits(columns: str, into
     assert into.sql("SELECT * FROM t") == "'12345678901234567890'\n"
 
 
+@pytest.mark.slow
 def test_records_under_a_key_are_imported(into: Into) -> None:
     answer = '{"count": 2, "data": {"results": [{"id": 1, "name": "Anna"},\n {"id": 2, "name": "Bob"}]}, "next": null}'
     done = into.run(answer, name="a.json")
@@ -399,6 +407,7 @@ def test_numbers_inside_objects_and_arrays_keep_their_digits(name: str, into: In
     assert rejected["inner"]["price"] == "1.10"
 
 
+@pytest.mark.slow
 def test_infinity_reads_back_however_it_is_written(into: Into) -> None:
     """The first releases exported it as Inf (csv) and inf (tsv), PostgreSQL writes Infinity, and we 1e999."""
     into.sql("CREATE TABLE t (r REAL, s TEXT)")
@@ -410,6 +419,7 @@ def test_infinity_reads_back_however_it_is_written(into: Into) -> None:
         into.sql("DELETE FROM t")
 
 
+@pytest.mark.slow
 def test_a_spreadsheet_loses_no_row_and_keeps_durations(into: Into) -> None:
     book = Workbook()
     sheet = book.active
@@ -442,6 +452,7 @@ def test_a_delimiter_may_have_blanks_behind_it(into: Into) -> None:
     assert into.sql("SELECT name FROM t") == "'Anna'\n"
 
 
+@pytest.mark.slow
 def test_what_is_to_be_skipped_counts_the_header_once(into: Into) -> None:
     data = "a,b\n1,x\n2,y\n3\n4,z\n"
     done = into.run(data)
@@ -455,6 +466,7 @@ def test_an_empty_file_is_called_empty(into: Into) -> None:
     assert (done.code, done.stderr) == (0, Facts("data.csv has no records", "nothing was imported"))
 
 
+@pytest.mark.slow
 def test_a_file_that_shrinks_is_an_error_with_the_count(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -522,6 +534,7 @@ def test_parts_of_a_spreadsheet_without_values_bring_no_warning(into: Into) -> N
     assert "Warning" not in done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("count", "stdin"), [(2, True), (30_000, True), (30_000, False)])
 def test_records_under_a_key_are_found_in_a_pipe_and_in_a_long_line(count: int, stdin: bool, into: Into) -> None:
     answer = json.dumps({"count": count, "results": [{"id": number} for number in range(count)]})
@@ -534,6 +547,7 @@ def test_an_empty_key_names_a_column_as_an_empty_header_does(into: Into) -> None
     assert into.sql('SELECT "?", a FROM t') == "0,1\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("data", ["1;1,5\n2;2,5\n", "1\tDoe, Jane\n2\tRoe, Richard\n", "1|1,000\n2|2,500\n"])
 def test_commas_that_may_belong_to_values_are_not_taken_for_separators(data: str, into: Into) -> None:
     into.sql("CREATE TABLE t (a TEXT, b TEXT)")

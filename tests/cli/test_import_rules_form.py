@@ -146,6 +146,7 @@ def test_4_backslashes_between_tabs_that_fit_both_ways_are_refused(table, chance
         assert t.load(text, *t.refusal(text, file="t.tsv")[way], file="t.tsv") == rows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("more", "value"),
     [("", "a\nb"), ("2\tx\\\\\\\\\n", "a\nb"), ("2\tx\\\ty\n", "a\x0012b"), ("2\tx\\0\n", "a\x0012b")],
@@ -158,6 +159,7 @@ def test_4_digits_behind_a_backslash_are_octal_unless_mysql_has_written_the_file
         assert t.sql("SELECT b FROM {t} LIMIT 1") == [(value,)]
 
 
+@pytest.mark.slow
 def test_4_a_late_escape_in_a_pipe_is_not_stored_as_data(table):
     rows, t = [*FILLER, ["1", "a\tb"], ["2", None]], table(TEXTS)
     code = t.run(as_copy(rows), file="-").code
@@ -178,6 +180,7 @@ def test_5_comments_above_the_header_are_left_out(table, chance, comments):
         assert t.load(text, *chance.choice([[], ["-H"]]), file=chance.choice(["t.csv", "-"])) == rows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("comment", ["# a comment", "# a comment, with a comma"])
 def test_5_a_comment_as_wide_as_a_table_of_words_is_not_its_header(table, comment):
     header, *rows = [row[: comment.count(",") + 1] for row in (["name", "city"], ["Ada", "London"], ["Bob", "Rome"])]
@@ -279,6 +282,7 @@ def test_6_any_names_are_the_header_of_a_new_table(table):
         assert (t, list(t.columns)) == (rows, [name or "?" for name in header])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", [".import -H t.csv {t}", r"\copy {t} from t.csv csv header"])
 def test_the_commands_of_the_prompt_have_the_same_rules(table, line):
     def run(t, text):

@@ -11,6 +11,8 @@ from tests.facts import Facts
 
 __all__ = ["tables"]
 
+pytestmark = pytest.mark.slow
+
 ROWS = 700
 DEFERRED = "DEFERRABLE INITIALLY DEFERRED"
 also_deferred = pytest.mark.parametrize("staff", ["", DEFERRED], ids=["immediate", "deferred"], indirect=True)

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 # Third-party packages, and the costly modules of the standard library.
 NEVER_IN_A_SCRIPT = frozenset(
     "asyncio importlib.metadata prompt_toolkit pygments sqlite3 ssl subprocess tabulate tempfile unittest yaml".split()

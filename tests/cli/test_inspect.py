@@ -16,6 +16,8 @@ from tests.data_directory.build import Database, Home, flip
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.slow
+
 KEYS = (
     "directory newest id address role running term last_term last_index first_index members snapshots databases damage "
     "notes only_here starts certain_from"

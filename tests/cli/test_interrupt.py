@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 
 TRANSACTION = "CREATE TABLE IF NOT EXISTS t (a);\nBEGIN;\nINSERT INTO t VALUES (1);"
 

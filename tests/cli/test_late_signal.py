@@ -20,6 +20,8 @@ from tests.cli.program import Finished, surroundings, within
 from tests.driver.nodes import leader_of
 from tests.limits import LIMIT
 
+pytestmark = pytest.mark.slow
+
 RUNNER = [sys.executable, "-m", "tests.cli.late_signal"]
 SCENES = {  # the request that is cut off, the arguments after the database, and the input
     "statement": ("(4711)", [], "SELECT 1;\nINSERT INTO t VALUES (4711);\nSELECT 2;\n"),

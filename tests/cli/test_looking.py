@@ -59,6 +59,7 @@ def test_the_hint_of_health_at_the_prompt_can_be_typed_there(fresh_cluster, tmp_
         terminal.expect("1 later statement was not run")
 
 
+@pytest.mark.slow
 def test_csv_has_all_columns_even_on_a_terminal(cluster, tmp_path):
     with Terminal("-s", cluster.addresses[0], "nodes", "-f", "csv", "-H", home=tmp_path, columns=80) as terminal:
         terminal.expect("id,address,role,leader,online,latency_ms,failure_domain")

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 READERS = (
     "inspect {node}",
     "recover {node} --keep 1 --dry-run",

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from tests.cli.program import Finished
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 THREE = "3 voters, 3 online, quorum 2: works, tolerates 1 more failure"
 TWO_OF_THREE = "3 voters, 2 online, quorum 2: works, tolerates 0 more failures"
 

@@ -242,6 +242,7 @@ def test_mistakes_are_bad_usage(words: list[str], message: str, cluster: Sandbox
     assert (done.code, done.first) == (2, message)
 
 
+@pytest.mark.slow
 def test_a_weight_is_set_and_told(cluster: Sandbox) -> None:
     node = cluster.addresses[1]
     assert run(cluster, "plan", "weight", node, "7").stdout == f"the weight of {node} would change from 0 to 7\n"

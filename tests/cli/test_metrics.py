@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 PAGE = Path(__file__).parent.parent.parent / "docs/reference/metrics.md"
 needs_promtool = pytest.mark.skipif(
     shutil.which("promtool") is None, reason="there is no promtool (Debian: prometheus)"

@@ -28,6 +28,7 @@ def config(cluster: Sandbox, database: str, tmp_path: Path) -> str:
     return str(path)
 
 
+@pytest.mark.slow
 def test_a_named_cluster_brings_its_servers_and_its_database(config: str) -> None:
     done = dqshell("-C", "prod", "-e", "CREATE TABLE t (a); INSERT INTO t VALUES (7)", DQSHELL_CONFIG=config)
     assert (done.code, done.stdout, done.stderr) == (0, "", "")

@@ -13,6 +13,8 @@ from tests.cli.program import Running, within
 from tests.driver.nodes import wait_until
 from tests.limits import LIMIT
 
+pytestmark = pytest.mark.slow
+
 NUMBERS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT {})"
 
 

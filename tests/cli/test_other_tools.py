@@ -48,6 +48,7 @@ def test_switchover_moves_the_leadership(fresh_cluster, database):
     assert leader_of(cluster) != old
 
 
+@pytest.mark.slow
 def test_one_line_of_the_help_names_all_aliases():
     [line] = [line for line in dqshell("--help").stdout.splitlines() if "switchover" in line]
     assert line == Facts(*(word for pair in ALIASES.items() for word in pair))
@@ -203,6 +204,7 @@ def test_a_folder_may_have_the_name_of_a_database(cluster, database, tmp_path, m
     assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (a)").code == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("guess", ["completion", "completion bash"])
 def test_tab_is_set_up(guess, monkeypatch):
     monkeypatch.setenv("SHELL", "/bin/bash")

@@ -17,6 +17,8 @@ from tests.conftest import ClusterFactory
 from tests.data_directory import build
 from tests.facts import Facts
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_spare_says_to_start_the_only_voter(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(1, spares=1)

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 CLEAR = "\r\x1b[K"
 
 

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 
 def rows(address: str) -> str:
     return within("-s", address, "demo", "SELECT a FROM t ORDER BY a").stdout

@@ -24,6 +24,8 @@ from tests.driver.strangers import answers, hangs_up, listener, nobody
 from tests.driver.transport.test_upgrade import answer
 from tests.facts import Facts
 
+pytestmark = pytest.mark.slow
+
 FORBIDDEN = answer("403 Forbidden", "403 invalid client certificate")
 WEB_PAGE = answer("403 Forbidden", "<html><title>Welcome</title></html>", "text/html")
 

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 SECRET = "correct horse battery staple"
 PARTS = ("Versions", "Health", "Nodes", "Members", "Databases", "Last elections", "Data directory", "Settings")
 

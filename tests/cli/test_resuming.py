@@ -176,6 +176,7 @@ def test_a_shell_command_is_skipped_and_one_that_is_repeated_is_named(job):
     assert Path("log").read_text() == "1\n"
 
 
+@pytest.mark.slow
 def test_a_skipped_import_leaves_its_line_ends_and_its_counters(job):
     Path("rows").write_text("1\n")
     assert job.resume(job.stop(f".mode csv\n.import rows t\n{LOST}SELECT 2;\n")).stdout == "2\n"
@@ -208,6 +209,7 @@ def test_a_file_that_has_only_rows_of_the_lost_transaction_is_written_anew(job, 
     assert Path("a").read_text() == "1\n"
 
 
+@pytest.mark.slow
 def test_wherever_an_interrupt_comes_no_item_is_done_twice(job):
     Path("rows").write_text("a\n3\n")
     Path("job.sql").write_text(".output a\nSELECT 1;\n.print 2\n.import -H rows t\nSELECT 4;\n.output\n")
@@ -300,6 +302,7 @@ def test_a_later_input_of_the_command_line_counts_as_the_rest(job):
     job.check_refusal(error, 3, "?1", "-e", "SELECT ?1")
 
 
+@pytest.mark.slow
 def test_the_use_of_a_parameter_is_found_far_ahead_and_the_input_is_still_run_whole(job):
     filler = f"INSERT INTO t VALUES ('{'x' * 200_000}');\n"
     job.check_refusal(job.stop(f"{COUNT}SELECT ?1;\n{LOST}{filler}SELECT ?1;\n"), 3, "?1")

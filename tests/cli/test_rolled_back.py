@@ -102,6 +102,7 @@ def test_an_ordinary_conflict_leaves_the_transaction_open(bank: Bank) -> None:
     assert (done.code, bank.numbers()) == (1, [1, 2]), done
 
 
+@pytest.mark.slow
 def test_the_prompt_runs_nothing_until_the_transaction_is_ended(bank: Bank, tmp_path: Path) -> None:
     with Terminal(*bank.words, home=tmp_path) as terminal:
         terminal.run("BEGIN;")

@@ -24,6 +24,8 @@ from tests.facts import Facts
 from tests.memory import Shell, console
 from tests.snapshots import launcher as with_snapshots
 
+pytestmark = pytest.mark.slow
+
 FILLED = """
 CREATE TABLE big (id INTEGER PRIMARY KEY, data);
 CREATE TABLE keyed (k TEXT PRIMARY KEY, v) WITHOUT ROWID;

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 
 def test_statements_come_from_arguments_and_then_from_options_and_files_in_their_order(
     servers: str, database: str, tmp_path: Path

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_program_that_waits_for_each_answer_gets_it(servers: str, database: str) -> None:
     with Running("-s", servers, database) as running:

@@ -19,6 +19,8 @@ from tests.repl.terminal import CTRL_C, ENTER, Terminal
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def pair(tls_cluster: Sandbox) -> Pair:

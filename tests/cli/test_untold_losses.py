@@ -16,6 +16,8 @@ import pytest
 from tests.cli.program import Finished, within
 from tests.facts import Facts
 
+pytestmark = pytest.mark.slow
+
 Program = Callable[..., Finished]
 
 

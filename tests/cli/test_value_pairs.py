@@ -10,6 +10,8 @@ from tests.cli.program import within
 from tests.cli.stored_values import stored_values
 from tests.facts import Facts
 
+pytestmark = pytest.mark.slow
+
 FORMATS = ["csv", "tsv", "json", "jsonl", "xlsx"]
 FOR_BLOBS = ["BLOB", "LONGBLOB", "BLOB(32)", "BINARY(16)", "varbinary(8)", "BYTEA"]
 TYPES = ["", "TEXT", "VARCHAR(9) COLLATE RTRIM", "INT", "REAL", "DECIMAL(9,2)", "UUID", "ANY", *FOR_BLOBS]

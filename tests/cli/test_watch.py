@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 KEYS = ["time", "event", "node", "before", "after"]
 
 

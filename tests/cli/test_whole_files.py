@@ -17,6 +17,8 @@ from dqshell.tools.backups.sqlite_file import SqliteFile
 from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def run(cluster, tmp_path, monkeypatch):

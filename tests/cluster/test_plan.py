@@ -55,6 +55,7 @@ def test_a_plan_that_nothing_is_said_against_keeps_the_quorum_and_a_leader_at_ev
     assert count > 5000
 
 
+@pytest.mark.slow
 def test_what_loses_the_quorum_is_refused_and_so_is_what_the_rules_forbid() -> None:
     refused = 0
     for members in led_clusters():
@@ -71,6 +72,7 @@ def test_what_loses_the_quorum_is_refused_and_so_is_what_the_rules_forbid() -> N
     assert refused > 1000
 
 
+@pytest.mark.slow
 def test_a_plan_ends_where_it_was_meant_to() -> None:
     for members in led_clusters():
         for node in different(members):
@@ -88,6 +90,7 @@ def _without(members: list[Member], node: Member) -> list[Member]:
     return [member for member in members if member.id != node.id]
 
 
+@pytest.mark.slow
 def test_who_leads_hands_over_before_it_goes_if_anybody_can_take_over() -> None:
     for members in led_clusters():
         leader = next(member for member in members if member.leads)
@@ -97,6 +100,7 @@ def test_who_leads_hands_over_before_it_goes_if_anybody_can_take_over() -> None:
             assert bool(others) or plan.dangers, "a leader that nobody replaces does not go without --force"
 
 
+@pytest.mark.slow
 def test_a_drain_costs_no_tolerance_where_somebody_can_take_the_vote() -> None:
     """While the node is still up, and while it is down."""
     for members in led_clusters():
@@ -111,6 +115,7 @@ def test_a_drain_costs_no_tolerance_where_somebody_can_take_the_vote() -> None:
                 assert QuorumState(plan.meanwhile).tolerates >= before, (node, members)
 
 
+@pytest.mark.slow
 def test_a_drain_without_a_substitute_does_the_best_that_can_be_done() -> None:
     for members in led_clusters():
         for node in different(members):
@@ -140,6 +145,7 @@ def test_nodes_that_are_drained_one_after_the_other_may_all_be_down_at_once() ->
     assert count > refused > 300
 
 
+@pytest.mark.slow
 def test_whatever_is_changed_the_quorum_survives_that_a_drained_node_goes_down() -> None:
     count = 0
     for members in led_clusters(5):
@@ -153,6 +159,7 @@ def test_whatever_is_changed_the_quorum_survives_that_a_drained_node_goes_down()
     assert count > 300
 
 
+@pytest.mark.slow
 def test_nothing_speaks_against_the_steps_of_a_drain_because_the_node_is_marked_by_then() -> None:
     for members in led_clusters():
         for node in different(members):
@@ -165,6 +172,7 @@ def down(members: list[Member]) -> list[Member]:
     return [member.changed(online=member.online and not member.drained) for member in members]
 
 
+@pytest.mark.slow
 def test_undrain_gives_back_what_drain_took() -> None:
     for members in led_clusters():
         for node in different(members):
@@ -182,6 +190,7 @@ def test_undrain_gives_back_what_drain_took() -> None:
             assert min(tolerated) >= min(tolerated[0], tolerated[-1]), "the vote is given before one is taken"
 
 
+@pytest.mark.slow
 def test_whoever_is_chosen_to_lead_or_to_vote_is_able_to() -> None:
     for members in clusters():
         heir = best_leader(members)

@@ -21,6 +21,7 @@ def works(members: list[Member]) -> bool:
     return balance > 0
 
 
+@pytest.mark.slow
 def test_what_is_tolerated_is_what_may_still_fail_whichever_nodes_it_hits() -> None:
     count = 0
     for members in clusters():

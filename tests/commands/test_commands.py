@@ -105,6 +105,7 @@ def test_help_lists_all_commands_in_groups(shell: Shell) -> None:
     assert max(map(len, everything.splitlines())) <= 80
 
 
+@pytest.mark.slow
 def test_help_cuts_neither_a_summary_nor_an_option(shell: Shell) -> None:
     for command in COMMANDS.values():
         assert command.help == command.help.rstrip(", ")

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-pytestmark = pytest.mark.usefixtures("launcher")  # doctor starts a node, to try the sandbox
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("launcher")]  # doctor starts a node, to try the sandbox
 
 
 def findings(**variables: str) -> tuple[dict[str, tuple[str, str]], str, int]:

@@ -9,6 +9,7 @@ from dqshell.errors.server_codes import known_codes
 from tests.cli.program import dqshell, within
 
 
+@pytest.mark.slow
 def test_an_exit_code_and_a_code_of_a_server_with_the_same_number_are_both_explained() -> None:
     done = dqshell("errors", "5")
     assert done.code == 0

@@ -13,6 +13,8 @@ from dqshell.commands.framework.help import split_text
 from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
 from tests.cli.program import dqshell, within
 
+pytestmark = pytest.mark.slow
+
 PEOPLE = "CREATE TABLE people (id, name)"
 QUERY = "SELECT 7 AS id, 'Ada' AS name"
 DRAWN = "+----+------+\n| id | name |\n+----+------+\n| 7  | Ada  |\n+----+------+\n"

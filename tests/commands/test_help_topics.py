@@ -38,6 +38,7 @@ def test_every_command_is_in_a_topic_that_the_first_page_names() -> None:
     assert set(re.findall(r"^(?:  )?\.([\w-]+)", pages, re.MULTILINE)) == set(ALL)
 
 
+@pytest.mark.slow
 def test_no_topic_hides_a_command() -> None:
     for name, command in ALL.items():
         assert shown(f".help {name}").startswith(f"{command.usage}\n")

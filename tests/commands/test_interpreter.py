@@ -244,6 +244,7 @@ def test_what_is_no_plain_query_is_not_sent_ahead(other: str, ahead: tuple[Shell
     assert all(other.rstrip(";") not in behind for _, *behind in session.sent)
 
 
+@pytest.mark.slow
 def test_many_queries_are_sent_in_several_lots(ahead: tuple[Shell, Recording]) -> None:
     shell, session = ahead
     assert script(shell, "".join(f"SELECT {number};\n" for number in range(1000))) == "".join(
@@ -253,6 +254,7 @@ def test_many_queries_are_sent_in_several_lots(ahead: tuple[Shell, Recording]) -
     assert sum(map(len, session.sent)) > 900
 
 
+@pytest.mark.slow
 def test_a_script_does_not_pause_after_each_large_result(
     ahead: tuple[Shell, Recording], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -400,6 +402,7 @@ def test_a_script_without_statements_can_be_interrupted(shell: Shell) -> None:
     assert shell.interpreter.exit_code == 130
 
 
+@pytest.mark.slow
 @pytest.mark.sampled(2)
 @pytest.mark.parametrize("mode", ["list", "csv", "tsv", "insert", "json", "table"])
 def test_queries_that_are_sent_together_look_as_they_do_alone(cluster, database, mode) -> None:

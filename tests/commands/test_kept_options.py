@@ -68,6 +68,7 @@ def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[str]:
         yield from _mistakes(child, is_in_function or isinstance(node, (ast.FunctionDef, ast.Lambda)))
 
 
+@pytest.mark.slow
 def test_every_command_in_a_message_is_made_by_shell_command() -> None:
     wrong = []
     for path in sorted(PACKAGE.rglob("*.py")):
@@ -87,6 +88,7 @@ def test_the_search_finds_such_commands(source: str) -> None:
     assert len(list(_mistakes(ast.parse(source)))) == 1
 
 
+@pytest.mark.slow
 def test_no_command_is_made_while_a_module_is_imported() -> None:
     """Making one imports the module of that command, which may be the half-imported one."""
     program = """
@@ -164,6 +166,7 @@ def printed(done: Finished, name: str) -> list[str]:
     return shlex.split(command)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["options", "dsn", "name", "first word"])
 def test_advice_reaches_a_cluster_with_tls(tls_cluster: Sandbox, database: str, tmp_path: Path, way: str) -> None:
     address, cert, key = tls_cluster.addresses[0], tls_cluster.cert, tls_cluster.key
@@ -244,11 +247,13 @@ def test_advice_in_a_sandbox_does_not_lead_to_the_cluster_of_the_environment(fre
         assert terminal.wait_for_end() == 0
 
 
+@pytest.mark.slow
 def test_advice_reads_the_same_files(file: File) -> None:  # noqa: F811
     file.put(thing("ConfigMap", "shop/a"))
     assert "configmaps" in within(*printed(file.kube("get", "zzz", code=1), "kube top")).stdout
 
 
+@pytest.mark.slow
 def test_advice_changes_the_same_database(live: Running) -> None:  # noqa: F811
     deleted = thing("ConfigMap", "shop/a")
     live.put(thing("Namespace", "shop"), deleted)

@@ -50,6 +50,7 @@ def test_the_command_of_the_application_is_named(lxd: Target) -> None:
         InteractiveAdmin(console(), lxd).check_addition()
 
 
+@pytest.mark.slow
 def test_three_members_of_the_control_plane_are_the_only_ones_that_vote(lxd: Target) -> None:
     def losing(*roles: tuple[str, int]) -> bool:
         admin = InteractiveAdmin(console(), lxd)

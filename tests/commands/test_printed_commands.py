@@ -87,6 +87,7 @@ def _mistakes(node: ast.AST, is_in_function: bool = False) -> Iterator[tuple[str
         yield from _mistakes(child, is_in_function or isinstance(node, (ast.FunctionDef, ast.Lambda)))
 
 
+@pytest.mark.slow
 def test_no_command_in_a_message_bypasses_the_rules() -> None:
     wrong = []
     for path in sorted(PACKAGE.rglob("*.py")):

@@ -334,6 +334,7 @@ def test_no_command_and_no_setting_is_left_out() -> None:
     assert LINES.keys() == {name for name in COMMANDS if "--wait" in options_of(name)} - ASK_NO_NODE | FOOTPRINTS.keys()
 
 
+@pytest.mark.slow
 def test_commands_get_their_sessions_from_the_target() -> None:
     package = ROOT / "dqshell"
     makers = {

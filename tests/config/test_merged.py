@@ -99,6 +99,7 @@ def test_what_the_machine_keeps_for_root_is_no_mistake(root, path):
     assert (quiet.code, quiet.stderr) == (0, "")
 
 
+@pytest.mark.slow
 def test_mistakes_are_found_in_both_files(root):
     write(root, SYSTEM, f"{PROD}read_onyl = true\n")
     assert run(root, "config", "-C", "prod").first == Facts(f"{root}{SYSTEM}, line 5")

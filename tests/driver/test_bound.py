@@ -41,6 +41,7 @@ def bound(database, sql, earlier):
         return float("inf")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_sqlite_never_takes_more_steps_than_the_bound_allows(seed):
     maker = Maker(Random(seed))
@@ -102,6 +103,7 @@ def why_long(database, sql, *params, after=()):
     return Verdicts(query_of(database), [(text, 1) for text in after]).why_long([(sql, 1)], params)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "sql",
     [
@@ -176,6 +178,7 @@ def test_a_lookup_by_an_index_among_more_than_a_million_rows_is_short():
         assert why_long(database, "SELECT * FROM orders WHERE customer = ?", 77) == ""
 
 
+@pytest.mark.slow
 def test_the_values_of_parameters_count(shop):
     sql = "SELECT count(*) FROM json_each(?1) a, json_each(?1) b"
     assert why_long(shop, sql, "[1,\n 2]") == ""

@@ -216,6 +216,7 @@ def test_an_interrupt_is_not_forgotten_over_a_bad_row(
     assert (bulk.settled, content(session)) == (0, [])
 
 
+@pytest.mark.slow
 def test_bad_rows_are_found_by_halves(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     statements: list[object] = []
     run = session.run
@@ -235,6 +236,7 @@ def test_bad_rows_are_found_by_halves(session: Session, monkeypatch: pytest.Monk
     assert len(statements) < 150
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stops", [False, True])
 def test_rows_are_bad_of_which_only_the_commit_finds_that(session: Session, stops: bool) -> None:
     session.run("CREATE TABLE child (a REFERENCES t(a) DEFERRABLE INITIALLY DEFERRED)")
@@ -266,6 +268,7 @@ def test_savepoints_are_gone_from_a_transaction_that_others_began(session: Sessi
     assert content(session) == [(1, "x"), (2, "x")]
 
 
+@pytest.mark.slow
 def test_bad_rows_do_not_keep_other_writers_out_for_the_time_of_a_whole_batch(session: Session) -> None:
     seen: list[tuple[object, int]] = []
     bulk = Bulk(session, "t", width=2, reject=lambda bad: seen.append((bad.origin, bulk.applied)))

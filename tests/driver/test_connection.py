@@ -318,6 +318,7 @@ TEXTS = st.text(st.characters(exclude_categories=["Cs"], exclude_characters="\0"
 VALUES = st.one_of(st.none(), INTEGERS, st.floats(allow_nan=False), TEXTS, st.binary())
 
 
+@pytest.mark.slow
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 @given(params=st.lists(VALUES, min_size=1, max_size=20))
 def test_parameters_come_back_as_they_were(connection: Connection, params: list[Value]) -> None:
@@ -370,6 +371,7 @@ def test_too_many_parameters_are_an_error(connection: Connection) -> None:
 # Prepared statements.
 
 
+@pytest.mark.slow
 def test_a_prepared_statement_runs_as_often_as_one_likes(connection: Connection) -> None:
     insert = connection.prepare("INSERT INTO t (b) VALUES (?)")
     assert insert.params == 1

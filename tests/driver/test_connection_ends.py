@@ -73,6 +73,7 @@ def test_a_closed_connection_keeps_no_buffer(stream):
     assert sum(trace.size for trace in ours.traces) < 100_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("moment", "delay", "output"), [(600, 0.1, "heard\n"), (0.01, 600, "")])
 def test_the_end_of_a_program_waits_a_moment_for_open_questions(moment, delay, output):
     program = f"""

@@ -111,6 +111,7 @@ def test_a_busy_leader_gets_the_whole_timeout_to_accept_the_connection(sim) -> N
     assert exists("db", N1, (), Network(5.0, slow_dial))
 
 
+@pytest.mark.slow
 def test_the_beginning_of_a_name_is_another_name(cluster: Sandbox, database: str) -> None:
     """Servers before 1.15.0 would open the longer one."""
     names = [f"{database}-a", f"{database}-a-b", f"{database}-c.d"]

@@ -398,6 +398,7 @@ def test_case_sensitive_like_hides_no_column(writer: Session) -> None:
     assert writer.run("SELECT ok FROM small").fetchall() == [(None,)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("begin", ["BEGIN", "SELECT 1"])
 def test_the_work_for_a_table_of_a_dump_does_not_grow_with_their_number(writer: Session, begin: str) -> None:
     connection = writer._state.link.connection

@@ -351,6 +351,7 @@ def test_a_write_looks_as_if_it_were_not_wrapped(session: Session) -> None:
     assert rows(session, f"SELECT sequence, applied, claims FROM {TABLE}") == [(7, 1, 0)]
 
 
+@pytest.mark.slow
 def test_what_is_written_out_arrives_as_what_is_bound(cluster: Sandbox, database: str) -> None:
     values: list[Value] = [
         None,
@@ -505,6 +506,7 @@ def test_what_cannot_be_wrapped_is_sent_by_itself(session: Session, notices: Not
         pass  # it is refused before 1.18.2
 
 
+@pytest.mark.slow
 def test_a_row_that_was_removed_or_changed_is_replaced(session: Session) -> None:
     session.run("INSERT INTO t VALUES (1)")
     other = Session([session.node or ""], session.database)
@@ -562,6 +564,7 @@ def test_it_is_not_switched_within_a_transaction_and_a_session_leaves_no_row(clu
         assert rows(session, f"SELECT * FROM {TABLE}") == []
 
 
+@pytest.mark.slow
 def test_a_session_that_ends_inside_a_transaction_leaves_no_row(cluster: Sandbox, database: str) -> None:
     for script in (["BEGIN", "INSERT INTO t VALUES (1)"], ["SAVEPOINT a", "INSERT INTO t VALUES (1)"], ["BEGIN"]):
         with begun(cluster, database, Notices(), ["DROP TABLE t", "CREATE TABLE t (n INTEGER)", *script]):
@@ -572,6 +575,7 @@ def test_a_session_that_ends_inside_a_transaction_leaves_no_row(cluster: Sandbox
             other.run("DROP TABLE t")
 
 
+@pytest.mark.slow
 def test_an_interrupt_of_its_goodbye_only_makes_that_short(
     cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -11,6 +11,8 @@ from dqshell import driver
 from dqshell.errors import TransactionLost
 from tests.limits import LIMIT
 
+pytestmark = pytest.mark.slow
+
 FORK = multiprocessing.get_context("fork")
 
 

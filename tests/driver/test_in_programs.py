@@ -15,7 +15,7 @@ import pytest
 from dqshell import driver
 from dqshell.errors import Error
 
-pytestmark = pytest.mark.usefixtures("trusting")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("trusting")]
 
 INSERT = "INSERT INTO t VALUES (?)"
 NUMBERS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000) SELECT i FROM n"

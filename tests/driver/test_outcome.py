@@ -88,6 +88,7 @@ def test_the_list_by_hand_is_what_the_machine_says() -> None:
         assert after(*state).would_commit(Statement(sql)) == commits(sql, state), (sql, state)
 
 
+@pytest.mark.slow
 def test_unknown_is_said_exactly_where_something_may_have_been_made_permanent() -> None:
     for kind, sql, state in ALL:
         verdict = judge(met(kind), Statement(sql), after(*state))
@@ -97,6 +98,7 @@ def test_unknown_is_said_exactly_where_something_may_have_been_made_permanent() 
         assert (verdict.exit_code is ExitCode.UNKNOWN) == unknown
 
 
+@pytest.mark.slow
 def test_what_may_have_been_applied_is_never_run_again() -> None:
     for kind, sql, state in ALL:
         if may_run_again(met(kind), Statement(sql), after(*state)):
@@ -104,12 +106,14 @@ def test_what_may_have_been_applied_is_never_run_again() -> None:
             assert not runs_away(kind, sql)
 
 
+@pytest.mark.slow
 def test_nothing_of_a_transaction_is_run_again() -> None:
     for kind, sql, state in ALL:
         if state:
             assert not may_run_again(met(kind), Statement(sql), after(*state))
 
 
+@pytest.mark.slow
 def test_only_lost_leadership_and_lost_connections_are_a_reason_to_run_it_again() -> None:
     for kind, sql, state in ALL:
         if may_run_again(met(kind), Statement(sql), after(*state)):
@@ -134,6 +138,7 @@ def test_a_write_is_run_again_where_it_certainly_was_not_applied() -> None:
             assert may_run_again(kind("words"), Statement("DELETE FROM t"), after())
 
 
+@pytest.mark.slow
 def test_an_open_transaction_is_lost_with_its_connection_unless_its_commit_is_unknown() -> None:
     for kind, sql, state in ALL:
         error = met(kind)
@@ -144,6 +149,7 @@ def test_an_open_transaction_is_lost_with_its_connection_unless_its_commit_is_un
             assert "transaction" in verdict.message or "whether" in verdict.message
 
 
+@pytest.mark.slow
 def test_an_error_that_the_connection_survives_is_reported_as_it_is() -> None:
     for kind, sql, state in ALL:
         error = met(kind)
@@ -151,6 +157,7 @@ def test_an_error_that_the_connection_survives_is_reported_as_it_is() -> None:
             assert judge(error, Statement(sql), after(*state)) is error
 
 
+@pytest.mark.slow
 def test_a_verdict_keeps_the_facts() -> None:
     for kind, sql, state in ALL:
         verdict = judge(met(kind), Statement(sql), after(*state))

@@ -42,6 +42,7 @@ def outcome(sql: str, params: Any) -> object:
             return ""
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.version_info >= (3, 14), reason="sqlite3 refuses a sequence for parameters with names there")
 @given(st.lists(st.sampled_from(PIECES), max_size=6), st.sampled_from([" ", ", "]), st.integers(0, 8))
 @example(["?", "?1"], ", ", 1)

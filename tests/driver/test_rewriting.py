@@ -15,6 +15,8 @@ import pytest
 from dqshell import driver
 from dqshell.driver.quirks.many_parameters import with_values
 
+pytestmark = pytest.mark.slow
+
 ROUNDS = 150
 
 

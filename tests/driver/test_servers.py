@@ -68,6 +68,7 @@ def test_no_release_is_of_two_kinds() -> None:
     assert not any(one.may(other) for one, other in combinations(KINDS, 2))
 
 
+@pytest.mark.slow
 def test_no_test_depends_on_the_number_of_kinds() -> None:
     """Name a kind with `kind_of`. Unpacking all of them fails as soon as there is one more."""
     unpacking = re.compile(r"^ *\w+(, \w+)+ = (releases\.)?KINDS$", re.MULTILINE)

@@ -251,6 +251,7 @@ def test_a_node_that_falls_silent_behind_its_answer_keeps_nobody_waiting(cluster
         session.run("COMMIT")  # behind which the server is asked whether the table is still there
 
 
+@pytest.mark.slow
 def test_a_result_that_fails_in_the_middle_does_not_take_the_transaction_along(session: Session) -> None:
     session.run("BEGIN")
     session.run("INSERT INTO t VALUES (1)")

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.driver.islands import Islands
 
+pytestmark = pytest.mark.slow
+
 
 def limits() -> Limits:
     return Limits(step=1.0, wait=20.0)

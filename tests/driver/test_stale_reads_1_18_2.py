@@ -67,6 +67,7 @@ def test_a_read_goes_to_the_leader_that_the_voters_name(session: Session, nodes:
     assert session.node == nodes[1].address
 
 
+@pytest.mark.slow
 def test_a_transaction_that_may_hide_rows_leaves_them_in_doubt(session: Session, nodes: list[Pretender]) -> None:
     nodes[0].is_locked = True
     session.run("SELECT n FROM t").fetchall()

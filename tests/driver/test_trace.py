@@ -31,6 +31,7 @@ def trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "trace"
 
 
+@pytest.mark.slow
 def test_every_request_has_its_answer_and_no_value_is_shown(
     cluster: Sandbox, database: str, trace: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -101,6 +101,7 @@ def directory(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("transactions")
 
 
+@pytest.mark.slow
 @given(script=st.lists(st.one_of(CONTROLS, WORK), max_size=20))
 @example(script=["SAVEPOINT a", "SAVEPOINT b", "INSERT INTO t VALUES (1)", "SAVEPOINT a", "ROLLBACK TO b", "RELEASE a"])
 @example(script=["SAVEPOINT a", "SAVEPOINT A", "INSERT INTO t VALUES (1)", "RELEASE 'a'", "RELEASE [a]"])

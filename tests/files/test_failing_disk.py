@@ -39,6 +39,8 @@ from tests.facts import Facts
 from tests.tools.kube.table import INSERT, SCHEMA, Table, thing
 from tests.tools.recovery.real_directories import copy_without_zeros
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(int(os.environ.get("DQSHELL_TEST_SEEDS", "1")))
 SECTOR_BYTES = 512
 MAX_GROWTH_BYTES = 256 << 20  # of this process's memory; the files have a few megabytes

@@ -8,8 +8,12 @@ has taken an example away from the tests on separate hosts.
 import ast
 import re
 
+import pytest
+
 from tests.guides.reader import plain_lines
 from tests.hosts import pages
+
+pytestmark = pytest.mark.slow
 
 FILES = [pages.ROOT / "README.md", *sorted(pages.ROOT.glob("docs/guides/*.md"))]
 

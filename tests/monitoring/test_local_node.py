@@ -25,6 +25,7 @@ def disk(cluster, tmp_path):
         yield path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("option", "fault"), [("size=1m", "free space"), ("nr_inodes=4", "free inode"), ("ro", "read-only")]
 )

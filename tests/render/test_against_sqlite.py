@@ -124,6 +124,7 @@ def compare(cases: Sequence[Case], directory: Path) -> None:
         assert ours == output, (one.commands, one.names, one.rows if len(one.rows) < 10 else "")
 
 
+@pytest.mark.slow
 def test_every_awkward_value_in_every_mode(tmp_path: Path) -> None:
     every: list[Row] = [(value,) for value in VALUES]
     numbered: list[Row] = [(number, value, "z") for number, value in enumerate(VALUES)]

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     Row = tuple[Value, ...]
 
-pytestmark = pytest.mark.skipif(rows.compiled() is None, reason="the compiled module was not built")
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(rows.compiled() is None, reason="the compiled module was not built")]
 
 FAST = ("ascii", "csv", "insert", "json", "jsonl", "list", "tabs", "tsv")
 

@@ -147,6 +147,7 @@ def test_a_page_leaves_in_one_piece_and_at_once(mode: str) -> None:
         assert len(written) == number
 
 
+@pytest.mark.slow
 def test_list_imports_nothing_heavy() -> None:
     program = (
         "import sys\n"

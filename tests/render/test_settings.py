@@ -34,6 +34,7 @@ def shown(settings: Settings) -> list[str]:
     ]
 
 
+@pytest.mark.slow
 @needs_sqlite3
 def test_a_series_of_modes_leaves_the_same_settings_as_in_sqlite() -> None:
     chance = random.Random(7)

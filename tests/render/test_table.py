@@ -76,6 +76,7 @@ def test_waiting_for_the_first_row_does_not_count(clock: Clock) -> None:
     assert screen.finish() == "a\n-\n1\n"
 
 
+@pytest.mark.slow
 def test_memory_stays_flat() -> None:
     screen = Screen(BoxRenderer, ["a"])
     screen.rows(*[(f"{number:01024}",) for number in range(SAMPLE_BYTES // 1024)])
@@ -127,6 +128,7 @@ def test_wide_characters_line_up_when_asked_for() -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [ColumnRenderer, TableRenderer, BoxRenderer, MarkdownRenderer])
 @pytest.mark.parametrize("for_terminal", [False, True])
 def test_a_wide_row_after_thousands_is_whole_and_aligned(kind: type[ColumnRenderer], for_terminal: bool) -> None:

@@ -78,6 +78,7 @@ def test_without_the_package_its_name_is_in_the_message(monkeypatch: pytest.Monk
         render("grid", ["a"], [(1,)])
 
 
+@pytest.mark.slow
 def test_the_package_is_imported_only_for_its_formats() -> None:
     program = (
         "import sys\n"

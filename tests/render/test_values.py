@@ -38,6 +38,7 @@ def doubles() -> list[float]:
     return [number for number in numbers if isfinite(number)]
 
 
+@pytest.mark.slow
 def test_reals_are_read_back_as_they_were() -> None:
     numbers = [*doubles(), inf, -inf, -0.0]
     with sqlite3.connect(":memory:") as database:

@@ -18,6 +18,8 @@ from dqshell.repl.console import PromptConsole
 from dqshell.repl.editor import Editor
 from tests.memory import console
 
+pytestmark = pytest.mark.slow
+
 HISTORY = [
     "select 41\n+ 1;",
     "SELECT 'a\n\tb\n漢字';",

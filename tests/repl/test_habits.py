@@ -7,6 +7,8 @@ import pytest
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_C, CTRL_R, ENTER, Terminal
 
+pytestmark = pytest.mark.slow
+
 CTRL_P = "\x10"
 
 

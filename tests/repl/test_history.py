@@ -52,6 +52,7 @@ def test_the_format_is_that_of_earlier_versions(file: Path) -> None:
     assert list(earlier.load_history_strings()) == ["SELECT\n 2;", *entries[::-1]]
 
 
+@pytest.mark.slow
 def test_prompts_that_write_at_the_same_time_lose_nothing(file: Path) -> None:
     prompts = [history() for _ in range(4)]
 
@@ -69,6 +70,7 @@ def test_prompts_that_write_at_the_same_time_lose_nothing(file: Path) -> None:
     assert {len(rest) for _, _, rest in found} == {0, 20_000}
 
 
+@pytest.mark.slow
 def test_of_a_large_file_the_latest_entries_are_read_and_the_others_kept(file: Path) -> None:
     file.parent.mkdir()
     lines = [f"\n# 2026-12-24 12:00:00\n+SELECT {number}\n+;\n" for number in range(150_000)]

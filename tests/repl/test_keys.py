@@ -20,6 +20,8 @@ from tests.repl.terminal import CTRL_C, TAB, UP, Terminal
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.slow
+
 CTRL_A, CTRL_N, CTRL_O, CTRL_P, ESCAPE = "\x01", "\x0e", "\x0f", "\x10", "\x1b"
 HISTORY = ["SELECT 1;", "SELECT\n2;", "VALUES (3);"]
 

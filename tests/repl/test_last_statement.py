@@ -78,6 +78,7 @@ def test_a_declined_statement_is_not_run(user: Typist) -> None:
     assert said(user.environment.stderr) == Facts("the statement was not run")
 
 
+@pytest.mark.slow
 def test_it_keeps_the_values_that_were_given_with_it(user: Typist) -> None:
     user.enter(".parameter set ?1 7", ".save take UPDATE t SET a = a -?1 WHERE a BETWEEN 0 AND 200")
     user.edits_with("sed -i s/200/300/")
@@ -105,6 +106,7 @@ def test_a_command_above_does_not_complete_a_statement() -> None:
     assert not any(is_complete(f"{command}\nDELETE FROM t") for command in ("\\x", ".print it's", "help"))
 
 
+@pytest.mark.slow
 def test_no_character_ends_the_prompt(user: Typist) -> None:
     chance = random.Random(85)
     parts = [*"\xa0\u2003\u2028\ufeff\x85\x1c\x0b\x0c \n;.\\#'", "SELECT 1", "\\g", "help", "--", "use", "x"]

@@ -11,6 +11,8 @@ from tests.cli.program import command, dqshell, surroundings
 from tests.facts import Facts
 from tests.limits import LIMIT
 
+pytestmark = pytest.mark.slow
+
 CAFE = "café".encode()
 LIKE_UTF_8 = "Ã©"  # its bytes in Latin-1 are those of é in UTF-8
 

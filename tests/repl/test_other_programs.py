@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 F4 = "\x1bOS"
 MANY = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 30000) SELECT 'row ' || n AS n FROM c;"
 # It survives Ctrl-C, and waits for a line. Then it writes a query as an editor, or shows the end of a result.

@@ -119,6 +119,7 @@ def write_much(to: Pager, lines: int = 100_000) -> None:
         to.write("a line\n")
 
 
+@pytest.mark.slow
 def test_a_long_result_is_read_in_a_pager_and_left_early(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     with Terminal("-s", ",".join(cluster.addresses), database, home=tmp_path) as terminal:
         prompt = terminal.prompt()
@@ -163,6 +164,7 @@ def test_the_leader_dies_while_somebody_reads(fresh_cluster: ClusterFactory, tmp
         assert "not applied" not in terminal.text
 
 
+@pytest.mark.slow
 def test_the_window_may_change_its_size_in_the_middle(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     with Terminal("-s", ",".join(cluster.addresses), database, home=tmp_path) as terminal:
         prompt = terminal.prompt()

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize(

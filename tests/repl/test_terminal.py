@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 
 PATIENT = ("--timeout", "100", "--wait", "100")  # seconds
 

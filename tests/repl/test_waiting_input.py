@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 CTRL_P, CTRL_Z = "\x10", "\x1a"
 MANY = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 999) SELECT n FROM c;"
 both_terminals = pytest.mark.parametrize("kind", ["xterm", "dumb"])

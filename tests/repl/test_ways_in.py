@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 SEEDS = range(int(os.environ.get("DQSHELL_TEST_SEEDS", "2")))
 DATABASE = "ways_in"
 EMPTY = [

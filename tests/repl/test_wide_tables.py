@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 STEP = 70  # columns to scroll at a time; less uses the last one of the screen for a mark
 RIGHT = "\x1bOC"
 WIDE = "SELECT hex(zeroblob(50)) || 'end' AS a;"

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def session(cluster: Sandbox, database: str) -> Iterator[Session]:

@@ -16,6 +16,8 @@ from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.facts import Facts
 
+pytestmark = pytest.mark.slow
+
 # Those that a node calls, by the release whose dqlite.h has them first.
 OF_1_5 = [
     f"dqlite_node_{name}"

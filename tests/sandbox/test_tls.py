@@ -19,6 +19,8 @@ from tests.sandbox.conftest import leader_of
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.slow
+
 
 def count(sandbox: Sandbox) -> object:
     with Session(sandbox.addresses, "demo", limits=Limits(wait=LIMIT), network=sandbox.network) as session:

@@ -22,6 +22,8 @@ from tests.memory import Shell, console, said
 if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
+pytestmark = pytest.mark.slow
+
 TABLES = """CREATE TABLE t (a INTEGER PRIMARY KEY, b TEXT, c BOOLEAN);
 CREATE TABLE "a b" (x UNIQUE, y DEFAULT 7);
 """

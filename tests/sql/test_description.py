@@ -44,6 +44,7 @@ def described(shell: Shell, name: str) -> Description:
     return Description(shell.interpreter.session, relation)
 
 
+@pytest.mark.slow
 def test_a_table_with_everything(tables: Shell) -> None:
     description = described(tables, "MY ORDERS")
     assert description.columns == [

@@ -17,6 +17,8 @@ from dqshell.sql.cost.table_sizes import table_rows
 from dqshell.sqltext.statement import Statement
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 
+pytestmark = pytest.mark.slow
+
 
 def filling(table, rows, values):
     numbers = f"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {rows})"

@@ -91,6 +91,7 @@ def test_an_interrupt_among_what_is_passed_over_changes_nothing_about_where_to_g
     assert "`--resume-from 4`" in errors
 
 
+@pytest.mark.slow
 def test_behind_an_import_that_was_interrupted_a_script_goes_on_after_the_rest_of_that(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -139,6 +139,7 @@ def test_an_estimate_that_fails_leaves_the_transaction_open_and_no_snapshot(sess
     assert typed(session, *lines)[0] == "2\n"
 
 
+@pytest.mark.slow
 def test_it_asks_right_after_a_transfer(cluster, session):
     assert within("-s", cluster.addresses[0], "--yes", "transfer", "--database", session.database).code == 0
     session._state.link.connection.last_used = monotonic() + 60  # so that no check after a pause finds it out first
@@ -221,6 +222,7 @@ ROUND_TRIPS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("before", [[], ["CREATE TEMP TABLE mine (x)", "BEGIN"], ["BEGIN IMMEDIATE"]], ids=" ".join)
 def test_round_trips(session, turns, before):
     for sql in (

@@ -100,6 +100,7 @@ def test_a_command_line_is_checked_as_a_whole() -> None:
         parameters.check(["SELECT 1; SELECT :b", "SELECT :a"])
 
 
+@pytest.mark.slow
 def test_many_missing_values_make_a_short_message() -> None:
     with pytest.raises(NoValue) as caught:
         Parameters().of(f"SELECT {','.join(f':p{number}' for number in range(30_000))}")

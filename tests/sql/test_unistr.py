@@ -46,6 +46,7 @@ def test_a_call_may_arrive_in_two_pieces() -> None:
     assert found == ["INSERT INTO t VALUES('\n')"]
 
 
+@pytest.mark.slow
 def test_a_dump_of_a_new_sqlite3_is_stored_as_it_was(shell: Shell) -> None:
     rows = "".join(f"INSERT INTO t VALUES({number},unistr('{number}\\u000a\\\\n'));\n" for number in range(100))
     shell.run(f"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a,b);\n{rows}COMMIT;\n")

@@ -40,6 +40,7 @@ def test_anything_else_is_no_row_of_parameters(rest: str) -> None:
     assert parameter_row(Statement(f"INSERT INTO t VALUES {rest}")) is None
 
 
+@pytest.mark.slow
 def test_plain_words_has_each_keyword_that_the_tokens_have() -> None:
     pieces = [
         "select",

@@ -45,6 +45,7 @@ def test_a_long_statement_is_cut_and_shows_no_value_at_the_cut(monkeypatch: pyte
         assert "secret" not in shown + masked_sql("SELECT 'James' secret" + ", 1" * 99 + "'")
 
 
+@pytest.mark.slow
 def test_masking_needs_less_memory_than_a_long_statement() -> None:
     sql = "INSERT INTO t VALUES " + "(12345678)," * 600_000
     tracemalloc.start()
@@ -82,6 +83,7 @@ def statement(chance: Random) -> str:
     return "".join(word + chance.choice(gaps) for word in words)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_no_planted_value_gets_through_sql_or_sqlites_errors(seed: int) -> None:
     chance = Random(seed)

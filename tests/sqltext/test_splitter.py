@@ -72,6 +72,7 @@ def code_begins(text: str) -> int:
         position += end + 1
 
 
+@pytest.mark.slow
 @settings(max_examples=4 * settings().max_examples)
 @given(texts, st.lists(st.integers(0, 500), max_size=8))
 def test_statements_end_where_sqlite_says_however_the_text_is_cut(text: str, cuts: list[int]) -> None:
@@ -82,6 +83,7 @@ def test_statements_end_where_sqlite_says_however_the_text_is_cut(text: str, cut
     assert split(*text) == statements
 
 
+@pytest.mark.slow
 @settings(max_examples=3 * settings().max_examples)
 @given(st.lists(st.lists(st.sampled_from(FRAGMENTS), max_size=4).map(lambda words: "x" + " ".join(words) + ";\n")))
 def test_lines_that_are_statements_are_split_as_the_whole_text_is(lines: list[str]) -> None:
@@ -91,6 +93,7 @@ def test_lines_that_are_statements_are_split_as_the_whole_text_is(lines: list[st
     assert (by_line.begun, by_line.open) == (whole.begun, whole.open)
 
 
+@pytest.mark.slow
 def test_every_short_sequence_of_the_words_that_matter() -> None:
     words = ("; ", "explain ", "create ", "temp ", "trigger ", "end ", "x ")
     for sequence in product(words, repeat=5):
@@ -98,6 +101,7 @@ def test_every_short_sequence_of_the_words_that_matter() -> None:
         assert split(text) == [statement.lstrip(" ") for statement in expected(text) if statement.strip(" ")], text
 
 
+@pytest.mark.slow
 @settings(max_examples=3 * settings().max_examples)
 @given(texts, st.lists(st.integers(0, 500), max_size=8))
 def test_what_is_left_at_the_end_runs_if_a_semicolon_is_all_it_lacks(text: str, cuts: list[int]) -> None:
@@ -114,6 +118,7 @@ def test_what_is_left_at_the_end_runs_if_a_semicolon_is_all_it_lacks(text: str, 
     assert all(is_complete(statement.text + ";") for statement in found)
 
 
+@pytest.mark.slow
 @settings(max_examples=2 * settings().max_examples)
 @given(texts, st.lists(st.integers(0, 500), max_size=8))
 def test_lines_point_at_the_first_token(text: str, cuts: list[int]) -> None:
@@ -199,6 +204,7 @@ HEADS = st.sampled_from(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=4 * settings().max_examples)
 @given(st.lists(st.tuples(HEADS, BODIES, st.sampled_from([";END;", "; END\n;", ";END", ""]))), st.integers(1, 300))
 def test_triggers_end_where_sqlite_says(triggers: list[tuple[str, str, str]], cut: int) -> None:
@@ -244,6 +250,7 @@ def _seconds(pieces: list[str]) -> float:
     return seconds
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "build",
     [

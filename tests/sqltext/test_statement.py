@@ -393,6 +393,7 @@ def written(draw: st.DrawFn) -> str:
     return text + draw(st.sampled_from(["", ";", " ; ", "-- x"]))
 
 
+@pytest.mark.slow
 @given(sql=written())
 def test_however_it_is_written_sqlite_agrees(template: Path, sql: str) -> None:
     check(template, sql)
@@ -491,6 +492,7 @@ def test_a_second_statement_is_refused_where_sqlite_sees_one(sql: str) -> None:
         assert not _stripped(first[len(statement.sql) :])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sql", ["[" * 100_000 + ";x", "'" * 100_001 + ";", "/*" * 50_000 + ";x", "(" * 100_000])
 @pytest.mark.timeout(60)  # it takes less than a second; the square of that, hours
 def test_the_time_is_linear_in_the_length(sql: str) -> None:

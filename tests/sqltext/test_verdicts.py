@@ -162,6 +162,7 @@ def verdicts(sql):
     }
 
 
+@pytest.mark.slow
 @pytest.mark.sampled(5)
 @pytest.mark.parametrize("template", STATEMENTS)
 def test_verdicts_on_a_statement(template):
@@ -215,6 +216,7 @@ def first_refused(*script):
 NEW = "CREATE TABLE NAME(id INTEGER PRIMARY KEY)"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("script", "refused"),
     [

@@ -54,6 +54,7 @@ environment.stdout.flush()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variables", [{}, {"LC_ALL": "C"}, {"PYTHONIOENCODING": "latin-1"}, {"PYTHONUNBUFFERED": "1"}])
 def test_bytes_come_out_as_they_went_in(variables: dict[str, str]) -> None:
     data = "é\N{GRINNING FACE}".encode() + b"\xff\xc3(\r\n\n\x00\x1a"
@@ -63,6 +64,7 @@ def test_bytes_come_out_as_they_went_in(variables: dict[str, str]) -> None:
     assert done.stdout == data + b"\n\r\n"
 
 
+@pytest.mark.slow
 def test_a_stream_that_is_closed_is_empty_and_swallows() -> None:
     words = [sys.executable, "-c", ECHO]
     for redirection in ("<&-", ">&-", "<&- >&- 2>&-"):

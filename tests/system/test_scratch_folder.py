@@ -6,8 +6,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from dqshell.system.scratch_folder import scratch_folder
 from tests.cli.program import surroundings
+
+pytestmark = pytest.mark.slow
 
 KILLED = """
 import os

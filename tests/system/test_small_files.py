@@ -16,6 +16,8 @@ from tests.cli.program import dqshell
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.slow
+
 QUICKLY = 5.0  # seconds, on a busy machine
 
 

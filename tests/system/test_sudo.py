@@ -223,6 +223,7 @@ def test_what_cannot_be_read_is_reported_with_a_command_that_helps(home, denied,
         store()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", [["health"], ["transfer", "--dry-run", "--unsafe"], ["doctor"]])
 def test_commands_that_can_go_on_name_the_remedy(home, cluster, monkeypatch, words):
     with as_earlier_versions():

@@ -31,6 +31,7 @@ def collect(decoder: FilesDecoder, pieces: list[bytes]) -> list[tuple[str, bytes
     return files
 
 
+@pytest.mark.slow
 @given(files=st.lists(st.tuples(TEXT, WORDS), max_size=4), data=st.data())
 def test_any_split_of_the_body_gives_the_same_files(files: list[tuple[str, bytes]], data: st.DataObject) -> None:
     body = encode(Files([File(name, content) for name, content in files]))[8:]
@@ -39,6 +40,7 @@ def test_any_split_of_the_body_gives_the_same_files(files: list[tuple[str, bytes
     assert decoder.done
 
 
+@pytest.mark.slow
 def test_a_recorded_dump_byte_by_byte_through_the_reader() -> None:
     stream = recorded.received("dump")
     reader = FrameReader()

@@ -64,6 +64,7 @@ FRAMES = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(frames=FRAMES, data=st.data())
 def test_any_split_of_the_stream_gives_the_same_frames(frames: list[Plain], data: st.DataObject) -> None:
     stream = b"".join(encode_frame(*frame) for frame in frames)
@@ -81,6 +82,7 @@ def test_any_split_of_a_recorded_stream_gives_the_same_frames(data: st.DataObjec
     assert reader.at_boundary
 
 
+@pytest.mark.slow
 def test_a_stream_that_comes_byte_by_byte_gives_the_same_frames() -> None:
     stream = recorded.received("query-sql-mixed") + recorded.received("dump") + recorded.received("failure-syntax")
     bytewise, _ = read([stream[at : at + 1] for at in range(len(stream))])

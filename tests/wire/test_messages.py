@@ -57,6 +57,7 @@ def response(kind: int, body: bytes, schema: int = 0) -> m.Response:
 # Every message, both ways.
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cls", REQUESTS, ids=lambda cls: cls.__name__)
 @few
 @given(data=st.data())
@@ -65,6 +66,7 @@ def test_a_request_comes_back_as_it_was(cls: type[m.Request], data: st.DataObjec
     assert m.decode_request(frame(m.encode(request))) == request
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cls", RESPONSES, ids=lambda cls: cls.__name__)
 @few
 @given(data=st.data())
@@ -136,6 +138,7 @@ def test_the_four_bytes_behind_the_id_of_a_database_are_padding() -> None:
     assert response(m.Db.type, b"\7\0\0\0junk") == m.Db(7)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cls", [m.Server, m.Db, m.Result, m.Servers, m.Metadata])
 @few
 @given(data=st.data())
@@ -145,6 +148,7 @@ def test_what_follows_a_response_is_malformed(cls: type[m.Response], data: st.Da
         m.decode_response(Frame(whole.type, 0, whole.body + bytes(8)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cls", [m.Server, m.Servers, m.Files, m.Result, m.Metadata])
 @few
 @given(data=st.data())
@@ -244,6 +248,7 @@ def test_roles_have_names() -> None:
     assert [m.ROLE_NAMES[role] for role in (m.VOTER, m.STANDBY, m.SPARE)] == ["voter", "stand-by", "spare"]
 
 
+@pytest.mark.slow
 def test_a_reader_hands_its_frames_to_the_decoder() -> None:
     reader = FrameReader()
     reader.feed(m.encode(m.Server(1, "a.invalid:1")) + m.encode(m.Empty()))

@@ -66,6 +66,7 @@ def decode_all(bodies: Sequence[bytes]) -> list[Row]:
     return rows
 
 
+@pytest.mark.slow
 @given(result_sets())
 def test_rows_come_back_as_they_were(result_set: tuple[list[str], list[list[Row]]]) -> None:
     names, batches = result_set
@@ -107,6 +108,7 @@ TABLES: dict[str, Callable[[int], Row]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.sampled(6)
 @pytest.mark.parametrize("kind", TABLES)
 def test_pages_as_a_server_makes_them_are_decoded_as_the_naive_decoder_does(kind: str) -> None:

@@ -145,6 +145,7 @@ def test_a_blob_that_is_cut_off_is_malformed(body: bytes) -> None:
         values.decode_blob(body, 0, len(body))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("body", [b"\1\1" + bytes(6), b"\1\3" + bytes(6) + b"no end!!", b"\1\6" + bytes(14), b"\xff"])
 def test_parameters_that_are_cut_off_or_of_no_type_are_malformed(body: bytes) -> None:
     with pytest.raises(RemoteProtocolError):

@@ -148,6 +148,7 @@ def test_a_transfer_without_a_name_and_with_yes_takes_a_voter_that_is_left(simul
     assert (talk.code, simulated.leader()) == (0, "C")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ["transfer C", "drain B --strict", "remove A", "health --prove"])
 @pytest.mark.parametrize(("happening", "fact"), [("kill", "<C> does not answer"), ("remove", "<C> is no longer a")])
 def test_a_voter_that_is_lost_during_a_transfer_is_not_blamed_on_the_network(three, line, happening, fact):
@@ -202,6 +203,7 @@ def test_a_voter_is_not_removed_if_another_one_has_died_after_the_check(three, m
     assert (talk.code, talk.said, three.state().voters) == (7, Facts("<C> does not answer"), set("ABC"))
 
 
+@pytest.mark.slow
 def test_undrain_leaves_the_marker_that_somebody_else_has_set_meanwhile(simulated):
     assert answer_yes(simulated, "drain B --yes").code == 0
     talk = answer_yes(simulated, "undrain B", lambda: simulated.drain("B"))
@@ -209,6 +211,7 @@ def test_undrain_leaves_the_marker_that_somebody_else_has_set_meanwhile(simulate
     assert "B" in simulated.state().drained
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("moment", ["each node is drained", "draining", "done after", "has restarted", "in service"])
 def test_roles_that_a_program_moves_do_not_stop_a_rolling_restart(simulated, moment):
     def rebalance():
@@ -219,6 +222,7 @@ def test_roles_that_a_program_moves_do_not_stop_a_rolling_restart(simulated, mom
     assert (talk.code, talk.said) == (0, Facts("restarted 5 nodes"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("event", "fact"), [("rebuild", "rebuilt"), ("replace", "<C> was replaced by another node")])
 def test_a_rolling_restart_goes_on_only_with_the_members_that_it_began_with(simulated, event, fact):
     change = simulated.rebuild if event == "rebuild" else lambda: simulated.replace("C")

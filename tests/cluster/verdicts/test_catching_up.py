@@ -65,6 +65,7 @@ def test_a_node_has_caught_up_when_its_own_copy_has_the_new_version(sim, catch_u
     assert (tables(sim), databases(sim), sim.told.notices, sim.told.waits[-1]) == (["t"], ["db"], [], "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("copy", "said"),
     [

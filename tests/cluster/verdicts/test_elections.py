@@ -87,6 +87,7 @@ def test_the_elections_end_on_the_preferred_leader_and_spare_one_that_must_never
     assert transfers == [simulated.id_of("C")], done
 
 
+@pytest.mark.slow
 def test_a_transfer_that_no_voter_confirms_times_out_after_the_wait(simulated, monkeypatch):
     def accept_and_lose_the_followers(*_):
         simulated.kill("B")
@@ -101,6 +102,7 @@ def test_a_transfer_that_no_voter_confirms_times_out_after_the_wait(simulated, m
     assert simulated.sim.clock.elapsed == pytest.approx(0.5)
 
 
+@pytest.mark.slow
 def test_a_transfer_that_the_leader_gives_up_has_an_unknown_outcome_after_the_wait(simulated):
     simulated.before_request = lambda _: (simulated.kill("B"), simulated.kill("C"))
     talk = answer_yes(simulated, "transfer B --yes --wait 0.5")
@@ -126,6 +128,7 @@ def test_a_transfer_waits_for_the_election_if_the_leader_dies_over_the_request(s
     assert (talk.code, simulated.leader()) == (0, "B"), talk
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ["drain --strict E", "drain --no-proof A", "remove A", "health --prove"])
 @pytest.mark.parametrize("losses", [1, 100])
 def test_among_five_voters_a_lost_election_is_repeated_once(simulated, monkeypatch, line, losses):

@@ -88,6 +88,7 @@ def scene(sim, on_sim, monkeypatch, tmp_path):
     return scene
 
 
+@pytest.mark.slow
 def test_the_node_itself_releases_the_lock_under_which_it_hands_over(scene):
     scene.know("db")
     done = scene.run("drain", "--strict", N3)
@@ -142,6 +143,7 @@ def test_without_a_database_a_dry_run_is_refused_only_if_it_has_a_handover(scene
     assert (done.code, "knows no database" in done.stderr) == (code, node == N1), done
 
 
+@pytest.mark.slow
 def test_a_marked_leader_gets_no_new_connection_and_no_check(scene):
     scene.know("db")
     with scene.sim.network.connect(N1) as connection:
@@ -151,6 +153,7 @@ def test_a_marked_leader_gets_no_new_connection_and_no_check(scene):
     assert (scene.transfers, scene.sim.count("OPEN")) == ([], 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("in_use", "transfers"), [(["db"], [(N1, "db")]), (["other"], [(N1, "other")]), (["db", "other"], [])]
 )

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from tests.certificates import Pair
 
+pytestmark = pytest.mark.slow
+
 AUTHORITIES = ssl.get_default_verify_paths().cafile or "/etc/ssl/certs/ca-certificates.crt"
 
 

@@ -93,6 +93,7 @@ print(Network(10, dial).connect(sys.argv[1]).leader().id)
 """
 
 
+@pytest.mark.slow
 def test_gevent_may_patch_ssl_after_the_certificates_were_read(shared):
     with listener(over_tls(shared)) as address:
         command = [sys.executable, "-c", PATCHED_LATE, address, *shared]

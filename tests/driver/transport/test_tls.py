@@ -32,6 +32,8 @@ from tests.limits import LIMIT
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+pytestmark = pytest.mark.slow
+
 
 def sha256(cert: str) -> str:
     return read(cert)[0].sha256

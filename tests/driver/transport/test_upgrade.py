@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from tests.certificates import Pair
     from tests.driver.secured import Behaviour
 
+pytestmark = pytest.mark.slow
+
 # Byte for byte as LXD 5.0.2 answers.
 SWITCHED = b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: dqlite\r\nConnection: Upgrade\r\n\r\n"
 FIRST_REQUEST = bytes([1, *bytes(7), 1, *bytes(7)])  # the version of the protocol, and the header of LEADER

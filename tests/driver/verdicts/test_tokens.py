@@ -143,6 +143,7 @@ def test_a_write_that_was_twice_not_applied_is_given_up(sim, once):
     assert (sim.rows, sim.count(INSERT)) == ([], 2)
 
 
+@pytest.mark.slow
 def test_a_write_that_arrives_after_it_was_settled_is_not_applied(sim, once):
     session = once()
     sim.fail("UPDATE t", STUCK)
@@ -154,6 +155,7 @@ def test_a_write_that_arrives_after_it_was_settled_is_not_applied(sim, once):
     assert sim.rows == [2]
 
 
+@pytest.mark.slow
 def test_a_write_that_was_given_up_is_not_applied_if_it_arrives_before_any_later_one(sim, once):
     session = once()
     sim.fail(INSERT, CRASH, CRASH)
@@ -194,6 +196,7 @@ def test_a_commit_that_was_refused_is_not_in_doubt(sim, once):
     assert (failure(session, "COMMIT").has_lost_transaction, sim.count(CLAIM)) == (True, 0)
 
 
+@pytest.mark.slow
 def test_a_transaction_whose_only_write_met_another_writer_can_commit(sim, once):
     session = once("BEGIN")
     session.limits.busy = 0
