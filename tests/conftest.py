@@ -26,7 +26,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
-from tests import costs, sampling, summary
+from tests import marks, summary
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
 from tests.isolation import is_isolated
@@ -56,13 +56,9 @@ settings.load_profile("dqshell")
 gc.disable()
 
 
-def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    pluginmanager.register(costs)  # it has an option
-
-
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(summary)
-    config.pluginmanager.register(sampling)
+    config.pluginmanager.register(marks)
     # A deprecation in a later Python or library is work for the maintainers, and must not fail a newcomer's first run.
     if os.environ.get("DQSHELL_TEST_DEPRECATIONS") != "error":
         for category in "DeprecationWarning", "PendingDeprecationWarning", "FutureWarning":

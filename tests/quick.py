@@ -13,9 +13,8 @@ import pytest
 
 from dqshell.sandbox import node
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
-from tests.costs import FOLDERS_WITH_NODES, needs_nodes
+from tests.marks import FOLDERS_WITH_NODES, needs_nodes
 
-_MARKS = {"slow", "costly"}
 _PROGRAMS_WITH_NODES = {"dqlite-demo", "lxd", "incusd", "k8s-dqlite"}
 _LAUNCHER = 'case "$*" in *node.py*) : > "$0"; exit 1 ;; esac; exec "$@"'  # it still tells the version of libdqlite
 _NO_NODES = "--quick starts no node. If the test needs one, give it the fixture `launcher` or `free_port`."
@@ -31,8 +30,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
 
 
 def _is_quick(item: pytest.Function) -> bool:
-    marks = {mark.name for mark in item.iter_markers()}
-    return _MARKS.isdisjoint(marks) and not needs_nodes(item)
+    return not item.get_closest_marker("slow") and not needs_nodes(item)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -1,4 +1,4 @@
-"""Put faults into the code that matters most, one at a time, and show those that no test notices.
+"""Put faults into the code for outcomes and the quorum, one at a time, and show those that no test notices.
 
 Each survivor needs a test, or an entry that says why it changes nothing (see area.py). Exits with 1 if any is left.
 """
