@@ -38,28 +38,27 @@ from ..wire.messages import SPARE, STANDBY, VOTER, Server, ServerInfo
 from .node.connection import Connection
 from .routing.network import Limits, Listener, Network
 
+# Any other name that is not imported above comes from pep249/interface.py.
 _IMPORTED_WHEN_USED = {"Result": ".routing.reply", "Row": "sqlite3", "Session": ".sessions.session"}
+_IMPORTED_WHEN_USED |= dict.fromkeys(("Cursor", "DatabaseConnection", "InternalError", "Warning"), ".pep249.connection")
 
 if TYPE_CHECKING:
     from sqlite3 import Row
 
-    from .pep249 import (
+    from .pep249.connection import Cursor, DatabaseConnection, InternalError, Warning
+    from .pep249.interface import (
         BINARY,
         DATETIME,
         NUMBER,
         ROWID,
         STRING,
         Binary,
-        Cursor,
-        DatabaseConnection,
         Date,
         DateFromTicks,
-        InternalError,
         Time,
         TimeFromTicks,
         Timestamp,
         TimestampFromTicks,
-        Warning,
         connect,
         run_transaction,
     )
@@ -71,7 +70,7 @@ else:
         """Import sessions, and the interface of PEP 249, when they are used. Many commands do without them."""
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module(_IMPORTED_WHEN_USED.get(name, ".pep249"), __name__), name)
+        return getattr(import_module(_IMPORTED_WHEN_USED.get(name, ".pep249.interface"), __name__), name)
 
     def __dir__() -> list[str]:
         return sorted({*globals(), *__all__})

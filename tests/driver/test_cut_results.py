@@ -21,7 +21,7 @@ from .nodes import Notices
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from dqshell.driver.pep249.connection import Connection
+    from dqshell.driver.pep249.connection import DatabaseConnection
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
@@ -30,7 +30,7 @@ MANY = ROWS.format(30_000)  # more than the system's buffers hold
 
 
 @pytest.fixture
-def writer(cluster: Sandbox, database: str) -> Iterator[Connection]:
+def writer(cluster: Sandbox, database: str) -> Iterator[DatabaseConnection]:
     """A connection in a write transaction. After the test, somebody else must be able to write."""
     connection = driver.connect(cluster.addresses, database, create=True, wait=60)
     with connection:
@@ -44,14 +44,14 @@ def writer(cluster: Sandbox, database: str) -> Iterator[Connection]:
 
 
 @pytest.mark.parametrize("end", ["rollback", "close"])
-def test_a_transaction_ends_with_unread_rows(writer: Connection, end: str) -> None:
+def test_a_transaction_ends_with_unread_rows(writer: DatabaseConnection, end: str) -> None:
     cursor = writer.execute(MANY)
     cursor.fetchone()
     getattr(writer, end)()
 
 
 @pytest.mark.parametrize("has_rows", [False, True])
-def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_query_is_interrupted(writer: DatabaseConnection, has_rows: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupt(*_: object) -> int:
         monkeypatch.undo()
         raise Cancelled("interrupted")
@@ -66,7 +66,7 @@ def test_a_query_is_interrupted(writer: Connection, has_rows: bool, monkeypatch:
         cursor.fetchall() if has_rows else cursor.execute(MANY)
 
 
-def interrupt_the_send(connection: Connection, monkeypatch: pytest.MonkeyPatch, missing: int) -> list[bytes]:
+def interrupt_the_send(connection: DatabaseConnection, monkeypatch: pytest.MonkeyPatch, missing: int) -> list[bytes]:
     """A handler raises when the system call has just sent the next request, except for its last `missing` bytes.
 
     Returns a list that gets this request, and all that is sent after it.
@@ -89,7 +89,7 @@ def interrupt_the_send(connection: Connection, monkeypatch: pytest.MonkeyPatch, 
 
 @pytest.mark.parametrize("count", [2000, 30_000])
 def test_a_signal_comes_when_the_query_was_just_sent(
-    writer: Connection, count: int, monkeypatch: pytest.MonkeyPatch
+    writer: DatabaseConnection, count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     query = ROWS.format(count)
     # So that no query of our own precedes the second one, however long the first takes.
@@ -102,7 +102,7 @@ def test_a_signal_comes_when_the_query_was_just_sent(
 
 
 def test_nothing_completes_a_request_that_a_signal_has_cut_off(
-    writer: Connection, monkeypatch: pytest.MonkeyPatch
+    writer: DatabaseConnection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     writer.execute("SELECT ?", [1]).fetchall()
     writer.session.limits.wait = 1
@@ -114,7 +114,7 @@ def test_nothing_completes_a_request_that_a_signal_has_cut_off(
 
 
 def test_no_answer_is_awaited_for_the_beginning_of_a_large_request(
-    writer: Connection, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    writer: DatabaseConnection, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     writer.execute("SELECT ?", [b""]).fetchall()
     writer.session.limits.wait = 1
@@ -128,7 +128,7 @@ def test_no_answer_is_awaited_for_the_beginning_of_a_large_request(
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, SystemExit])
 @pytest.mark.parametrize("step", ["_clean_up", "_discard_some"])
 def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
-    writer: Connection, kind: type[BaseException], step: str, monkeypatch: pytest.MonkeyPatch
+    writer: DatabaseConnection, kind: type[BaseException], step: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def interrupt(*_: object) -> bool:
         monkeypatch.undo()
@@ -144,7 +144,7 @@ def test_a_programs_first_signal_waits_until_the_rest_is_discarded(
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("closed", ["cursor", "connection"])
 def test_a_finite_result_is_read_to_its_end_over_a_slow_line(
-    writer: Connection, closed: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    writer: DatabaseConnection, closed: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     def slow_line(buffer: memoryview, *limits: float) -> int:
         if monotonic() > slow_until:
@@ -165,7 +165,7 @@ def test_a_finite_result_is_read_to_its_end_over_a_slow_line(
 
 @pytest.mark.servers(since="1.18.2")
 def test_a_finite_query_that_has_timed_out_is_awaited_beyond_the_wait(
-    writer: Connection, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    writer: DatabaseConnection, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     slow = "SELECT count(*) FROM json_each(?1), json_each(?1)"
     monkeypatch.setattr(Limits, "patience", 0.1)
@@ -205,7 +205,7 @@ def test_a_node_that_falls_silent_during_a_result_is_to_be_restarted(fresh_clust
 
 
 @pytest.mark.parametrize("has_cursors", [False, True])
-def test_a_dropped_result_takes_no_row_of_a_newer_one(writer: Connection, has_cursors: bool) -> None:
+def test_a_dropped_result_takes_no_row_of_a_newer_one(writer: DatabaseConnection, has_cursors: bool) -> None:
     def query() -> Iterator[tuple[object, ...]]:
         """Only the iterator is kept, not the cursor or the result."""
         sql = ROWS.format(3000)

@@ -27,12 +27,12 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from dqshell.driver.pep249.connection import Connection
+    from dqshell.driver.pep249.connection import DatabaseConnection
     from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture
-def connection(cluster: Sandbox, database: str) -> Iterator[Connection]:
+def connection(cluster: Sandbox, database: str) -> Iterator[DatabaseConnection]:
     connection = driver.connect(cluster.addresses, database, create=True)
     connection.execute("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
     connection.commit()
@@ -40,14 +40,14 @@ def connection(cluster: Sandbox, database: str) -> Iterator[Connection]:
     connection.close()
 
 
-def rows_elsewhere(connection: Connection) -> object:
+def rows_elsewhere(connection: DatabaseConnection) -> object:
     """What another connection sees."""
     session = connection.session
     with session.elsewhere(session.database) as other:
         return other.run("SELECT a, b FROM t ORDER BY a").fetchall()
 
 
-def lose_the_leader(connection: Connection) -> None:
+def lose_the_leader(connection: DatabaseConnection) -> None:
     link = connection.session._state.link
     assert link.connection is not None
     link.connection.close()
@@ -60,7 +60,7 @@ def test_every_exported_name_is_there() -> None:
         _ = driver.no_such_name
 
 
-def test_a_transaction_lasts_until_it_is_committed(connection: Connection) -> None:
+def test_a_transaction_lasts_until_it_is_committed(connection: DatabaseConnection) -> None:
     cursor = connection.execute("INSERT INTO t (b) VALUES (?)", ["x"])
     assert (cursor.rowcount, cursor.lastrowid, connection.in_transaction) == (1, 1, True)
     assert rows_elsewhere(connection) == []
@@ -72,7 +72,7 @@ def test_a_transaction_lasts_until_it_is_committed(connection: Connection) -> No
     assert rows_elsewhere(connection) == [(1, "x")]
 
 
-def test_a_savepoint_belongs_to_a_transaction(connection: Connection) -> None:
+def test_a_savepoint_belongs_to_a_transaction(connection: DatabaseConnection) -> None:
     connection.execute("SAVEPOINT s")
     connection.execute("INSERT INTO t VALUES (1, 2)")
     connection.execute("RELEASE s")
@@ -80,7 +80,7 @@ def test_a_savepoint_belongs_to_a_transaction(connection: Connection) -> None:
     assert rows_elsewhere(connection) == []
 
 
-def test_a_transaction_can_make_a_temporary_table_after_looking_for_others(connection: Connection) -> None:
+def test_a_transaction_can_make_a_temporary_table_after_looking_for_others(connection: DatabaseConnection) -> None:
     connection.execute("SELECT * FROM sqlite_temp_master")
     connection.execute("PRAGMA temp.table_xinfo(t)")
     connection.execute("CREATE TEMP TABLE copy AS SELECT * FROM t")
@@ -88,7 +88,7 @@ def test_a_transaction_can_make_a_temporary_table_after_looking_for_others(conne
     assert connection.execute("SELECT * FROM copy").fetchall() == []
 
 
-def test_with_a_connection_commits_or_rolls_back(connection: Connection) -> None:
+def test_with_a_connection_commits_or_rolls_back(connection: DatabaseConnection) -> None:
     with connection:
         connection.execute("INSERT INTO t VALUES (1, 1)")
     with pytest.raises(ProgrammingError), connection:
@@ -96,7 +96,7 @@ def test_with_a_connection_commits_or_rolls_back(connection: Connection) -> None
     assert rows_elsewhere(connection) == [(1, 1)]
 
 
-def test_autocommit_applies_each_statement(connection: Connection) -> None:
+def test_autocommit_applies_each_statement(connection: DatabaseConnection) -> None:
     connection.execute("INSERT INTO t VALUES (1, 1)")
     connection.autocommit = True
     assert rows_elsewhere(connection) == [(1, 1)]
@@ -110,7 +110,7 @@ def test_autocommit_applies_each_statement(connection: Connection) -> None:
 
 @pytest.mark.servers(since="1.18.2")
 @pytest.mark.parametrize("first", ["SAVEPOINT s", ""])
-def test_returning_waits_for_another_writer(connection: Connection, first: str) -> None:
+def test_returning_waits_for_another_writer(connection: DatabaseConnection, first: str) -> None:
     connection = driver.DatabaseConnection(connection.session, begin="deferred")  # so the SAVEPOINT takes no lock
     connection.execute(first)
     with connection.session.elsewhere(connection.session.database) as other:
@@ -122,7 +122,7 @@ def test_returning_waits_for_another_writer(connection: Connection, first: str) 
         end.join()
 
 
-def test_rows_stream_and_none_is_lost_to_the_next_statement(connection: Connection) -> None:
+def test_rows_stream_and_none_is_lost_to_the_next_statement(connection: DatabaseConnection) -> None:
     connection.executemany("INSERT INTO t VALUES (?, ?)", ((i, "x" * 20) for i in range(5000)))
     reader = connection.execute("SELECT a FROM t ORDER BY a")
     seen = []
@@ -152,7 +152,7 @@ def test_rows_stream_and_none_is_lost_to_the_next_statement(connection: Connecti
         "INSERT INTO t VALUES (?, ? || '')",
     ],
 )
-def test_many_rows_arrive_as_if_inserted_one_by_one(connection: Connection, sql: str) -> None:
+def test_many_rows_arrive_as_if_inserted_one_by_one(connection: DatabaseConnection, sql: str) -> None:
     rows = [(i, f"text {i}") for i in range(300)]
     cursor = connection.executemany(sql, iter(rows))
     connection.commit()
@@ -160,7 +160,7 @@ def test_many_rows_arrive_as_if_inserted_one_by_one(connection: Connection, sql:
     assert rows_elsewhere(connection) == rows
 
 
-def test_rows_are_stored_as_they_were_when_an_iterator_gave_them(connection: Connection) -> None:
+def test_rows_are_stored_as_they_were_when_an_iterator_gave_them(connection: DatabaseConnection) -> None:
     def rows() -> Iterator[list[object]]:
         buffer = bytearray(1)
         row: list[object] = [0, buffer]
@@ -173,7 +173,7 @@ def test_rows_are_stored_as_they_were_when_an_iterator_gave_them(connection: Con
 
 
 @pytest.mark.parametrize("sql", ["INSERT INTO t (b) VALUES (?)", "INSERT INTO t (b) SELECT ?"])
-def test_an_iterator_of_rows_may_leave_a_query_unread(connection: Connection, sql: str) -> None:
+def test_an_iterator_of_rows_may_leave_a_query_unread(connection: DatabaseConnection, sql: str) -> None:
     def rows() -> Iterator[tuple[object, ...]]:
         query = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 3000) SELECT i FROM n"
         yield next(connection.execute(query))
@@ -184,7 +184,7 @@ def test_an_iterator_of_rows_may_leave_a_query_unread(connection: Connection, sq
     assert rows_elsewhere(connection) == [(1, 1)]
 
 
-def test_parameters_are_any_sequence_and_nothing_else(connection: Connection) -> None:
+def test_parameters_are_any_sequence_and_nothing_else(connection: DatabaseConnection) -> None:
     assert connection.execute("SELECT ?", deque([date(2026, 1, 2)])).fetchall() == [("2026-01-02",)]
     others: list[Any] = [None, 5, {1, 2}, iter([1, 2])]
     for other in others:
@@ -194,7 +194,7 @@ def test_parameters_are_any_sequence_and_nothing_else(connection: Connection) ->
             connection.executemany("INSERT INTO t VALUES (?, ?)", [other])
 
 
-def test_a_bad_row_leaves_nothing_of_its_statement(connection: Connection) -> None:
+def test_a_bad_row_leaves_nothing_of_its_statement(connection: DatabaseConnection) -> None:
     connection.execute("INSERT INTO t VALUES (200, 'before')")
     cursor = connection.cursor()
     with pytest.raises(IntegrityError):
@@ -206,7 +206,7 @@ def test_a_bad_row_leaves_nothing_of_its_statement(connection: Connection) -> No
     assert rows_elsewhere(connection) == [(200, "before")]
 
 
-def test_with_autocommit_a_bad_row_leaves_those_before_it_and_says_so(connection: Connection) -> None:
+def test_with_autocommit_a_bad_row_leaves_those_before_it_and_says_so(connection: DatabaseConnection) -> None:
     connection.autocommit = True
     cursor = connection.cursor()
     with pytest.raises(IntegrityError):
@@ -215,7 +215,7 @@ def test_with_autocommit_a_bad_row_leaves_those_before_it_and_says_so(connection
     assert rows_elsewhere(connection) == [(i, i) for i in range(200)]
 
 
-def test_a_statement_may_have_more_parameters_than_the_protocol_counts(connection: Connection) -> None:
+def test_a_statement_may_have_more_parameters_than_the_protocol_counts(connection: DatabaseConnection) -> None:
     small = [None, -1, 2**63 - 1, -(2**63), True, "it's ?", "", b"\0\xff"]
     values = [*small, 0.1, -0.0, 5e-324, 1e300, float("inf"), -2.5e-7]
     rows = list(enumerate(values * 40))
@@ -231,7 +231,7 @@ def test_a_statement_may_have_more_parameters_than_the_protocol_counts(connectio
 
 
 @pytest.mark.parametrize("rows", [[(1,)], [(1, 2, 3)], [(1, 2), (3,), (4, 5, 6)], [{"a": 1, "b": 2}], [(1, object())]])
-def test_rows_that_do_not_fit_are_refused(connection: Connection, rows: list[tuple[object, ...]]) -> None:
+def test_rows_that_do_not_fit_are_refused(connection: DatabaseConnection, rows: list[tuple[object, ...]]) -> None:
     with pytest.raises(ProgrammingError):
         connection.executemany("INSERT INTO t VALUES (?, ?)", rows)
     assert connection.execute("SELECT * FROM t").fetchall() == []
@@ -250,7 +250,7 @@ VALUES = [*TIMES, 1.5, b"\0\xff", b"", bytearray(b"x"), memoryview(b"y"), array(
         *(("DATE", TIMES), ("DATETIME", TIMES), ("TIMESTAMP", TIMES), ("BOOLEAN", NUMBERS)),  # servers take no others
     ],
 )
-def test_values_come_back_as_from_sqlite3(connection: Connection, declared: str, values: list[object]) -> None:
+def test_values_come_back_as_from_sqlite3(connection: DatabaseConnection, declared: str, values: list[object]) -> None:
     ours = connection
     with sqlite3.connect(":memory:") as theirs:
         for each in (ours, theirs):
@@ -262,7 +262,7 @@ def test_values_come_back_as_from_sqlite3(connection: Connection, declared: str,
     theirs.close()
 
 
-def test_a_lost_transaction_raises_until_it_is_rolled_back(connection: Connection) -> None:
+def test_a_lost_transaction_raises_until_it_is_rolled_back(connection: DatabaseConnection) -> None:
     connection.execute("INSERT INTO t VALUES (1, 1)")
     lose_the_leader(connection)
     for _ in range(2):
@@ -277,10 +277,10 @@ def test_a_lost_transaction_raises_until_it_is_rolled_back(connection: Connectio
     assert rows_elsewhere(connection) == []
 
 
-def test_a_transaction_is_run_again_if_it_was_lost(connection: Connection) -> None:
+def test_a_transaction_is_run_again_if_it_was_lost(connection: DatabaseConnection) -> None:
     calls = []
 
-    def add(connection: Connection) -> str:
+    def add(connection: DatabaseConnection) -> str:
         calls.append(connection.execute("SELECT count(*) FROM t").fetchone())
         connection.execute("INSERT INTO t VALUES (1, 1)")
         if len(calls) == 1:
@@ -292,10 +292,12 @@ def test_a_transaction_is_run_again_if_it_was_lost(connection: Connection) -> No
     assert rows_elsewhere(connection) == [(1, 1)]
 
 
-def test_a_transaction_in_doubt_is_not_run_again(connection: Connection, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_transaction_in_doubt_is_not_run_again(
+    connection: DatabaseConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
     calls = []
 
-    def add(connection: Connection) -> None:
+    def add(connection: DatabaseConnection) -> None:
         calls.append(1)
         connection.execute("INSERT INTO t VALUES (1, 1)")
         monkeypatch.setattr(connection, "commit", in_doubt)
@@ -309,8 +311,8 @@ def test_a_transaction_in_doubt_is_not_run_again(connection: Connection, monkeyp
 
 
 @pytest.mark.parametrize("end", ["commit", "rollback"])
-def test_the_function_cannot_end_its_transaction(connection: Connection, end: str) -> None:
-    def add(connection: Connection) -> None:
+def test_the_function_cannot_end_its_transaction(connection: DatabaseConnection, end: str) -> None:
+    def add(connection: DatabaseConnection) -> None:
         connection.execute("INSERT INTO t VALUES (1, 1)")
         getattr(connection, end)()
 
@@ -323,7 +325,7 @@ def test_the_function_cannot_end_its_transaction(connection: Connection, end: st
     assert rows_elsewhere(connection) == [(2, 2)]
 
 
-def test_what_is_closed_is_closed(connection: Connection) -> None:
+def test_what_is_closed_is_closed(connection: DatabaseConnection) -> None:
     cursor = connection.execute("SELECT 1")
     cursor.close()
     for use in (cursor.fetchall, lambda: cursor.execute("SELECT 1")):
@@ -362,7 +364,7 @@ def test_a_cluster_is_named_as_on_the_command_line(
     connection.close()
 
 
-def test_a_statement_of_another_thread_is_refused_while_one_runs(connection: Connection) -> None:
+def test_a_statement_of_another_thread_is_refused_while_one_runs(connection: DatabaseConnection) -> None:
     connection.autocommit = True
     connection.execute("CREATE TABLE numbers (i)")
     refused: list[str] = []

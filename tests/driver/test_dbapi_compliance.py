@@ -10,7 +10,7 @@ import pytest
 from dqshell import driver
 
 if TYPE_CHECKING:
-    from dqshell.driver.pep249.connection import Connection
+    from dqshell.driver.pep249.connection import DatabaseConnection
     from dqshell.sandbox.local import Sandbox
 
 NOT_APPLICABLE = {
@@ -29,7 +29,7 @@ class TestCompliance(dbapi20.DatabaseAPI20Test):
         self.connect_args = (cluster.addresses, database)
         self.connect_kw_args = {"create": True}
 
-    def _connect(self) -> Connection:
+    def _connect(self) -> DatabaseConnection:
         connection = super()._connect()
         self.addCleanup(connection.close)
         return connection

@@ -15,7 +15,7 @@ from dqshell.errors import Error, Outcome
 from .workload import BUSY, STEP, WAIT, Chaos
 
 if TYPE_CHECKING:
-    from dqshell.driver.pep249.connection import Connection
+    from dqshell.driver.pep249.connection import DatabaseConnection
     from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
@@ -51,10 +51,10 @@ class Writer(threading.Thread):
         except Exception as error:  # for whoever reads the report
             self.problem = repr(error)
 
-    def _write(self, connection: Connection, number: int) -> None:
+    def _write(self, connection: DatabaseConnection, number: int) -> None:
         """Write a row, until it is applied or nobody knows."""
 
-        def insert(connection: Connection) -> None:
+        def insert(connection: DatabaseConnection) -> None:
             self.calls += 1
             connection.execute("INSERT INTO rows VALUES (?, ?)", [self.name, number])
             connection.execute("INSERT INTO pairs VALUES (?, ?)", [self.name, number])

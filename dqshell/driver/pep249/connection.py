@@ -25,7 +25,7 @@ from ...sqltext.pragmas import WRITING_PRAGMAS
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, parsed, statements
 from ...wording import counted
-from ..node.connection import Connection as NodeConnection
+from ..node.connection import Connection
 from ..node.signals import came_after_commit, verdict_of
 from ..quirks.releases import LOSES_RETURNING
 from ..routing.reply import Result
@@ -76,7 +76,7 @@ _IS_TEMPORARY = (
 )
 
 
-class Connection:
+class DatabaseConnection:
     """A connection of PEP 249, as `connect` returns it. Use it from one thread at a time.
 
     session       the Session below it, for features that PEP 249 lacks
@@ -105,7 +105,7 @@ class Connection:
         self._lock = RLock()
         self._process = getpid()
 
-    def __enter__(self) -> Connection:
+    def __enter__(self) -> DatabaseConnection:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
@@ -157,9 +157,9 @@ class Connection:
     @property
     def has_returning(self) -> bool:
         """Whether the connected server runs statements with RETURNING."""
-        return not self.session._state.link.kind.may(LOSES_RETURNING)
+        return not self.session.kind.may(LOSES_RETURNING)
 
-    def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
+    def cursor(self, factory: Callable[[DatabaseConnection], Cursor] | None = None) -> Cursor:
         """A new cursor. `factory`, such as a subclass of Cursor, makes it from this connection."""
         self._check_open()
         self._notice_fork()
@@ -309,11 +309,11 @@ class Connection:
         return lock
 
     @contextmanager
-    def prepared(self, statement: Statement, may_begin: bool = True) -> Iterator[None]:
+    def _prepared(self, statement: Statement) -> Iterator[None]:
         """Around a use of `session` for this statement: begin its transaction, and keep other threads out."""
         lock = self._take_turn()
         try:
-            self._prepare(statement, may_begin)
+            self._prepare(statement, may_begin=True)
             yield
         except (BusySnapshot, ProgrammingError) as error:
             raise _for_programs(error) from error.__cause__
@@ -322,7 +322,7 @@ class Connection:
 
     def run(self, statement: Statement, values: Any = (), may_begin: bool = True) -> tuple[Result, Unfetched | None]:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
-        lock = self._take_turn()  # as in `prepared`, whose generator would slow each statement down
+        lock = self._take_turn()  # as in `_prepared`, whose generator would slow each statement down
         try:
             self._prepare(statement, may_begin)
             if statement.verb == "PRAGMA" and not values:
@@ -380,7 +380,7 @@ class Connection:
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         """Run a statement for many rows: inside a transaction, for all or none."""
-        with self.prepared(work.statement), self.session.atomic(write=True) if self.in_transaction else nullcontext():
+        with self._prepared(work.statement), self.session.atomic(write=True) if self.in_transaction else nullcontext():
             self._run_many(work, rows)
 
     def _run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
@@ -414,7 +414,7 @@ def _statement(sql: object) -> Statement:
 
 
 # `driver.Connection` is the class for a single node. Programs for sqlite3 expect `connect` to return an instance of it.
-NodeConnection.register(Connection)
+Connection.register(DatabaseConnection)
 
 
 class Cursor:
@@ -430,7 +430,7 @@ class Cursor:
 
     _rows: Unfetched | None = None
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: DatabaseConnection) -> None:
         self.connection = connection
         self.row_factory = connection.row_factory
         self.arraysize = 1

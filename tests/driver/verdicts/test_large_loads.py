@@ -5,7 +5,7 @@ from contextlib import suppress
 import pytest
 
 from dqshell.driver import VOTER, ServerInfo, run_transaction
-from dqshell.driver.pep249.connection import Connection
+from dqshell.driver.pep249.connection import DatabaseConnection
 from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions import large_loads
 from dqshell.errors import TimedOut
@@ -29,7 +29,7 @@ def lose_leader(sim, fault=CRASH, at="COMMIT"):
 
 
 def load(sim, rows=ROWS):
-    Connection(sim.session(exactly_once=True), autocommit=True).executemany("INSERT INTO t VALUES (?)", rows)
+    DatabaseConnection(sim.session(exactly_once=True), autocommit=True).executemany("INSERT INTO t VALUES (?)", rows)
 
 
 def test_it_warns_once_and_stops_after_the_wait(sim):
@@ -71,7 +71,7 @@ def test_it_goes_on_at_once(sim, case):
 
 
 def test_a_large_transaction_is_held_back_and_the_next_small_one_is_not(sim):
-    connection = Connection(sim.session(exactly_once=True))
+    connection = DatabaseConnection(sim.session(exactly_once=True))
     lose_leader(sim)
     with pytest.raises(TimedOut):
         run_transaction(connection, lambda _: connection.executemany("INSERT INTO t VALUES (?)", ROWS))

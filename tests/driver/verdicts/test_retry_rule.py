@@ -7,7 +7,7 @@ import pytest
 from dqshell.driver import run_transaction
 from dqshell.driver.bulk.insert import Bulk
 from dqshell.driver.bulk.pack import OneRequest
-from dqshell.driver.pep249.connection import Connection
+from dqshell.driver.pep249.connection import DatabaseConnection
 from dqshell.errors import IntegrityError, NotApplied, Outcome, TransactionLost
 from dqshell.errors.classes import ReadCutOff
 from dqshell.sqltext.statement import Statement
@@ -97,7 +97,7 @@ def test_the_user_is_not_told_to_repeat_such_a_transaction(sim):
 
 
 def transact(sim, *script, **options):
-    run_transaction(Connection(sim.session(**options)), lambda connection: [*map(connection.execute, script)])
+    run_transaction(DatabaseConnection(sim.session(**options)), lambda connection: [*map(connection.execute, script)])
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
@@ -217,7 +217,7 @@ def test_a_statement_that_has_just_finished_quickly_goes_on(sim, before, meanwhi
 @pytest.mark.parametrize("sql", ordinary.STATEMENTS)
 def test_ordinary_work_goes_on_at_its_first_run(sim, sql, fault):
     sim.sqlite.executescript(ordinary.SCHEMA)
-    connection = Connection(sim.session("PRAGMA foreign_keys = 1"))
+    connection = DatabaseConnection(sim.session("PRAGMA foreign_keys = 1"))
     sim.fail(sql, fault)
     with suppress(TransactionLost):
         run_transaction(connection, lambda _: connection.execute(sql))
@@ -231,7 +231,7 @@ def test_a_transaction_of_many_equal_inserts_keeps_its_bound(sim):
         connection.execute("SELECT max(-a) FROM t")
 
     sim.fail("max(-a)", BLOCKED)
-    run_transaction(Connection(sim.session()), work)
+    run_transaction(DatabaseConnection(sim.session()), work)
     assert len(sim.rows) == 2500
 
 
@@ -259,7 +259,7 @@ def test_a_long_result_is_evidence_only_if_all_of_it_has_arrived_quickly(sim, se
 
 
 def test_a_node_that_closes_an_idle_connection_was_not_stopped_by_the_next_statement(sim):
-    connection = Connection(sim.session())
+    connection = DatabaseConnection(sim.session())
 
     def work(_):
         sim.clock.sleep(0.9)
