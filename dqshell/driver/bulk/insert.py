@@ -18,7 +18,7 @@ Unless the caller has a transaction, each of these methods calls the next:
     flush     nothing
     _settle   BadRow                    halves a very large batch, or calls `_commit` carefully for a few packs each
     _commit   BadRow, only if careful   calls itself for each half of the rows, through `_commit_halves`
-    _apply    TransactionLost           sends the same batch again
+              TransactionLost           sends the same batch again
     _attempt  the COMMIT's violation    raises BadRow; for a table that refers to itself, it first tries once more
 
 A batch that was rolled back is never counted. `_account_for` counts the others, and reports their bad rows.
@@ -140,21 +140,15 @@ class Bulk:
     def check(self) -> None:
         """Compile the statement without running it, to find errors that affect all rows. Raises Error."""
         for sql, parameters in self._insert.samples():
-            self._explain(sql, [None] * parameters)
+            attempts = Attempts(self._session.retry_rule, is_short=True)  # EXPLAIN runs nothing
+            attempts.repeat(partial(self._explain, sql, [None] * parameters), after=ReadCutOff)
 
     def _explain(self, sql: str, params: Row) -> None:
-        attempts = Attempts(self._session.retry_rule, is_short=True)  # EXPLAIN runs nothing
-        while True:
-            try:
-                for _ in self._session.run(f"EXPLAIN {sql}", params).pages:
-                    pass
-                return
-            except ReadCutOff as error:
-                attempts.failed(error)
-            except ProgrammingError as error:
-                if error.code != _SQLITE_ROW:  # 1.18.1 answers every EXPLAIN of a write like this, after compiling it
-                    raise
-                return
+        try:
+            self._session.run(f"EXPLAIN {sql}", params).fetchall()
+        except ProgrammingError as error:
+            if error.code != _SQLITE_ROW:  # 1.18.1 answers every EXPLAIN of a write like this, after compiling it
+                raise
 
     def add(self, row: Row, origin: object = None) -> None:
         """Add a row. Raises as `flush` does if this completes a batch.
@@ -238,7 +232,7 @@ class Bulk:
         """
         batch = self._batch(packs)
         try:
-            self._apply(batch, careful)
+            Attempts(self._session.retry_rule).repeat(partial(self._attempt, batch, careful), after=TransactionLost)
         except OutcomeUnknown:
             self.doubtful = self._settled_rows(batch)
             # Report the bad rows although the batch may have to be repeated: twice is better than never.
@@ -297,16 +291,6 @@ class Bulk:
                 self.fell_short = batch.fell_short
                 raise rejected.error
             self._reject(rejected)
-
-    def _apply(self, batch: Batch, careful: bool) -> None:
-        """Try until the batch is applied and counted, or cannot be."""
-        attempts = Attempts(self._session.retry_rule)
-        while True:
-            try:
-                return self._attempt(batch, careful)
-            except TransactionLost as error:
-                attempts.failed(error)
-                _log.info("a batch was lost with its transaction (code %s), and is sent again", error.code)
 
     def _attempt(self, batch: Batch, careful: bool) -> None:
         """Insert the batch in one transaction, and count its rows. Raises Error, BadRow.

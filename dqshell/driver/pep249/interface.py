@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Sequence
 from datetime import date, datetime, time
 from time import localtime
 from typing import TypeVar
 
-from ...errors import ConfigurationError, InterfaceError, NotApplied, Outcome, ProgrammingError
+from ...errors import ConfigurationError, InterfaceError, NotApplied, ProgrammingError
 from ..routing.from_settings import choose, credentials, idle_limit, network_of, usable
 from ..routing.known_cluster import KnownCluster
 from ..routing.network import Limits
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
 from .connection import DatabaseConnection, autocommit_flag
-
-_log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
@@ -85,14 +82,7 @@ def run_transaction(connection: DatabaseConnection, function: Callable[[Database
         raise ProgrammingError("a transaction is open already; commit it or roll it back first")
     attempts = Attempts(connection.session.retry_rule)
     with connection.session.load.running():
-        while True:
-            try:
-                return _attempt(connection, function)
-            except NotApplied as error:
-                if error.outcome is not Outcome.NOT_APPLIED:
-                    raise
-                attempts.failed(error)
-                _log.info("the transaction was not applied (%s), and is run again", type(error).__name__)
+        return attempts.repeat(lambda: _attempt(connection, function), after=NotApplied)
 
 
 def _attempt(connection: DatabaseConnection, function: Callable[[DatabaseConnection], T]) -> T:

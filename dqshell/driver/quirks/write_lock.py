@@ -43,9 +43,9 @@ def take_write_lock(leader: Connection, seconds: float, then: Sequence[str] = ()
     _repeat(leader, partial(leader.exec, script), seconds, _SHORT_PAUSE_SECONDS)
 
 
-def write_when_unlocked(leader: Connection, write: Callable[[], object], seconds: float) -> None:
+def write_when_unlocked(leader: Connection, write: Callable[[], _T], seconds: float) -> _T:
     """Repeat a single write for so long while it raises Busy."""
-    _repeat(leader, write, seconds, _SHORT_PAUSE_SECONDS)
+    return _repeat(leader, write, seconds, _SHORT_PAUSE_SECONDS)
 
 
 def _repeat(leader: Connection, request: Callable[[], _T], seconds: float, pause: float) -> _T:

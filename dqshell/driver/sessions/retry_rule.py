@@ -26,12 +26,12 @@ is only held back until the cluster can afford another failure (see large_loads.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
-from ...errors import DatabaseError, Error, NoLeader, Refused, TimedOut
+from ...errors import DatabaseError, Error, NoLeader, Outcome, Refused, TimedOut
 from ...errors.classes import ConnectionDropped, NoAnswer, NotSent
 from ...errors.facts import Contact
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
@@ -49,6 +49,8 @@ if TYPE_CHECKING:
     from ...sqltext.schema import Query
 
 _log = logging.getLogger(__name__)
+
+_T = TypeVar("_T")
 
 _ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 
@@ -215,6 +217,17 @@ class Attempts:
         self._is_short = is_short
         self._earlier = rule.suspect  # a suspect from before this work, which does not count against it
         self._failures = self._deaths = 0  # all failed attempts, and those that got no answer from the node
+
+    def repeat(self, attempt: Callable[[], _T], after: type[Error]) -> _T:
+        """Call `attempt`, and again after each error of this class that has applied nothing, while that is safe."""
+        while True:
+            try:
+                return attempt()
+            except after as error:
+                if error.outcome is not Outcome.NOT_APPLIED:
+                    raise
+                self.failed(error)
+                _log.info("the work was not applied (%s), and is run again", error.for_log)
 
     def failed(self, error: Error) -> None:
         """An attempt was certainly not applied. Returns when the next one may begin, and otherwise raises the error."""

@@ -43,15 +43,8 @@ def _rules_out_vacuum(session: Session) -> bool:
 
 def change_schema(session: Session, sql: str) -> None:
     """Run one statement: in the open transaction, or in one that is repeated once if it is lost. Raises Error."""
-    is_alone = not session.transaction.in_progress
-    attempts = Attempts(session.retry_rule)
-    try:
-        _change(session, sql)
-    except TransactionLost as error:
-        if not is_alone:
-            raise
-        attempts.check(error)
-        _change(session, sql)
+    attempts = Attempts(session.retry_rule, most=1 if session.transaction.in_progress else 2)
+    attempts.repeat(lambda: _change(session, sql), after=TransactionLost)
 
 
 def _change(session: Session, sql: str) -> None:

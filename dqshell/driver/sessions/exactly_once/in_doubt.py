@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Sequence
+from functools import partial
 from time import localtime, strftime
 from typing import TYPE_CHECKING
 
@@ -33,6 +34,7 @@ from ....system import clock
 from ....system.deadline import Deadline
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
+from ...quirks.write_lock import write_when_unlocked
 from ...routing.cluster_identity import another_cluster, keys, same_cluster
 from ...routing.known_cluster import KnownCluster
 from ...routing.leader import Search
@@ -140,8 +142,10 @@ class Doubts:
         for doubt in list(self._kept):
             if doubt is present or connection.closed:
                 continue
-            fate = _settle_by(deadline, doubt, connection, ReplyTimeout(self._link, self._limits.step))
-            if fate is None:
+            claim = partial(doubt.token.settle, connection, ReplyTimeout(self._link, self._limits.step))
+            try:  # a busy server is asked again, because it may be about to commit or roll back the transaction
+                fate = write_when_unlocked(connection, claim, deadline.left)
+            except DatabaseError:
                 continue
             # UNTOLD is not reported if the doubt has left the journal: another process has dealt with it already.
             is_news = fate is not Fate.UNTOLD or self._journal is None or self._journal.has(doubt)
@@ -176,22 +180,6 @@ class Doubts:
             # The journal may have doubts of other clusters.
             if doubt.database == self._database and same_cluster(_members_of(doubt), self._link.members):
                 self._kept.append(doubt)
-
-
-def _settle_by(deadline: Deadline, doubt: Doubt, connection: Connection, reply_timeout: ReplyTimeout) -> Fate | None:
-    """Try to settle a doubt until `deadline`. Returns None if it cannot be settled now.
-
-    A busy server is asked again, because it may be about to commit or roll back the transaction.
-    """
-    while True:
-        try:
-            return doubt.token.settle(connection, reply_timeout)
-        except Busy:
-            if deadline.has_passed:
-                return None
-            clock.sleep(0.01)
-        except DatabaseError:
-            return None
 
 
 def settle_later(
