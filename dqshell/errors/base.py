@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypedDict, TypeVar
 
+from .code_names import sqlite_name
 from .facts import NOTHING_OF_TRANSACTION_APPLIED, Contact, Effect, ExitCode, Outcome, Partial, describe
 
 if TYPE_CHECKING:
@@ -37,16 +38,6 @@ if TYPE_CHECKING:
 
 
 _AnyError = TypeVar("_AnyError", bound="Error")
-
-_CODE_NAMES = (
-    "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
-    "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB"
-).split()
-_DETAIL_NAMES = {
-    "ERROR": "MISSING_COLLSEQ RETRY SNAPSHOT",
-    "BUSY": "RECOVERY SNAPSHOT TIMEOUT",
-    "CONSTRAINT": "CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED DATATYPE",
-}
 
 
 class LateAdvice(str):
@@ -236,13 +227,5 @@ class Error(Exception):
 
     @property
     def sqlite_errorname(self) -> str | None:
-        """The name of the code, like "SQLITE_CONSTRAINT_UNIQUE"; None if it has none.
-
-        The low byte is the primary code, and the next byte numbers the details from 1. If that detail is not in
-        _DETAIL_NAMES, as with the codes that dqlite has added, the name is that of the primary code.
-        """
-        if self.code is None or not 0 < self.code & 0xFF < len(_CODE_NAMES):
-            return None
-        name = _CODE_NAMES[self.code & 0xFF]
-        details = _DETAIL_NAMES.get(name, "").split()
-        return "_".join(["SQLITE", name, *details[(self.code >> 8) - 1 : self.code >> 8]])
+        """The name of the code, like "SQLITE_CONSTRAINT_UNIQUE"; None if it has none."""
+        return sqlite_name(self.code) if self.code else None

@@ -69,35 +69,6 @@ _PRIMARY_CODES: dict[type[DatabaseError], tuple[int, ...]] = {
 _BY_CODE = {code: kind for kind, codes in _WHOLE_CODES.items() for code in codes}
 _BY_PRIMARY_CODE = {code: kind for kind, codes in _PRIMARY_CODES.items() for code in codes}
 
-# SQLite's names of its primary codes, by number, and of the extended codes that dqlite's servers send.
-_PRIMARY = (
-    "OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL CANTOPEN PROTOCOL "
-    "EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB NOTICE WARNING"
-).split()
-_OTHER_CODES = {
-    0: "an empty statement",
-    100: "SQLITE_ROW",
-    101: "SQLITE_DONE",
-    266: "SQLITE_IOERR_READ",
-    275: "SQLITE_CONSTRAINT_CHECK",
-    517: "SQLITE_BUSY_SNAPSHOT",
-    522: "SQLITE_IOERR_SHORT_READ",
-    778: "SQLITE_IOERR_WRITE",
-    787: "SQLITE_CONSTRAINT_FOREIGNKEY",
-    1001: "DQLITE_PROTO",
-    1002: "DQLITE_NOTFOUND",
-    1005: "DQLITE_PARSE",
-    1299: "SQLITE_CONSTRAINT_NOTNULL",
-    1555: "SQLITE_CONSTRAINT_PRIMARYKEY",
-    1811: "SQLITE_CONSTRAINT_TRIGGER",
-    2067: "SQLITE_CONSTRAINT_UNIQUE",
-    2579: "SQLITE_CONSTRAINT_ROWID",
-    8202: "not leader, from servers before 1.0",
-    8458: "leadership lost, from servers before 1.0",
-    10250: "SQLITE_IOERR_NOT_LEADER",
-    10506: "SQLITE_IOERR_LEADERSHIP_LOST",
-}
-
 
 def failure_class(code: int, message: str, request: str) -> type[DatabaseError]:
     """The error class for a FAILURE response to `request` ("exec", "query", "prepare", "membership", ...).
@@ -125,19 +96,6 @@ def failure_class(code: int, message: str, request: str) -> type[DatabaseError]:
     if code in _BY_CODE:
         return _BY_CODE[code]
     return _BY_PRIMARY_CODE.get(code & 0xFF, ServerFailed) if code < 1 << 16 else ServerFailed
-
-
-def name_of(code: int) -> str:
-    """SQLite's or dqlite's name of a code. For an unknown extended code, that of its primary code."""
-    if code in _OTHER_CODES:
-        return _OTHER_CODES[code]
-    primary = code & 0xFF  # the low byte of an extended code
-    if code >= 1 << 16 or primary >= len(_PRIMARY):
-        return ""
-    name = f"SQLITE_{_PRIMARY[primary]}"
-    if code != primary:
-        name += ", extended"
-    return name
 
 
 def known_codes() -> list[int]:

@@ -12,7 +12,8 @@ from inspect import getdoc
 import click
 
 from ...errors import InterfaceError
-from ...errors.server_codes import known_codes, meanings_of, name_of
+from ...errors.code_names import name_of
+from ...errors.server_codes import known_codes, meanings_of
 from ...output.wrapping import wrapped
 from ..framework import parsing
 from ..framework.call import Call

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 
 from ...errors.classes import LocalProtocolError, RemoteProtocolError
-from ...errors.server_codes import name_of
+from ...errors.code_names import name_of
 from ...sqltext.masking import TEXT, masked_failure, masked_sql
 from ...wire import framing, messages
 from ...wire.framing import Frame
