@@ -27,6 +27,9 @@ Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
 MAIN_AND_TEMP = ""
 """In place of a schema: both, as for a name that has no schema before it. A temporary table hides one in main."""
 
+CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")
+"""The actions of a foreign key that change rows. The others make the statement fail."""
+
 ROWID_NAMES = ("rowid", "_rowid_", "oid")
 _VALUE_WORDS = ("NULL", "TRUE", "FALSE", "CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP")
 _IS_STORED_TABLE = "s.type = 'table' AND s.rootpage > 0"

@@ -24,14 +24,12 @@ from typing import Any, NamedTuple
 from .definition import conflict_actions
 from .inserts import is_upsert
 from .quoting import fold, quoted, text_literal
+from .schema import CHANGING_ACTIONS
 from .statement import Statement
 from .triggers import Trigger
 
 Ask = Callable[[str], Sequence[Sequence[Any]]]
 """Runs a query, and returns all its rows."""
-
-# The other actions of a foreign key change nothing: they make the statement fail.
-_CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")
 
 
 class RowChange(NamedTuple):
@@ -145,7 +143,7 @@ class SideEffects:
             action = reference.on_delete if change.event == "DELETE" else reference.on_update
             if action == "CASCADE" and change.event == "DELETE":
                 yield RowChange(reference.table, "DELETE", "", change.replaces)
-            elif action in _CHANGING_ACTIONS:
+            elif action in CHANGING_ACTIONS:
                 yield RowChange(reference.table, "UPDATE", reference.column, change.replaces)
 
     # Reading the schema.
@@ -180,7 +178,7 @@ class SideEffects:
                 OR s.type = 'table' AND instr(upper(s.sql), 'CONFLICT'))"""
 
     def _references_queries(self, condition: str) -> Iterator[str]:
-        actions = ", ".join(map(text_literal, _CHANGING_ACTIONS))
+        actions = ", ".join(map(text_literal, CHANGING_ACTIONS))
         for schema in self._schemas:
             yield f"""SELECT 'key', k."table", s.name, k."from", k.on_update, k.on_delete
                 FROM {quoted(schema)}.sqlite_master AS s, pragma_foreign_key_list(s.name, {text_literal(schema)}) AS k

@@ -1,6 +1,6 @@
 """Sort items topologically. Unlike graphlib, this keeps their order where it can, and allows cycles.
 
-Undoing changes and writing objects of Kubernetes need such an order, because one row or object may depend on another.
+Imports, undos and writes to Kubernetes need such an order, because one row or object may depend on another.
 The graph maps each item to those that must come before it:
 
     {"pod": ["namespace"], "role": [], "namespace": []}   gives the order namespace, pod, role

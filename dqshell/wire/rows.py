@@ -251,7 +251,7 @@ class Rows:
 def join_rows(result: Rows, width: int) -> None:
     """Make `result` join consecutive short rows into rows of `width` columns. Call it before any row is read.
 
-    If a row has more columns than a server can send, driver/quirks/split_rows.py queries it as several shorter rows.
+    If a row has more columns than a server can send, driver/quirks/expressions.py queries it as several shorter rows.
     For the width 3, the rows (a, b) and (c, NULL) are joined to (a, b, c).
     """
     if width <= len(result.columns):

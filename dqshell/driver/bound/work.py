@@ -23,7 +23,7 @@ from ...sqltext.definition import conflict_actions
 from ...sqltext.parameters import with_literals
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.reading_part import has_other_subqueries, reading_part
-from ...sqltext.schema import ROWID_NAMES, ForeignKey, Query, SchemaObject
+from ...sqltext.schema import CHANGING_ACTIONS, ROWID_NAMES, ForeignKey, Query, SchemaObject
 from ...sqltext.statement import Statement
 from ...sqltext.target import DEFINING_VERBS, tables_read
 from ...sqltext.tokens import tokens
@@ -321,7 +321,7 @@ class Work:
     def _of_action(self, change: _Change, key: ForeignKey, children_of_one: float) -> float:
         """The work of a key's ON DELETE or ON UPDATE action, if each parent has at most `children_of_one` children."""
         action = {"DELETE": key.on_delete, "UPDATE": key.on_update}.get(change.event)
-        if action not in ("CASCADE", "SET NULL", "SET DEFAULT"):
+        if action not in CHANGING_ACTIONS:
             return 0
         child, rows = fold(key.table), change.rows * children_of_one
         causes = *change.causes, key

@@ -23,7 +23,7 @@ from ...errors import DataError, Error, IntegrityError, ProgrammingError
 from ...errors.classes import LocalProtocolError
 from ...sqltext.statement import Statement
 from ...wire.messages import Result
-from ...wire.values import Value
+from ...wire.values import MAX_PARAMS, Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from ..quirks.releases import COUNTS_IN_A_BYTE, identify
@@ -34,7 +34,6 @@ from .pack import Pack
 Row = Sequence[Value]
 
 
-MAX_PARAMS = 255  # the oldest servers miscount the parameters of a statement that has more
 MAX_CAREFUL_BATCH_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
 
 # In a row, this random blob stands for the default of its column, and a CASE in the INSERT replaces it. SQLite has no

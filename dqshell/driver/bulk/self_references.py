@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
+from ...system.ordering import sort_topologically
 from ..sessions.session import Session
 from .batch import DEFAULT, MAX_CAREFUL_BATCH_ROWS, BadRow, Batch, InsertStatement, Row
 from .pack import Pack
@@ -172,7 +173,7 @@ def _groups(parents: Sequence[Sequence[int]], largest: int) -> Iterator[list[int
     A row's rank is its position in the order that has parents first. `needed` is the highest rank of any parent of the
     rows so far, so a group can end as soon as it has reached that rank.
     """
-    order = list(_parents_first(parents))
+    order, _ = sort_topologically(dict(enumerate(parents)))
     ranks = {row: rank for rank, row in enumerate(order)}
     begin = needed = 0
     for rank, row in enumerate(order):
@@ -180,19 +181,3 @@ def _groups(parents: Sequence[Sequence[int]], largest: int) -> Iterator[list[int
         if rank >= needed or rank + 1 - begin == largest:
             yield order[begin : rank + 1]
             begin = rank + 1
-
-
-def _parents_first(parents: Sequence[Sequence[int]]) -> Iterator[int]:
-    """Yield all rows, each after its parents, except in a cycle.
-
-    The depth-first search has its own stack, because a chain of parents may be as long as the batch.
-    """
-    seen: set[int] = set()
-    for start in range(len(parents)):
-        path = [] if start in seen else [start]
-        while path:
-            seen.add(path[-1])
-            if unseen := [parent for parent in parents[path[-1]] if parent not in seen]:
-                path.append(unseen[0])
-            else:
-                yield path.pop()

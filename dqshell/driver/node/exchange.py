@@ -377,21 +377,12 @@ class Exchange:
         moment = getattr(reply_timeout, "moment", 0.0)
         while True:
             wait = self._wait(reply_timeout, silent)
-            try:
-                received = self._stream.receive_into(self._buffer, wait, moment)
-            except WaitExpired:
-                silent = self._watch(reply_timeout, silent + wait, is_sent=True)
-                continue
-            except OSError as error:
-                if not is_from_network(error, self._stream):
-                    raise
-                raise self._lost(error) from None
-            if not received:
-                raise self._lost(None)
-            if self._silence is not None:
-                self._end_silence()
-            self._reader.feed(self._buffer[:received])
-            return
+            if data := self._arrived(wait, moment):
+                break
+            silent = self._watch(reply_timeout, silent + wait, is_sent=True)
+        if self._silence is not None:
+            self._end_silence()
+        self._reader.feed(data)
 
     def _wait(self, reply_timeout: Patience | None, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer."""
@@ -533,10 +524,10 @@ class Exchange:
         self.is_streaming = self.is_streaming or self.discarded >= _PAGE_BYTES
         self.last_used = clock.monotonic()
 
-    def _arrived(self, seconds: float) -> memoryview:
+    def _arrived(self, seconds: float, moment: float = 0.0) -> memoryview:
         """The data that arrives within this time, if any. Raises ConnectionLost."""
         try:
-            received = self._stream.receive_into(self._buffer, seconds)
+            received = self._stream.receive_into(self._buffer, seconds, moment)
         except WaitExpired:
             return self._buffer[:0]
         except OSError as error:

@@ -5,9 +5,9 @@ Where a flaw is limited to some releases, its guard applies only to nodes that m
     releases.py           lists the flaws, and identifies the release of a node; begin here
     refusals.py           the statements and names that are not sent
     declared_types.py     DATETIME and BOOLEAN columns, with typed_*.py, value_triggers.py and expressions.py
-    result_columns.py     results with very many columns, with wide_tables.py and split_rows.py
+    result_columns.py     results with very many columns, with wide_tables.py
     many_parameters.py    statements with more than 255 parameters
-    partial_effects.py    what remains of a statement that has failed, with wrong_types.py
+    partial_effects.py    what remains of a statement that has failed, with statement_journal.py
     shrinking.py          when a node survives making a copy of a database
     write_lock.py         waiting for another writer
 """

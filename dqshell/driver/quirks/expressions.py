@@ -28,11 +28,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
+from math import ceil
 
 from ...sqltext.quoting import fold, folded_name, quoted
+from ...sqltext.subquery import Subquery
 from ...sqltext.tokens import Token, has_open_comment, read_tokens
 from .result_columns import MAX_COLUMNS, ResultColumn, is_column_name, result_columns
-from .split_rows import select_split
 from .typed_values import needs_fitting
 
 _SUBQUERY = "dqshell_rows"
@@ -73,7 +74,7 @@ class _Query:
 def as_expressions(sql: str, count: int) -> str:
     """Rewrite the query `sql`, which has `count` columns, so that it returns expressions.
 
-    A result can have only MAX_COLUMNS. Wider rows are sent in parts (see split_rows.py), which `join_rows` joins again.
+    A result can have only MAX_COLUMNS. Wider rows are sent in parts (see `select_split`).
     """
     query = _Query(sql).as_sqlite_runs_it()
     if count > MAX_COLUMNS or (query.has("ORDER") and not query.has(*_COMPOUND_OPERATORS)):
@@ -96,6 +97,30 @@ def _in_subquery(sql: str, count: int, has_limit: bool) -> str:
     limit = "" if has_limit else " LIMIT -1"
     outer = f"SELECT +{',+'.join(columns)} FROM {name}" if count <= MAX_COLUMNS else select_split(columns, name).sql
     return f"WITH {name}({','.join(columns)}) AS ({sql}\n{limit}) {outer} WHERE 1"
+
+
+def select_split(expressions: Sequence[str], source: str) -> Subquery:
+    """A query of these expressions from a table. Its rows are split if that is necessary.
+
+    Even the shortest names of 510 columns fill a page (see result_columns.py). So each such row is sent as several
+    shorter ones, which `join_rows` puts together again. With at most two columns, `SELECT a, b, c FROM t` would become:
+
+        SELECT CASE part WHEN 0 THEN a WHEN 1 THEN c END, CASE part WHEN 0 THEN b END
+        FROM t CROSS JOIN (SELECT 0 AS part UNION ALL SELECT 1)
+
+    SQLite never reorders a CROSS JOIN, so the parts of a row follow each other.
+    """
+    parts = ceil(len(expressions) / MAX_COLUMNS)
+    width = ceil(len(expressions) / parts)
+    if parts > 1:
+        expressions = [_by_part(expressions[place::width]) for place in range(width)]
+        numbers = " UNION ALL ".join(f"SELECT {part} AS dqshell_part" for part in range(parts))
+        source = f"{source} CROSS JOIN ({numbers})"
+    return Subquery(f"SELECT {', '.join(f'{one} AS _' for one in expressions)} FROM {source}", width)
+
+
+def _by_part(expressions: Sequence[str]) -> str:
+    return f"CASE dqshell_part {' '.join(f'WHEN {part} THEN {one}' for part, one in enumerate(expressions))} END"
 
 
 def names_of(sql: str) -> str:

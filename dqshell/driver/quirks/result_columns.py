@@ -6,7 +6,7 @@ declared_types.py sends such a query with short names (expressions.py), and give
 here. As in SQLite, `SELECT t.a, b AS c, count(*) FROM t` has the names "a", "c" and "count(*)".
 
 If the names cannot be read from the text, as with some uses of `*`, the query fails, and the user must list the
-columns. RETURNING is limited to MAX_COLUMNS columns, while the rows of a SELECT can be sent in parts (split_rows.py).
+columns. RETURNING is limited to MAX_COLUMNS columns, while the rows of a SELECT can be sent in parts (expressions.py).
 """
 
 from __future__ import annotations

@@ -98,11 +98,6 @@ class Shape(NamedTuple):
         return shape
 
     @property
-    def has_never_shrunk(self) -> bool:
-        """Whether DUMP is safe even on a node that lags."""
-        return self.was_never_vacuumed and not self.auto_vacuum
-
-    @property
     def is_large(self) -> bool:
         """Whether the database is so large that a VACUUM, which writes every page, would have made a checkpoint due."""
         return self.pages >= CHECKPOINT_PAGES and not self.auto_vacuum

@@ -13,13 +13,11 @@ from typing import Any
 from ...errors import ProgrammingError
 from ...sqltext.parameters import parameter_names
 from ...sqltext.quoting import fold, quoted
-from ...sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
+from ...sqltext.schema import CHANGING_ACTIONS, MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens
 from ...wire.values import Params
 from ..node.crashes import suspecting
-
-CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")  # the other actions make the statement fail
 
 
 class Cascades:

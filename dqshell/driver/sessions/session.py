@@ -135,7 +135,7 @@ class Session:
             same_cluster_only,
             may_open=lambda leader, members: creation.may_open(leader, members),  # noqa: PLW0108
             questions=lambda members: FIRST_LOOK + commits.questions(members),
-            has_lock=lambda: transaction.may_hold_lock,
+            has_lock=lambda: transaction.may_have_written,
         )
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
         transaction, commits = state.transaction, state.commits

@@ -274,7 +274,7 @@ class State:
         connection = self.link.connection
         self.has_written = False
         self.link.drop(reason, quietly)
-        if connection is not None and connection.is_orphaned and self.transaction.may_hold_lock:
+        if connection is not None and connection.is_orphaned and self.transaction.may_have_written:
             _log.info("%s may keep the write lock of the lost connection", connection.address)
             self.link.network.lost_locks.note(connection.address, self.link.database)
             cure = how_to_release(connection.address, self.link.members, self.link.kind)

@@ -183,8 +183,6 @@ class Transaction:
         """Whether it has asked for the write lock, even by a statement that has failed or has no answer yet."""
         return self.lock >= Lock.PERHAPS_WRITE
 
-    may_hold_lock = may_have_written
-
     @property
     def only_reads(self) -> bool:
         """Whether it has changed nothing, and is not known to hold the write lock.

@@ -24,7 +24,7 @@ from contextlib import closing, contextmanager
 from typing import Any, BinaryIO
 
 from ...driver import Connection
-from ...driver.quirks.split_rows import select_split
+from ...driver.quirks.expressions import select_split
 from ...driver.quirks.write_lock import when_unlocked
 from ...errors import Error, ProgrammingError
 from ...sqltext.quoting import quoted

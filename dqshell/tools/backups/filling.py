@@ -14,12 +14,13 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import chain, islice
 
-from ...driver.bulk.batch import MAX_PARAMS, Row
+from ...driver.bulk.batch import Row
 from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ...driver.bulk.pack import size_of
 from ...driver.sessions.large_loads import PAGE_BYTES
 from ...sqltext.statement import Statement
 from ...system.progress import Throttle
+from ...wire.values import MAX_PARAMS
 from .contents import FileValues
 from .restoring_session import RestoringSession
 from .row_order import MAX_SORTED_BATCH_BYTES

@@ -173,9 +173,9 @@ class Doubts:
             doubts, flaws = [], [error]
         for flaw in flaws:
             self._listener.notice(flaw.message)
-        ours = {repr(doubt.token) for doubt in self._kept}
+        ours = {doubt.token for doubt in self._kept}
         for doubt in doubts:
-            if repr(doubt.token) in ours:
+            if doubt.token in ours:
                 continue
             # The journal may have doubts of other clusters.
             if doubt.database == self._database and same_cluster(_members_of(doubt), self._link.members):

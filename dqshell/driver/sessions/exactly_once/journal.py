@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from time import localtime, time
 from typing import Any
 
@@ -22,6 +23,7 @@ from .token import CommitToken
 _SUFFIX = ".json"
 
 
+@dataclass(eq=False)
 class Doubt:
     """The record of an in-doubt transaction: one whose COMMIT had no answer.
 
@@ -34,23 +36,13 @@ class Doubt:
     way        the settings that reach the cluster, such as {"cluster": "prod"}; empty unless read from a journal
     """
 
-    def __init__(
-        self,
-        token: CommitToken,
-        statement: str,
-        database: str,
-        addresses: Sequence[str],
-        members: Sequence[tuple[int, str]],
-        at: float | None = None,
-        way: Mapping[str, str] | None = None,
-    ) -> None:
-        self.token = token
-        self.statement = statement
-        self.database = database
-        self.addresses = list(addresses)
-        self.members = list(members)
-        self.at = time() if at is None else at
-        self.way = dict(way or {})
+    token: CommitToken
+    statement: str
+    database: str
+    addresses: Sequence[str]
+    members: Sequence[tuple[int, str]]
+    at: float = field(default_factory=time)
+    way: Mapping[str, str] = field(default_factory=dict)
 
 
 class Journal:

@@ -16,6 +16,7 @@ that has fallen behind cannot answer it. The result is final. If the answer to t
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 
 from ...node.connection import Connection
@@ -67,15 +68,12 @@ def end_session(session: str) -> str:
     return f"DELETE FROM main.{TABLE} WHERE id = '{session}' OR used < {_NOW} - {KEPT_DAYS * 86400}"
 
 
+@dataclass(frozen=True)
 class CommitToken:
     """Identifies a transaction: its `number` in the session with this hexadecimal id."""
 
-    def __init__(self, session: str, number: int) -> None:
-        self.session = session
-        self.number = number
-
-    def __repr__(self) -> str:
-        return f"CommitToken({self.session!r}, {self.number})"
+    session: str
+    number: int
 
     @property
     def advance(self) -> str:
