@@ -16,9 +16,9 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from ..driver.sessions.cascades import CHANGING_ACTIONS, referred_row
+from ..driver.sessions.cascades import referred_row
 from ..sqltext.quoting import fold, quoted
-from ..sqltext.schema import ForeignKey, SchemaReader
+from ..sqltext.schema import CHANGING_ACTIONS, ForeignKey, SchemaReader
 
 # Beyond this many foreign keys in a row, all rows of a table count as reached. That also ends a cycle of keys.
 _MAX_EXACT_STEPS = 4

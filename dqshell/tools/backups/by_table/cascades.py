@@ -15,9 +15,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ....driver.sessions.cascades import CHANGING_ACTIONS
 from ....sqltext.quoting import fold
-from ....sqltext.schema import ForeignKey, Query, SchemaReader
+from ....sqltext.schema import CHANGING_ACTIONS, ForeignKey, Query, SchemaReader
 from .differences import Differences
 
 
