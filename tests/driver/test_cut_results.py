@@ -50,6 +50,7 @@ def test_a_transaction_ends_with_unread_rows(writer: DatabaseConnection, end: st
     getattr(writer, end)()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_rows", [False, True])
 def test_a_query_is_interrupted(writer: DatabaseConnection, has_rows: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupt(*_: object) -> int:
@@ -204,6 +205,7 @@ def test_a_node_that_falls_silent_during_a_result_is_to_be_restarted(fresh_clust
     assert Facts(f"{node}", "locked", "restart") in notices.heard
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_cursors", [False, True])
 def test_a_dropped_result_takes_no_row_of_a_newer_one(writer: DatabaseConnection, has_cursors: bool) -> None:
     def query() -> Iterator[tuple[object, ...]]:

@@ -194,6 +194,7 @@ def test_parameters_are_any_sequence_and_nothing_else(connection: DatabaseConnec
             connection.executemany("INSERT INTO t VALUES (?, ?)", [other])
 
 
+@pytest.mark.slow
 def test_a_bad_row_leaves_nothing_of_its_statement(connection: DatabaseConnection) -> None:
     connection.execute("INSERT INTO t VALUES (200, 'before')")
     cursor = connection.cursor()
@@ -215,6 +216,7 @@ def test_with_autocommit_a_bad_row_leaves_those_before_it_and_says_so(connection
     assert rows_elsewhere(connection) == [(i, i) for i in range(200)]
 
 
+@pytest.mark.slow
 def test_a_statement_may_have_more_parameters_than_the_protocol_counts(connection: DatabaseConnection) -> None:
     small = [None, -1, 2**63 - 1, -(2**63), True, "it's ?", "", b"\0\xff"]
     values = [*small, 0.1, -0.0, 5e-324, 1e300, float("inf"), -2.5e-7]

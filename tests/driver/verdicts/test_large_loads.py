@@ -15,6 +15,8 @@ from tests.facts import Facts
 
 __all__ = ["on_sim"]
 
+pytestmark = pytest.mark.slow
+
 ROWS = [(f"{number:1000}",) for number in range(300)]
 
 

@@ -48,6 +48,7 @@ def test_a_long_query_reaches_one_node(sim, sql, why):
     assert (nodes_that_got(sim, sql), sim.told.notices) == ([N1], [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sql", "fault"), [(LOOKUP, BLOCKED), (LONG, STOPPED), (LONG, NOT_LEADER), (LONG, DROPPED), (LONG, BACK_AGAIN)]
 )
@@ -100,6 +101,7 @@ def transact(sim, *script, **options):
     run_transaction(DatabaseConnection(sim.session(**options)), lambda connection: [*map(connection.execute, script)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_killed", [False, True])
 def test_run_transaction_does_not_repeat_a_long_statement(sim, is_killed):
     sim.fail(LONG, KILLED_LATE if is_killed else BLOCKED)
@@ -168,6 +170,7 @@ def test_a_watched_lookup_outlasts_its_leader(sim, on_sim, fault):
     assert (done.stderr, done.stdout.splitlines().count("7") > 1) == (Facts("the end"), True), done
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_back", [False, True])
 @pytest.mark.parametrize("second", [f"{LONG} WHERE a.n > 0", "UPDATE wide SET n = n IN many"])
 def test_keep_going_sends_no_second_long_statement_while_the_node_is_missing(sim, on_sim, second, is_back):
@@ -224,6 +227,7 @@ def test_ordinary_work_goes_on_at_its_first_run(sim, sql, fault):
     assert (N2 in nodes_that_got(sim, sql)) == (sql != ordinary.RECURSIVE or fault is STOPPED)
 
 
+@pytest.mark.slow
 def test_a_transaction_of_many_equal_inserts_keeps_its_bound(sim):
     def work(connection):
         for number in range(2500):
@@ -297,6 +301,7 @@ def test_each_statement_of_one_request_is_judged(sim):
     assert raised.value.advice == Facts("not retried", "wide")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "words",
     [
