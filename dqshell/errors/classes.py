@@ -314,7 +314,7 @@ def how_to_find_out(
     may_arrive: bool,
     database: str = "DATABASE",
     node: str | None = None,
-    is_only_voter: bool = False,
+    by_restart: bool = False,
     transfer_may_block: bool = False,
     despite_lock: Sequence[str] = (),
 ) -> str:
@@ -324,8 +324,7 @@ def how_to_find_out(
 
     - `may_arrive`: the node may still be the leader, and the request may be in the network, in a proxy, or unread in
       the node's socket. So the leadership must be moved first. Without this flag, the other two are ignored.
-    - `is_only_voter`: the node must be restarted in place of that transfer. Despite its name, this flag is also set on
-      dqlite 1.18.2, whatever the number of voters.
+    - `by_restart`: the node must be restarted in place of that transfer, as the only voter, or on dqlite 1.18.2.
     - `transfer_may_block`: the node may be running the statement, and would answer nothing after a transfer. So the
       user first repeats a test write. The statement holds the write lock, so that write succeeds only after its end.
 
@@ -335,7 +334,7 @@ def how_to_find_out(
     may_come = "dqshell did not retry the change. It may have been applied, or may still take effect later."
     lead = "dqshell did not retry the change. To make its outcome final, run a test write:"
     steps = [command("dqshell", "health", "--write", "--", database)]
-    if may_arrive and is_only_voter:
+    if may_arrive and by_restart:
         lead = f"{may_come} To make the outcome final, restart {node or 'the leader'}, and then run a test write:"
     elif may_arrive and node and transfer_may_block:
         lead = (

@@ -4,7 +4,7 @@ A server sends a large result in several frames. If the connection closes in bet
 releases the query stays open on the node. driver/node/cut_results.py prevents that by reading the rest first. It uses
 these checks to judge the risk of a query:
 
-    SELECT 1                    is_constant: it ends at once
+    SELECT 1                    ends_at_once: it reads nothing
     SELECT count(*) FROM t      has_small_result: it may take long, but its result fits into one frame
     WITH n AS (... FROM n) ...  is_recursive: it may never end, unlike any other query
 """
@@ -51,7 +51,7 @@ def names_any(sql: str, names: Collection[str]) -> bool:
     return bool(names) and any(folded_name(word) in names for word in tokens(sql))
 
 
-def is_constant(sql: str) -> bool:
+def ends_at_once(sql: str) -> bool:
     """Whether a query is like SELECT 1, which checks a connection. It ends at once, and leaves nothing."""
     words = [*islice(tokens(sql), 3)]
     return len(words) == 2 and words[0] == "SELECT" and words[1].isdecimal()

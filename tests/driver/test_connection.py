@@ -472,12 +472,12 @@ def test_a_connection_with_rows_to_come_is_not_valid(connection: Connection) -> 
 
 def test_a_connection_whose_node_lost_the_leadership_is_found_out(cluster: Sandbox, connect: Connector) -> None:
     connection = connect("leadership")
-    connection.reset_session()
+    connection.check_leadership()
     leader = leader_of(cluster)
     transfer(cluster, leader, leader % 3 + 1)
     assert connection.is_valid()  # the connection is
     with pytest.raises(NotLeader, match="does not lead any more"):
-        connection.reset_session()
+        connection.check_leadership()
     assert connection.closed
 
 

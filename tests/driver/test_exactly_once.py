@@ -195,7 +195,7 @@ def test_what_is_in_doubt_now_is_not_taken_for_what_an_earlier_session_has_left(
     )
     Journal(str(tmp_path)).add(earlier)
     doubts.keep(now)
-    doubts.look_back(connection, now)
+    doubts.settle_earlier(connection, now)
     assert len(notices.heard) == 1
     assert [doubt.token.number for doubt in Journal(str(tmp_path)).doubts()[0]] == [1]
     assert doubts.settle(now, lambda: connection) is Fate.UNTOLD
@@ -212,7 +212,7 @@ def test_what_was_left_in_doubt_is_settled_though_the_server_is_just_ending_it(c
         other.run("BEGIN IMMEDIATE")
         ending = threading.Timer(0.1, other.run, ["ROLLBACK"])
         ending.start()
-        doubts.look_back(connection, None)
+        doubts.settle_earlier(connection, None)
         ending.join()
     assert len(notices.heard) == 1
 

@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.sqltext.result_size import has_small_result, is_constant, is_recursive
+from dqshell.sqltext.result_size import ends_at_once, has_small_result, is_recursive
 
 
 @pytest.mark.parametrize(
@@ -51,4 +51,4 @@ def test_a_query_is_recursive_if_sqlite_runs_it_so(sql: str) -> None:
 
 
 def test_only_the_select_of_a_number_is_a_constant() -> None:
-    assert [*filter(is_constant, ["SELECT 1", "SELECT ?", "SELECT 1 FROM t", "PRAGMA 1"])] == ["SELECT 1"]
+    assert [*filter(ends_at_once, ["SELECT 1", "SELECT ?", "SELECT 1 FROM t", "PRAGMA 1"])] == ["SELECT 1"]

@@ -31,7 +31,7 @@ from threading import Event, RLock
 
 from ...errors import Error, Interrupted
 from ...errors.classes import Cancelled, ConnectionLost, NoAnswer
-from ...sqltext.result_size import has_small_result, is_constant, is_recursive, names_any
+from ...sqltext.result_size import ends_at_once, has_small_result, is_recursive, names_any
 from ...system import clock
 from ...system.interrupts import note
 from ...system.threads import start_thread
@@ -164,7 +164,7 @@ class _Rest:
     def _clean_up(self) -> bool:
         """Discard the results, within the time limit. Returns whether a thread has taken that work over."""
         connection = self._connection
-        if is_constant(connection.query_sql) and not connection.has_sent_ahead:  # like SELECT 1, which ends at once
+        if ends_at_once(connection.query_sql) and not connection.has_sent_ahead:  # like SELECT 1
             return False
         _log.debug("reading a result of %s to its end, because this server must not be cut off", connection.address)
         while not self._discard_some():

@@ -60,7 +60,7 @@ class Requests(Exchange):
         """The leader as this node knows it; id 0 and address "" if it knows none."""
         return self._question(messages.Server, messages.Leader())
 
-    def reset_session(self) -> None:
+    def check_leadership(self) -> None:
         """Check that the node still believes it leads. Raises NotLeader, or as `leader` does."""
         server = self.leader()
         if self.server is not None and server.id != self.server.id:

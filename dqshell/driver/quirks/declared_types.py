@@ -107,15 +107,12 @@ class DeclaredTypes:
         self._result_names: dict[str, list[str] | None] = {}
         self._returning: dict[str, tuple[str, list[str]]] = {}  # see _rewrite_returning
 
-    def connected(self, connection: Connection, is_open: bool) -> None:
-        """Read the schema on a new connection. If that fails, the next statement tries again.
-
-        Unlike elsewhere in this class, `is_open` means here that the connection has opened a database.
-        """
+    def connected(self, connection: Connection, has_database: bool) -> None:
+        """Read the schema on a new connection. If that fails, the next statement tries again."""
         self._triggers = None
         self._may_be_undone = self._has_temporary = self.has_virtual_tables = False
         self._forget()
-        if is_open:
+        if has_database:
             try:
                 self._check_version(connection, self._reply_timeout())
                 self._read_whole(connection, ["main"])
@@ -143,14 +140,14 @@ class DeclaredTypes:
         return self._whole is not None and fold(name) in self._whole.wide.views
 
     def prepare(
-        self, connection: Connection, statement: Statement, behind: Sequence[str], is_open: bool
+        self, connection: Connection, statement: Statement, behind: Sequence[str], in_transaction: bool
     ) -> Sequence[str]:
         """Prepare for a statement. Returns the queries of `behind` that can be sent along with it.
 
-        `behind`: the queries that will be run next. `is_open`: a transaction is open.
+        `behind`: the queries that will be run next.
         Raises DatabaseError, also for an invalid query.
         """
-        if self._may_be_undone and not is_open:
+        if self._may_be_undone and not in_transaction:
             self._may_be_undone = False
             self._forget()
         if isinstance(statement, SchemaQuery):
@@ -158,21 +155,21 @@ class DeclaredTypes:
         if statement.verb in ("SELECT", "VALUES"):
             behind = self._prepare_query(connection, statement.sql, behind)
         elif statement.changes_rows:
-            self._prepare_write(connection, statement, is_open)
-        elif statement.control in (BEGIN, SAVEPOINT) and not is_open:
+            self._prepare_write(connection, statement, in_transaction)
+        elif statement.control in (BEGIN, SAVEPOINT) and not in_transaction:
             self._prepare_transaction(connection, statement)
         elif statement.control == ROLLBACK_TO:
             self.rolled_back()
         elif not (statement.reads or statement.control):
-            self._prepare_change(connection, statement, is_open)
+            self._prepare_change(connection, statement, in_transaction)
         if statement.reads or statement.returning:
             self._make_room(connection, [statement.sql, *behind])
         return behind
 
-    def prepare_update(self, connection: Connection, insert: Statement, is_open: bool) -> None:
+    def prepare_update(self, connection: Connection, insert: Statement, in_transaction: bool) -> None:
         """After `prepare`: the work that this INSERT stands for may also update its table. Raises DatabaseError."""
         assert insert.target is not None
-        self._prepare_write(connection, Statement(f"UPDATE {insert.target.sql}"), is_open)
+        self._prepare_write(connection, Statement(f"UPDATE {insert.target.sql}"), in_transaction)
 
     def _make_room(self, connection: Connection, queries: Sequence[str]) -> None:
         """Enlarge the node's buffer for wide rows (see node/wide_rows.py).
@@ -294,18 +291,18 @@ class DeclaredTypes:
         if self._triggers is not None:
             self._triggers.before_transaction(connection, typed, self._reply_timeout())
 
-    def _prepare_write(self, connection: Connection, statement: Statement, is_open: bool) -> None:
+    def _prepare_write(self, connection: Connection, statement: Statement, in_transaction: bool) -> None:
         if self.unguarded and not statement.returning:
             return
-        if not is_open or self._version is None:
+        if not in_transaction or self._version is None:
             # Unlike a query, a write with RETURNING cannot be run again if the schema has changed, so it is risky.
             self._check_if_due(connection, statement.sql[:_MAX_SEARCHED_CHARACTERS], is_risky=statement.returning)
         if statement.returning:
             self._rewrite_returning(connection, statement)
         if not self.unguarded and (self._whole is None or self._whole.guarded):
-            self._guard(connection, statement, is_open)
+            self._guard(connection, statement, in_transaction)
         if self._triggers is not None:
-            self._triggers.drop_outdated(connection, is_open, self._reply_timeout())
+            self._triggers.drop_outdated(connection, in_transaction, self._reply_timeout())
 
     def _table_of(self, statement: Statement) -> str:
         """The folded name of the table that a write changes.
@@ -325,7 +322,7 @@ class DeclaredTypes:
             self._recent_writes.appendleft((statement.sql[: target.end] + after_name[0], table))
         return table
 
-    def _guard(self, connection: Connection, statement: Statement, is_open: bool) -> None:
+    def _guard(self, connection: Connection, statement: Statement, in_transaction: bool) -> None:
         """Before a write, give each guarded table that it can reach the triggers that check its values."""
         table = self._table_of(statement)
         typed = self._schema_for_write(connection, table)
@@ -339,7 +336,7 @@ class DeclaredTypes:
             from .value_triggers import ValueTriggers
 
             self._triggers = ValueTriggers(typed.has_temporary_schema)
-        self._triggers.before_write(connection, written, is_open, self._reply_timeout())
+        self._triggers.before_write(connection, written, in_transaction, self._reply_timeout())
 
     def _tables_written(
         self, connection: Connection, typed: TypedColumns, statement: Statement, table: str
@@ -395,7 +392,7 @@ class DeclaredTypes:
 
     # Changes of the schema.
 
-    def _prepare_change(self, connection: Connection, statement: Statement, is_open: bool) -> None:
+    def _prepare_change(self, connection: Connection, statement: Statement, in_transaction: bool) -> None:
         """Prepare for a statement that may change the schema or the connection."""
         if statement.verb == "ALTER" and not self.unguarded:
             from .typed_values import check_default, check_generated
@@ -403,7 +400,7 @@ class DeclaredTypes:
             check_default(statement.sql)
             check_generated(statement, partial(self._ask, connection))
         if self._triggers is not None:
-            self._triggers.before_change(connection, statement, is_open, self._reply_timeout())
+            self._triggers.before_change(connection, statement, in_transaction, self._reply_timeout())
         target = statement.target
         if target is not None and statement.verb != "ALTER":
             self._defined.add(fold(target.name))
@@ -411,9 +408,9 @@ class DeclaredTypes:
             self.has_virtual_tables |= "VIRTUAL" in islice(tokens(statement.sql), 2)
             if statement.verb == "DROP" and target.kind == "table" and self._may_cascade(connection, target.name):
                 # SQLite deletes the rows before it drops the table, which runs the actions of foreign keys.
-                self._prepare_write(connection, Statement(f"DELETE FROM {target.sql}"), is_open)
+                self._prepare_write(connection, Statement(f"DELETE FROM {target.sql}"), in_transaction)
         self._forget()
-        self._may_be_undone = is_open
+        self._may_be_undone = in_transaction
 
     def _may_cascade(self, connection: Connection, table: str) -> bool:
         """Whether the DROP of this table may need a guard. It takes at most one query, because a dump has many."""

@@ -37,10 +37,7 @@ _TAKE_LOCK = f"CREATE TEMP VIEW {OUR_NAME_PREFIX}lock AS SELECT 1;DROP VIEW temp
 
 
 class ValueTriggers:
-    """The triggers of one connection. All methods that take the connection raise DatabaseError.
-
-    `is_open` always means that a transaction is open.
-    """
+    """The triggers of one connection. All methods that take the connection raise DatabaseError."""
 
     def __init__(self, has_temporary: bool) -> None:
         self._has_temporary = has_temporary  # whether the connection has a schema for temporary objects
@@ -49,7 +46,7 @@ class ValueTriggers:
         self._outdated: set[str] = set()  # those that are no longer guarded, so that their triggers would fail writes
         self._dropped: set[str] = set()  # outdated ones whose triggers were dropped in the open transaction
         self._checked: dict[str, GuardedTable] = {}  # tables that certainly have triggers, with the checked columns
-        self._in_transaction: set[str] = set()  # tables that got their triggers in the open transaction
+        self._uncommitted: set[str] = set()  # tables that got their triggers in the open transaction
         self._to_renew: set[str] = set()  # tables that got their triggers in an earlier transaction
         self._made_again: set[str] = set()  # guarded tables that this connection has created since
 
@@ -64,22 +61,22 @@ class ValueTriggers:
         if self._outdated:
             self._outdated &= {fold(str(name)) for (name,) in ask(_TABLES)}
 
-    def drop_outdated(self, connection: Connection, is_open: bool, reply_timeout: Patience) -> None:
-        if not is_open:
+    def drop_outdated(self, connection: Connection, in_transaction: bool, reply_timeout: Patience) -> None:
+        if not in_transaction:
             self._dropped.clear()
         if tables := self._outdated - self._dropped:
-            _drop(connection, tables, is_open, reply_timeout, [_RELOAD])
+            _drop(connection, tables, in_transaction, reply_timeout, [_RELOAD])
             self._dropped |= tables
-            if not is_open:
+            if not in_transaction:
                 self._ever_guarded -= tables
                 self._outdated.clear()
 
     def rolled_back(self) -> None:
         """Triggers created in the transaction may be gone."""
-        for table in self._in_transaction:
+        for table in self._uncommitted:
             self._checked.pop(table, None)
-        self._to_renew |= self._in_transaction
-        self._in_transaction.clear()
+        self._to_renew |= self._uncommitted
+        self._uncommitted.clear()
         self._dropped.clear()
 
     def before_transaction(self, connection: Connection, typed: TypedColumns, reply_timeout: Patience) -> None:
@@ -87,30 +84,30 @@ class ValueTriggers:
         self.rolled_back()
         self._to_renew &= typed.guarded.keys()
         try:
-            self.drop_outdated(connection, is_open=False, reply_timeout=reply_timeout)
+            self.drop_outdated(connection, in_transaction=False, reply_timeout=reply_timeout)
             if tables := [typed.guarded[table] for table in self._to_renew]:
-                self._create(connection, tables, is_open=False, reply_timeout=reply_timeout)
+                self._create(connection, tables, in_transaction=False, reply_timeout=reply_timeout)
         except Busy:
             # On newer servers, creating triggers needs the write lock. A transaction that will only read must not wait
             # for that lock. If the transaction does write, `before_write` creates the triggers.
             pass
 
     def before_write(
-        self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
+        self, connection: Connection, tables: Sequence[GuardedTable], in_transaction: bool, reply_timeout: Patience
     ) -> None:
         """Create the triggers that these tables lack."""
-        if self._in_transaction and not is_open:
+        if self._uncommitted and not in_transaction:
             self.rolled_back()
         missing = [table for table in tables if not self._is_checked(table)]
         if missing:
-            self._create(connection, missing, is_open, reply_timeout)
+            self._create(connection, missing, in_transaction, reply_timeout)
 
     def _is_checked(self, table: GuardedTable) -> bool:
         checked = self._checked.get(table.folded_name)
         return checked is not None and checked.columns == table.columns
 
     def before_change(
-        self, connection: Connection, statement: Statement, is_open: bool, reply_timeout: Patience
+        self, connection: Connection, statement: Statement, in_transaction: bool, reply_timeout: Patience
     ) -> None:
         """Prepare for a statement that may change the schema.
 
@@ -120,17 +117,17 @@ class ValueTriggers:
         target = statement.target
         if statement.verb == "ALTER":  # dropping a column fails if a trigger names it
             self.distrust()
-            _drop(connection, self._ever_guarded, is_open, reply_timeout)
+            _drop(connection, self._ever_guarded, in_transaction, reply_timeout)
         elif target is not None and target.kind == "table":  # triggers end with their table
             self._checked.pop(fold(target.name), None)
             if statement.verb == "CREATE" and fold(target.name) in self._ever_guarded:
                 self._made_again.add(fold(target.name))
             if statement.writes:
-                self._thin_out(connection, is_open, reply_timeout)
+                self._thin_out(connection, in_transaction, reply_timeout)
         elif statement.verb != "CREATE":
             self.distrust()
 
-    def _thin_out(self, connection: Connection, is_open: bool, reply_timeout: Patience) -> None:
+    def _thin_out(self, connection: Connection, in_transaction: bool, reply_timeout: Patience) -> None:
         """Drop all triggers if many tables have them, as when a dump is loaded. The next write creates them again.
 
         SQLite goes through all temporary triggers for each write and each CREATE, which would take quadratic time.
@@ -138,11 +135,11 @@ class ValueTriggers:
         if len(self._checked) > _MAX_TABLES_WITH_TRIGGERS:
             tables = set(self._checked)
             self._checked.clear()
-            self._in_transaction -= tables
-            _drop(connection, tables, is_open, reply_timeout)
+            self._uncommitted -= tables
+            _drop(connection, tables, in_transaction, reply_timeout)
 
     def _create(
-        self, connection: Connection, tables: Sequence[GuardedTable], is_open: bool, reply_timeout: Patience
+        self, connection: Connection, tables: Sequence[GuardedTable], in_transaction: bool, reply_timeout: Patience
     ) -> None:
         """Create the triggers of these tables. Raises only for a locked database or a lost connection.
 
@@ -154,7 +151,7 @@ class ValueTriggers:
                 _keep_temporary_objects_in_memory(connection, reply_timeout)
                 self._has_temporary = True
             _log.debug("creating temporary triggers that refuse values which would crash the server")
-            _run_together(connection, self._statements(tables), is_open, reply_timeout)
+            _run_together(connection, self._statements(tables), in_transaction, reply_timeout)
         except DatabaseError as error:
             if isinstance(error, Busy) or not error.survives:  # `survives`: the connection can still be used
                 raise
@@ -163,8 +160,8 @@ class ValueTriggers:
         for table in tables:
             self._checked[table.folded_name] = table
             self._to_renew.discard(table.folded_name)
-            if is_open:
-                self._in_transaction.add(table.folded_name)
+            if in_transaction:
+                self._uncommitted.add(table.folded_name)
 
     def _statements(self, tables: Sequence[GuardedTable]) -> Iterator[str]:
         for table in tables:
@@ -195,14 +192,20 @@ def _trigger_name(event: str, table: str) -> str:
 
 
 def _drop(
-    connection: Connection, tables: Collection[str], is_open: bool, reply_timeout: Patience, first: Sequence[str] = ()
+    connection: Connection,
+    tables: Collection[str],
+    in_transaction: bool,
+    reply_timeout: Patience,
+    first: Sequence[str] = (),
 ) -> None:
     if tables:
         drops = [sql for table in tables for sql in _drop_statements(table)]
-        _run_together(connection, [*first, *drops], is_open, reply_timeout)
+        _run_together(connection, [*first, *drops], in_transaction, reply_timeout)
 
 
-def _run_together(connection: Connection, statements: Iterable[str], is_open: bool, reply_timeout: Patience) -> None:
+def _run_together(
+    connection: Connection, statements: Iterable[str], in_transaction: bool, reply_timeout: Patience
+) -> None:
     """Send the statements in one request.
 
     From dqlite 1.18.2 on (QUEUES_LATER_WRITES), only the first statement of a request can fail with Busy. A later
@@ -212,7 +215,7 @@ def _run_together(connection: Connection, statements: Iterable[str], is_open: bo
     script = ";".join(statements)
     if not identify(connection).may(QUEUES_LATER_WRITES):
         connection.exec(script, reply_timeout=reply_timeout)
-    elif is_open:
+    elif in_transaction:
         connection.exec(f"{_TAKE_LOCK};{script}", reply_timeout=reply_timeout)
     else:
         try:

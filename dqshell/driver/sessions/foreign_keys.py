@@ -92,13 +92,13 @@ class ForeignKeys:
             return not values or turns_on(values[-1])
         return connection.query("PRAGMA foreign_keys", reply_timeout=ReplyTimeout(self._link)).fetchall() == [(1,)]
 
-    def check_pragma(self, connection: Connection, name: str, argument: str | None, is_open: bool) -> None:
-        """Check a PRAGMA before it is sent. `is_open`: a transaction is open. Raises DatabaseError."""
+    def check_pragma(self, connection: Connection, name: str, argument: str | None, in_transaction: bool) -> None:
+        """Check a PRAGMA before it is sent. Raises DatabaseError."""
         if argument is None:
             return
         if name == "defer_foreign_keys":
-            self.is_deferring = turns_on(argument) and not is_open
-        elif name == "foreign_keys" and is_open:
+            self.is_deferring = turns_on(argument) and not in_transaction
+        elif name == "foreign_keys" and in_transaction:
             on = turns_on(argument)
             is_ignored = on != self.are_enforced(connection)
             self._should_be_off = is_ignored and not on
@@ -107,20 +107,25 @@ class ForeignKeys:
                 self._link.listener.caveat(ignored_pragma(on))
 
     def prepare(
-        self, connection: Connection, statement: Statement, params: Params, is_open: bool, following: Iterable[str]
+        self,
+        connection: Connection,
+        statement: Statement,
+        params: Params,
+        in_transaction: bool,
+        following: Iterable[str],
     ) -> str:
         """Call this last before a statement that may write is sent. Returns a notice for after its success, or "".
 
         `following`: the next statements of the script, as far as they are known. Raises Refused, DatabaseError.
         """
-        if not is_open:
+        if not in_transaction:
             self._should_be_off = False
-        if not is_open or statement.control == ROLLBACK_TO:
+        if not in_transaction or statement.control == ROLLBACK_TO:
             self._dropped.clear()
         notice = ""
         announced, self.announced = self.announced, ()
         if statement.verb == "DROP":
-            notice = self._check_drop(connection, statement, following, announced, is_open)
+            notice = self._check_drop(connection, statement, following, announced, in_transaction)
         elif statement.verb == "DELETE" and self._should_be_off:
             self._check_delete(connection, statement, params)
         elif statement.verb == "ALTER":
@@ -130,7 +135,7 @@ class ForeignKeys:
         elif statement.verb in ("INSERT", "REPLACE"):
             self._note_copy(statement)
         if self.is_deferring:
-            self._defer_again(connection, statement, is_open)
+            self._defer_again(connection, statement, in_transaction)
         return notice
 
     def skipped(self, statement: Statement) -> None:
@@ -140,12 +145,12 @@ class ForeignKeys:
         else:
             self._note_copy(statement)
 
-    def _defer_again(self, connection: Connection, statement: Statement, is_open: bool) -> None:
+    def _defer_again(self, connection: Connection, statement: Statement, in_transaction: bool) -> None:
         """Send the user's PRAGMA defer_foreign_keys=ON again, just before the statement for which it was meant.
 
         If it is set outside a transaction, the queries that the driver sends in between turn it off again.
         """
-        only_begins = not is_open and statement.control in (BEGIN, SAVEPOINT)
+        only_begins = not in_transaction and statement.control in (BEGIN, SAVEPOINT)
         if not (statement.pragma or only_begins):
             self.is_deferring = False
             _log.debug("setting defer_foreign_keys again, because our own queries have ended it")
@@ -204,7 +209,7 @@ class ForeignKeys:
         statement: Statement,
         following: Iterable[str],
         announced: Sequence[str],
-        is_open: bool,
+        in_transaction: bool,
     ) -> str:
         """Refuse a DROP TABLE that costs rows which should stay. Returns the notice for its success, or "".
 
@@ -227,13 +232,13 @@ class ForeignKeys:
         losing = self._without_copy(cascades, reached)
         _log.info("DROP TABLE reaches %d tables by foreign keys; %d of them have no copy", len(reached), len(losing))
         if losing:
-            self._check_loss(table, losing, self._copies(cascades, table), following, is_open)
+            self._check_loss(table, losing, self._copies(cascades, table), following, in_transaction)
         if set(reached) <= set(announced):
             return ""
         return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
 
     def _check_loss(
-        self, table: str, losing: list[str], copies: list[str], following: Iterable[str], is_open: bool
+        self, table: str, losing: list[str], copies: list[str], following: Iterable[str], in_transaction: bool
     ) -> None:
         """Refuse a DROP TABLE that costs rows of the tables `losing`, if the session shows that they should stay.
 
@@ -243,14 +248,14 @@ class ForeignKeys:
         is_rebuilt = has_successor or (copies and _comes_back(table, losing, following))
         if self._should_be_off or is_rebuilt:
             rows = f"rows of {', '.join(losing)}"
-            keep = _PRAGMA_ADVICE if is_open else "Run `PRAGMA foreign_keys=OFF` directly before the DROP"
+            keep = _PRAGMA_ADVICE if in_transaction else "Run `PRAGMA foreign_keys=OFF` directly before the DROP"
             advice = (
                 f"{keep}, to keep the {rows}. If those {rows} should be deleted or changed, run "
                 f"`DELETE FROM {table}` directly before the DROP, and no earlier."
             )
             if self._should_be_off:
                 advice += " In that case, leave the PRAGMA out."
-            if not is_open:
+            if not in_transaction:
                 advice += (
                     " No transaction is open, so the earlier statements stay applied. Do not repeat them: run only "
                     "the added statement, the DROP and what follows, in one session."

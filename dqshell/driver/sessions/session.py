@@ -228,18 +228,14 @@ class Session:
         return self._once
 
     def _begin_once(self, on: bool) -> None:
-        """Make the object that adds commit tokens if they are `on`, and otherwise forget it.
-
-        `_state.look_back` is called with each new connection, to settle in-doubt transactions. It has nothing to do
-        with the method `look_back` of this class, which checks reads.
-        """
-        self._once = self._state.look_back = None
+        """Make the object that adds commit tokens if they are `on`, and otherwise forget it."""
+        self._once = self._state.settle_earlier = None
         if on and not self.readonly:  # a read-only session has nothing to settle
             from .exactly_once.writes import ExactlyOnce
 
             journal = self.journal() if self.journal is not None else None
             self._once = ExactlyOnce(self.database, self._state.link, journal, self._consent)
-            self._state.look_back = self._once.look_back
+            self._state.settle_earlier = self._once.settle_earlier
 
     def elsewhere(self, database: str, servers: Sequence[str] | None = None) -> Session:
         """A session with the same settings on another database, of this or another cluster. Raises as the constructor

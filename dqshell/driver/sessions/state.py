@@ -73,8 +73,8 @@ class State:
         reads        the reads that are not confirmed yet; only their own connection can confirm them
 
     `declared` knows which values the server converts, and `commits` watches large commits. `unsafe`: do not check
-    whether a statement crashes the server. `look_back` is called with each new connection, to settle in-doubt
-    transactions. `retry_rule` and `load` decide whether work may go on after its node has failed.
+    whether a statement crashes the server. `settle_earlier` settles in-doubt transactions on each new
+    connection. `retry_rule` and `load` decide whether work may go on after its node has failed.
 
     `link.is_bare` means that no database is open on the connection yet, because opening would create it. `link.delay`
     is about the time of a round trip.
@@ -95,7 +95,7 @@ class State:
         self.rows: Rows | None = None
         self.has_written = False  # on this connection
         self.has_committed = False  # on any connection
-        self.look_back: Callable[[Connection], object] | None = None
+        self.settle_earlier: Callable[[Connection], object] | None = None
 
     def check(self) -> None:
         """Drop a dead connection.
@@ -138,7 +138,7 @@ class State:
         if may_read:
             self.declared.look(connection)
         else:
-            connection.reset_session()  # despite its name, this only checks that the node still leads
+            connection.check_leadership()
 
     def follow_members(self, begun: float) -> None:
         """After a statement that began at the time `begun`, read the list of members again if ours is old.
@@ -173,12 +173,12 @@ class State:
             else ""
         )
         connection = self.link.get(then, is_for_reading, losses)
-        self.declared.connected(connection, is_open=not self.link.is_bare)
+        self.declared.connected(connection, has_database=not self.link.is_bare)
         self.commits.connected(connection)
         self.load.connected()
         self.transaction.connected()
-        if self.look_back is not None:
-            self.look_back(connection)
+        if self.settle_earlier is not None:
+            self.settle_earlier(connection)
         return connection
 
     def confirm_leader(self, since: float) -> bool:

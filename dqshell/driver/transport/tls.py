@@ -319,7 +319,7 @@ class Client:
                 stream = self._shake_hands(self._context, address, name, deadline)
             except ssl.SSLCertVerificationError as error:
                 first_failure = first_failure or (error, name)
-                if not _is_mismatch(error):
+                if not _lacks_name(error):
                     break
                 continue
             # Our own name counts only for a node that shows our very certificate, unless no other name is expected.
@@ -455,7 +455,7 @@ class Client:
                 "If this is the right node, use the certificate and the key that the nodes share, or name its "
                 "certificate with --ca or --pin."
             )
-        if _is_mismatch(error):
+        if _lacks_name(error):
             reason = f"it is not for the expected name {name!r}"
             remedy = "If this is the right node, set --server-name to a name that its certificate has, or use --pin."
         elif "expired" in reason:
@@ -484,8 +484,8 @@ def _shown_by(address: str, peer: Certificate | None) -> str:
     return f"The certificate of {address} is {peer.name}. " if peer else ""
 
 
-def _is_mismatch(error: ssl.SSLCertVerificationError) -> bool:
-    """Whether the certificate is trusted, but lacks the expected name. This is unrelated to the class Mismatch."""
+def _lacks_name(error: ssl.SSLCertVerificationError) -> bool:
+    """Whether the certificate is trusted, but lacks the expected name."""
     return error.verify_message.startswith(("Hostname mismatch", "IP address mismatch"))
 
 

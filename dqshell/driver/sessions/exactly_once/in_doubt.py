@@ -4,9 +4,9 @@ A "doubt" is the record of a transaction whose COMMIT had no answer. With exactl
 written its number, the commit token, into a table. To "settle" the doubt is to ask a leader about that token, in a way
 that also keeps a late COMMIT from being applied (see token.py). That is tried at three times:
 
-    Doubts.settle     at once, while the statement waits for the next leader
-    Doubts.look_back  on each later connection, also for the doubts that earlier sessions have left in the journal
-    settle_later      by `dqshell settle`
+    Doubts.settle          at once, while the statement waits for the next leader
+    Doubts.settle_earlier  on each later connection, also for the doubts that earlier sessions have left in the journal
+    settle_later           by `dqshell settle`
 
 The journal is a folder on this machine (see journal.py). A doubt is stored there before the first attempt.
 """
@@ -76,7 +76,7 @@ class Doubts:
             by_restart = needs_restart(link.members, link.kind)
             node = (link.address or link.before) if by_restart else None  # `before`: of the last closed connection
             by_hand = how_to_find_out(
-                shell_command, may_arrive=True, database=self._database, node=node, is_only_voter=by_restart
+                shell_command, may_arrive=True, database=self._database, node=node, by_restart=by_restart
             )
             return (
                 f"{by_hand} If this session goes on, dqshell finds out the outcome by itself as soon as there is "
@@ -129,7 +129,7 @@ class Doubts:
                 self._remove(doubt, fate)
                 return fate
 
-    def look_back(self, connection: Connection, present: Doubt | None) -> None:
+    def settle_earlier(self, connection: Connection, present: Doubt | None) -> None:
         """Settle the remembered doubts, as far as that is possible immediately.
 
         The `present` doubt is left out, because `settle` is working on it. The fate UNTOLD means that the token's row

@@ -206,7 +206,7 @@ class ExactlyOnce:
         if self._session:
             return
         if not transaction.is_open:  # a claim is final only when it is committed
-            self.look_back(connection)  # an earlier doubt may have been postponed because the server was busy
+            self.settle_earlier(connection)  # an earlier doubt may have been postponed because the server was busy
         session = os.urandom(16).hex()
         add_row = partial(self._exec, connection, *begin_session(session, _client()))
         self._ensure_table(connection)
@@ -321,9 +321,9 @@ class ExactlyOnce:
         self._session = ""  # its row must not change before the doubt is settled
         return self._doubts.advice
 
-    def look_back(self, connection: Connection) -> None:
+    def settle_earlier(self, connection: Connection) -> None:
         """Settle earlier doubts on this new connection."""
-        self._doubts.look_back(connection, self.in_doubt)
+        self._doubts.settle_earlier(connection, self.in_doubt)
 
     def release(self) -> str:
         """Stop using the session's row. Returns its id, for the caller to remove it; "" if there is none."""
