@@ -288,13 +288,14 @@ def test_the_terminal_stays_in_the_repl_and_the_world_out_of_wire() -> None:
 
 
 def test_only_known_modules_stop_a_look_before_all_nodes_have_answered() -> None:
-    """After such a look, healthy nodes seem to be offline. Use a function of cluster/status/lookup.py instead."""
-    early = [one for one in imports(ROOT) if one.name in ("once_led", "once_heard")]
+    """After such a look, healthy nodes seem to be offline. `probe` waits for them by default."""
+    early = [one for one in imports(ROOT) if one.name == "once_led"]
     assert {one.importer.removeprefix(f"{PACKAGE}.") for one in early} <= {
         "cluster.status.poller",  # it gives the other voters 8 s more
         "cluster.status.lookup",
         "cluster.leadership.handover",  # it asks only who leads
         "sandbox.local",  # the processes tell it which nodes run
+        "output.question",  # it compares only the lists of members
         "monitoring.report",  # it gives the other nodes more time
     }
 
@@ -311,8 +312,8 @@ def test_no_two_public_classes_have_the_same_name() -> None:
         for node in ast.parse(path.read_bytes()).body
         if isinstance(node, ast.ClassDef) and not is_private(node.name)
     )
-    # The library's supported names, and the wire's messages, have these three names.
-    assert {name for name, count in names.items() if count > 1} == {"Connection", "Result", "Rows"}
+    # The library's supported names, and the wire's messages, have these two names.
+    assert {name for name, count in names.items() if count > 1} == {"Result", "Rows"}
 
 
 def text_files(root: Path) -> Iterator[tuple[Path, str]]:

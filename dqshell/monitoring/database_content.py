@@ -18,12 +18,12 @@ from ..cluster.planning.known_databases import is_there, needs_copy
 from ..cluster.status import application_members
 from ..cluster.status.application_members import Membership
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.kept_connections import borrow
 from ..cluster.status.node import View
 from ..config import settings
 from ..driver import Connection, Network
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.database_names import names_at, which_databases
+from ..driver.routing.kept_connections import borrow
 from ..errors.classes import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..shell_command import shell_command
 from ..tools.backups import unfinished

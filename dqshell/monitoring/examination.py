@@ -4,7 +4,7 @@ A cluster whose nodes all answer may still be broken for its application. So `ga
 configured database, and at this machine. `Examination` puts both together. A caller chooses how it asks the nodes, and
 how much time it has, but not what is checked:
 
-    view = probe_all_nodes(console, target)             # the answers of all nodes
+    view = probe(target, console, with_releases=True)   # the answers of all nodes
     gathered = gather(context, view, CheckScope())
     Examination(context, view, gathered).health.state   # such as "green" or "degraded"
 """
@@ -113,6 +113,7 @@ class Examination:
         self.view = view
         self.members = gathered.members
         add_states(view, self.members.members)
+        view.names = lambda: self.members.names  # a newer view would ask the leader again
         findings = gathered.findings
         listed, names = context.target.listed, self.members.names
         self.health = Health(

@@ -14,15 +14,14 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..cluster.status.countdown import Countdown
 from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.kept_connections import reusing_connections
-from ..cluster.status.lookup import probe_all_nodes
 from ..cluster.status.node import View
 from ..cluster.status.poller import ClusterPoller
-from ..cluster.status.target import Target
+from ..cluster.status.probe import probe
+from ..cluster.status.target import Target, reusing_connections
+from ..driver.routing.countdown import Countdown
 from ..errors.facts import ExitCode
 from ..output.console import Console
 from ..output.wrapping import rows_needed
@@ -199,14 +198,15 @@ def _probe_past_an_election(console: Console, target: Target, wait: float) -> tu
     have failed. `poller.settled` gives voters a moment to learn of a new leader, and new stand-bys to get their data.
     """
     poller = ClusterPoller(target, console, with_releases=True, wait=wait)
-    view = poller.settled(probe_all_nodes(console, target, needs_members=False), with_stand_bys=True)
-    while view.leader is None and (view.majority_answers or view.unreached_leader):
-        reason = "the leader does not answer" if view.unreached_leader else "there is no leader"
-        if not poller.countdown.keep_waiting(reason):
-            break
-        view = poller.settled(poller.probe(), with_stand_bys=True)
-    console.waiting("")
-    leaderless = poller.countdown.elapsed if view.leader is None else 0.0
+
+    def obstacle(view: View) -> str:
+        if view.unreached_leader:
+            return "the leader does not answer"
+        return "there is no leader" if view.leader is None and view.majority_answers else ""
+
+    view = poller.settled(probe(target, console, with_releases=True), with_stand_bys=True)
+    view = poller.until(lambda: poller.settled(poller.probe(), with_stand_bys=True), obstacle, view)
+    leaderless = poller.elapsed if view.leader is None else 0.0
     return view, leaderless
 
 

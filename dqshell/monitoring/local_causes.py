@@ -19,7 +19,8 @@ from functools import partial
 from .. import applications
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
-from ..cluster.status.probe import ask_nodes
+from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
+from ..cluster.status.probe import probe_nodes
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
@@ -27,7 +28,6 @@ from ..system.atomic_file import explained
 from ..tools.recovery.data_owner import why_running
 from ..tools.recovery.disk import dropped_files
 from .context import CommandContext
-from .scope import STEP_TIMEOUT_SECONDS
 
 _MAX_READINGS = 3  # of a directory that changes meanwhile
 
@@ -74,7 +74,7 @@ def with_local_causes(
 
 def _ask(context: CommandContext, addresses: Sequence[str]) -> Sequence[Node]:
     network = context.target.network
-    return ask_nodes(addresses, network, network.brief(STEP_TIMEOUT_SECONDS), {}, None).nodes
+    return probe_nodes(addresses, network, network.brief(STEP_TIMEOUT_SECONDS)).nodes
 
 
 def _causes_in_directory(

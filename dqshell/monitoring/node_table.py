@@ -16,9 +16,10 @@ from contextlib import suppress
 
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
-from ..cluster.status.lookup import connect_to_leader, probe_all_nodes, probe_majority, unconfirmed, why_no_leader
+from ..cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
 from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
+from ..cluster.status.probe import probe
 from ..cluster.status.target import Target
 from ..driver.routing.advice.next_steps import no_leader_error
 from ..errors.classes import ConnectionLost, NoLeader, NotSent
@@ -99,17 +100,17 @@ def _probe_past_a_failover(console: Console, target: Target) -> View:
     A voter that dies while it is asked closes the connection at the first probe, and refuses the connection at a second
     one. In any other outage, or if no majority answers, the view is returned without waiting.
     """
-    view = probe_all_nodes(console, target, needs_members=False)
+    view = probe(target, console, with_releases=True)
     cut = [node.address for node in view.voters if _has_closed_connection(node)]
     if view.leader is not None or not (cut and view.majority_answers):
         return view
     target = target.reached_through(node.address for node in view.nodes)
-    view = probe_all_nodes(console, target, needs_members=False)
+    view = probe(target, console, with_releases=True)
     if not any(node.refuses_connections for node in view.voters if node.address in cut):
         return view  # no voter has died: a tunnel, or a node that expects TLS, closes every connection
     with suppress(NoLeader):
         connect_to_leader(console, target).close()
-    return probe_all_nodes(console, target, needs_members=False)
+    return probe(target, console, with_releases=True)
 
 
 def _has_closed_connection(node: Node) -> bool:
@@ -265,7 +266,10 @@ def show_like_go_dqlite(console: Console, target: Target) -> None:
     if console.is_for_a_person or console.settings.mode not in ("list", "json"):
         show_nodes(console, target)
         return
-    members = probe_majority(console, target).members()
+    view = probe_majority(console, target)
+    if view.authority is None:
+        raise NoLeader(view.no_members)
+    members = view.authority.members
     if console.settings.mode == "json":
         objects = [{"ID": member.id, "Address": member.address, "Role": member.role} for member in members]
         console.line(json.dumps(objects, indent="\t"))

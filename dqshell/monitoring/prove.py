@@ -14,8 +14,8 @@ from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
 from ..cluster.planning.recheck import under_approval
 from ..cluster.status.elections_result import ElectionsResult
-from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import View
+from ..cluster.status.target import reusing_connections
 from ..output.console import Console
 from ..output.question import confirm_plan
 from .context import CommandContext

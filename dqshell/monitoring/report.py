@@ -17,7 +17,8 @@ from time import gmtime, strftime
 from .. import __version__
 from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
-from ..cluster.status.probe import once_led, probe_nodes
+from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
+from ..cluster.status.probe import once_led, probe
 from ..config.schema import CLUSTER as KEYS
 from ..config.schema import COMMANDS, TEXT
 from ..errors import ConfigurationError, Error, Interrupted
@@ -38,7 +39,7 @@ from ..wording import readable_size
 from .anonymous import anonymized
 from .context import CommandContext
 from .examination import Examination, gather
-from .scope import STEP_TIMEOUT_SECONDS, CheckScope
+from .scope import CheckScope
 from .sizes import open_database, pages_of
 
 Lines = Iterator[str]
@@ -118,15 +119,8 @@ class Report:
     def _view(self) -> View:
         target = self._context.target
         timeout = target.network.brief(STEP_TIMEOUT_SECONDS)
-        return probe_nodes(
-            target.addresses,
-            target.network,
-            timeout,
-            self._context.console,
-            wait_rule=once_led(target.network.brief(STEP_TIMEOUT_SECONDS / 2)),
-            with_releases=True,
-            cluster=target.cluster,
-        )
+        until = once_led(target.network.brief(STEP_TIMEOUT_SECONDS / 2))
+        return probe(target, self._context.console, until=until, timeout=timeout, with_releases=True)
 
     @cached_property
     def _examination(self) -> Examination:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-STEP_TIMEOUT_SECONDS = 2.0  # for each step with a node, in checks that a silent node must not hold up
-
 
 @dataclass(frozen=True)
 class CheckScope:

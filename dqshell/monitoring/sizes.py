@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from ..cluster.status.node import View
+from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
 from ..driver import Limits, Listener, Session
 from ..errors import Refused
 from .context import CommandContext
 from .database_content import why_not_open
-from .scope import STEP_TIMEOUT_SECONDS
 
 
 def open_database(context: CommandContext, view: View, name: str) -> Session:

@@ -22,11 +22,10 @@ from time import gmtime, localtime, strftime, time
 from typing import TypeVar
 
 from ..cluster.status.events import ClusterEvent, ClusterWatch
-from ..cluster.status.kept_connections import reusing_connections
 from ..cluster.status.node import Node, View
-from ..cluster.status.poller import ClusterPoller
-from ..cluster.status.target import Target
-from ..driver import VOTER, Listener
+from ..cluster.status.poller import STEP_TIMEOUT_SECONDS, probe_quickly
+from ..cluster.status.target import Target, reusing_connections
+from ..driver import VOTER
 from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
 from ..driver.routing.witness import Witness
 from ..output.colours import BAD_VERDICT
@@ -39,7 +38,7 @@ from ..wording import counted
 from .context import CommandContext
 from .examination import Examination, ExtraFindings, gather
 from .on_event import OnEvent
-from .scope import STEP_TIMEOUT_SECONDS, CheckScope
+from .scope import CheckScope
 from .screen import Screen, sparkline
 
 _Item = TypeVar("_Item")
@@ -81,7 +80,7 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
         if command is not None:
             output = None if is_screen else environment.stderr.fileno()
             on_event = stack.enter_context(OnEvent(command, cluster, notice, output))
-        watcher = _Watcher(stack.enter_context(reusing_connections(target, lifetime=inf)), console, notice)
+        watcher = _Watcher(stack.enter_context(reusing_connections(target, lifetime=inf)), notice)
         stack.enter_context(closing(watcher))
         picture = ClusterScreen(f"dqshell nodes, every {interval:g} s", not environment.variables.get("NO_COLOR"))
         screen = None
@@ -114,14 +113,11 @@ class _Watcher:
     `members` as the leader has listed them last. `notice` tells the user when another cluster has taken its place.
     """
 
-    def __init__(self, target: Target, console: Listener, notice: Callable[[str], object]) -> None:
+    def __init__(self, target: Target, notice: Callable[[str], object]) -> None:
         self._target = copy(target)
         self._target.cluster = target.cluster.copy(same_cluster_only=False)  # a prompt's session keeps its own cluster
         self._target.cluster.witness = None  # the copied witness belongs to the session; see `_keep_witness`
-        self._console = console
         self._notice = notice
-        # Asking for the releases is cheap here, because each connection is asked only once, and is kept.
-        self._poller = ClusterPoller(self._target, console, with_releases=True)
 
     def probe_quickly(self, seconds: float) -> View:
         """Probe the cluster, and give each node at most `seconds` for a step.
@@ -132,7 +128,8 @@ class _Watcher:
         """
         cluster = self._target.cluster
         seconds = self._target.network.for_watching(seconds)
-        view = self._poller.probe_quickly(seconds)
+        # Asking for the releases is cheap here, because each connection is asked only once, and is kept.
+        view = probe_quickly(self._target, seconds, with_releases=True)
         # The probe updates `cluster.members` only from a leader of the same cluster. So if it has found another
         # cluster, these are still the members of the old one.
         before = cluster.members
@@ -140,7 +137,7 @@ class _Watcher:
         # The watch must go on with it. So probe the named servers as a new command would, which knows no members yet,
         # and use that view if it has a confirmed leader.
         if view.authority is None and any(node.is_stranger and node.address in cluster.servers for node in view.nodes):
-            named = ClusterPoller(self._target.anew(), self._console).probe_quickly(seconds)
+            named = probe_quickly(self._target.anew(), seconds)
             view = named if named.leader_is_confirmed else view
         leader = view.leader
         if before and leader is not None and view.leader_is_confirmed and not same_cluster(before, leader.members):
@@ -188,7 +185,6 @@ class _Examiner:
 
     def examine(self, view: View, leaderless: float) -> Examination:
         network = self._context.target.network
-        view.application, view.via = network.application, network.via  # `probe_quickly` may not set these
         # Findings and their advice depend on who leads, votes and answers.
         nodes = {(node.address, node.role, node.is_online, node.is_leader) for node in view.nodes}
         state = nodes, view.leader_is_confirmed

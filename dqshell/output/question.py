@@ -18,8 +18,9 @@ from contextlib import nullcontext
 from ..cluster.planning.approval import Approval, check_same_cluster
 from ..cluster.planning.policy import Policy
 from ..cluster.planning.recheck import noticing_a_rebuild, probe_after_answer
-from ..cluster.status.lookup import probe_answering_nodes
 from ..cluster.status.node import View
+from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
+from ..cluster.status.probe import once_led, probe
 from ..cluster.status.target import Target
 from ..driver import Session
 from .console import Console
@@ -60,8 +61,8 @@ def confirm_for_database(question: str, console: Console, session: Session) -> N
         console.confirm_change(question, session)
         return
     target = Target.of(session)
-    before = probe_answering_nodes(target)
+    before = probe(target, until=once_led(STEP_TIMEOUT_SECONDS))
     with noticing_a_rebuild(before, target.network):
         console.confirm_change(question, session)
-    if now := probe_answering_nodes(target).members():
+    if now := probe(target, until=once_led(STEP_TIMEOUT_SECONDS)).members():
         check_same_cluster(before.members(), now)

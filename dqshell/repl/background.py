@@ -18,6 +18,7 @@ from threading import Lock
 
 from ..cluster.status import probe
 from ..cluster.status.node import View
+from ..cluster.status.target import Target
 from ..commands.sql.interpreter import Interpreter
 from ..driver import Network, Session
 from ..errors import DatabaseError, Error, NoLeader, TransactionLost
@@ -87,7 +88,9 @@ class Background:
             network = Network(usual.for_watching(_STEP_TIMEOUT_SECONDS), usual.dial, usual.transport)
             network.remembered = usual.remembered
             network.application = usual.application
-            view = probe.probe_nodes(session.addresses, network, cluster=session.cluster)
+            target = Target(session.addresses, network)
+            target.cluster = session.cluster
+            view = probe.probe(target, until=probe.all_heard)
             if not self._is_ended:
                 self.console.view = view
                 self.console.refresh()

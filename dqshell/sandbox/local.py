@@ -189,7 +189,7 @@ class Sandbox(SandboxRecord):
         states = {node.number: _state_of(node, pids.get(node.home)) for node in self.nodes}
         running = [node.address for node in self.nodes if states[node.number] == "running"]
         # `once_led` stops the waiting as soon as a majority of the voters has named the leader.
-        view = probe_nodes(running, self.network, timeout, wait_rule=once_led())
+        view = probe_nodes(running, self.network, timeout, until=once_led())
         roles = {node.id: node.role for node in view.nodes}
         return [
             NodeStatus(

@@ -1,9 +1,7 @@
 """Ask several nodes at the same time, each in a thread, and wait for the answers in a way that Ctrl-C can end.
 
-A node that hangs must not delay the answers of the others. A "question" is a function that asks one node:
-
-    for answer in ask_all(members_of, ["10.0.0.1:9001", "10.0.0.2:9001"], seconds=0.3):
-        ...  # the fastest node comes first; one that needs longer than 0.3 s is left out
+A node that hangs must not delay the answers of the others. A "question" is a function that asks one node (see
+driver/routing/probe.py).
 
 The threads put their answers into an `Inbox`. Unlike queue.Queue, it waits through interrupts.py, which notices Ctrl-C.
 """
@@ -15,7 +13,7 @@ import os
 import sys
 import threading
 from collections import deque
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable
 from select import POLLIN
 from threading import Thread
 from typing import Any
@@ -115,15 +113,3 @@ class Inbox:
                     clock.wait(bell.descriptor, POLLIN, left)
             finally:
                 self._bells.remove(bell)
-
-
-def ask_all(question: Callable[[str], object], addresses: Collection[str], seconds: float) -> Iterator[Any]:
-    """Ask all these nodes at the same time. Returns the answers as they come, for at most `seconds`."""
-    inbox = Inbox()
-    for address in addresses:
-        inbox.ask(question, address)
-    end = clock.monotonic() + seconds
-    for _ in addresses:
-        if (answer := inbox.take(end - clock.monotonic())) is None:
-            return
-        yield answer

@@ -13,10 +13,9 @@ from dqshell.cluster.planning.choice import best_leader
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.readiness import application as readiness
 from dqshell.cluster.status import application_members
-from dqshell.cluster.status.kept_connections import reusing_connections
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
-from dqshell.cluster.status.target import Target
+from dqshell.cluster.status.target import Target, reusing_connections
 from dqshell.driver import Listener, Network
 from dqshell.driver.routing.databases import exists
 from dqshell.errors import Refused

@@ -14,12 +14,12 @@ from dqshell.cluster.membership.change import carry_out
 from dqshell.cluster.planning import plan as plans
 from dqshell.cluster.planning.plan import AssignStep, Plan, TransferStep
 from dqshell.cluster.status import waiting
-from dqshell.cluster.status.countdown import Countdown
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
 from dqshell.cluster.status.waiting import wait_for_confirmed_leader, wait_until_followed
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, Network
 from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
+from dqshell.driver.routing.countdown import Countdown
 from dqshell.errors import Abandoned, Error, NoLeader, OperationalError, Outcome, OutcomeUnknown, Refused, TimedOut
 from dqshell.errors.classes import AdministrationFailed, Cancelled, LeadershipLost, NoAnswer, NotLeader, PartlyDone
 from dqshell.errors.facts import ExitCode
@@ -416,7 +416,7 @@ def test_a_member_that_was_recovered_alone_is_in_the_way_only_if_it_is_named(mon
     """Or else nobody could remove it."""
     cluster = voters(3)
     cluster.recover_alone(3)
-    monkeypatch.setattr(waiting, "probe_nodes", lambda *_, **__: cluster.view)
+    monkeypatch.setattr(waiting, "probe", lambda *_, **__: cluster.view)
     assert (
         wait_for_confirmed_leader(Target(["n1.invalid:1", "n2.invalid:1"], Network(STEP)), Notices()).leader
         is cluster.nodes[0]

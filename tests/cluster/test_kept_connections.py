@@ -11,13 +11,13 @@ from dqshell.cluster.leadership.handover import hand_over
 from dqshell.cluster.leadership.transfer import plan
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.policy import Policy
-from dqshell.cluster.status import kept_connections
-from dqshell.cluster.status.kept_connections import borrow, reusing_connections
 from dqshell.cluster.status.probe import probe_nodes
-from dqshell.cluster.status.target import Target
+from dqshell.cluster.status.target import Target, reusing_connections
 from dqshell.cluster.status.waiting import wait_for_confirmed_leader
 from dqshell.driver import Connection, Listener, Network
 from dqshell.driver.quirks.releases import identify
+from dqshell.driver.routing import kept_connections
+from dqshell.driver.routing.kept_connections import borrow
 from dqshell.errors import NodeUnreachable, OutcomeUnknown
 from dqshell.system.deadline import Deadline
 from dqshell.wire.messages import Describe
@@ -160,14 +160,17 @@ def test_a_frozen_or_dead_node_is_down_and_a_restarted_one_is_up(fresh_cluster):
             weight_of(address, target.network)
 
 
-@pytest.mark.parametrize("use", ["a database", "an unread answer"])
-def test_a_connection_that_is_not_as_new_is_closed(target, leader, database, wires, use):
+def test_a_connection_that_has_opened_a_database_is_closed(target, leader, database, wires):
     with borrow(target.network, leader, Connection.leader) as (connection, _):
-        if use == "a database":
-            connection.open(database)
-        else:
-            connection.foresee((Describe(), 0))
+        connection.open(database)
     assert wires[0].is_closed.wait(AT_ONCE)
+
+
+def test_a_connection_with_an_unread_answer_is_not_lent_again(target, leader, wires):
+    with borrow(target.network, leader, Connection.leader) as (connection, _):
+        connection.foresee((Describe(), 0))
+    weight_of(leader, target.network)
+    assert (len(wires), wires[0].is_closed.wait(AT_ONCE)) == (2, True)
 
 
 def test_a_connection_in_use_is_not_lent_again(target, leader, wires):

@@ -9,9 +9,9 @@ import pytest
 from dqshell.cluster.membership import member_change
 from dqshell.cluster.membership.member_change import MemberChange
 from dqshell.cluster.planning.plan import AddStep
-from dqshell.cluster.status.countdown import Countdown
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.target import Target
+from dqshell.driver.routing.countdown import Countdown
 from dqshell.errors.classes import (
     Abandoned,
     AdministrationFailed,

@@ -12,8 +12,8 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell.driver import Connection, Limits, Network, ServerInfo, Session
+from dqshell.driver.routing.known_cluster import believed
 from dqshell.driver.routing.leader import Search
-from dqshell.driver.routing.no_leader import believed
 from dqshell.errors import NodeUnreachable, NoLeader
 from dqshell.errors.facts import ExitCode
 from dqshell.wire.messages import SPARE, STANDBY, VOTER

@@ -14,7 +14,7 @@ from dqshell.driver.routing.advice.conflicts import conflict
 from dqshell.driver.routing.advice.finding import Fact, Finding
 from dqshell.driver.routing.advice.next_steps import advice_without_leader, choose
 from dqshell.driver.routing.advice.outage import Outage
-from dqshell.driver.routing.no_leader import believed
+from dqshell.driver.routing.known_cluster import believed
 from dqshell.errors import NodeUnreachable
 from tests.facts import Facts
 

@@ -23,17 +23,17 @@ from dataclasses import dataclass
 
 from ...driver import Connection, Listener, ServerInfo
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, identify, is_harmed_by_transfers
+from ...driver.routing.kept_connections import borrow
 from ...errors import Abandoned, Error, OutcomeUnknown, Refused, TimedOut
 from ...errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, NoAnswer
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
 from ..planning.policy import Policy
 from ..status.elections_result import CHECK_THE_NETWORK, likely_causes
-from ..status.kept_connections import borrow, reusing_connections
 from ..status.node import Node, View
-from ..status.poller import ClusterPoller
+from ..status.poller import probe_quickly
 from ..status.probe import once_led
-from ..status.target import Target
+from ..status.target import Target, reusing_connections
 from .old_leader import Protection, protecting, report_silence
 
 _log = logging.getLogger(__name__)
@@ -194,9 +194,8 @@ def _wait_until_it_leads(
     leader = ""
     since = 0.0  # the seconds after which `leader` was first seen to lead
     was_leaderless = False
-    poller = ClusterPoller(target, Listener())
     while True:
-        view = poller.probe_quickly(_NODE_ANSWER_SECONDS, once_led())
+        view = probe_quickly(target, _NODE_ANSWER_SECONDS, once_led())
         now = view.leader.address if view.leader else ""
         if now != leader:
             leader = now

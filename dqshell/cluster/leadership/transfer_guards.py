@@ -17,8 +17,8 @@ from ...driver.quirks.releases import (
     identify,
     is_harmed_by_transfers,
 )
+from ...driver.routing.kept_connections import borrow
 from ...errors.classes import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
-from ..status.kept_connections import borrow
 from .write_locks import data_version, try_lock
 
 _CLOSED_CONNECTIONS_LIMIT = 2  # a new leader that closes so many connections in a row counts as stuck

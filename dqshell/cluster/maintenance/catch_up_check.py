@@ -27,7 +27,8 @@ def check_caught_up(admin: ClusterAdmin, address: str) -> bool:
     """
     target, listener = admin.target, admin.listener
     if roll_call.is_possible(admin.view.members()):
-        roll = roll_call.call_roll([address], 1, target, listener, target.patience, awaited=[address])
+        target.awaited.add(address)
+        roll = roll_call.call_roll([address], 1, target, listener, target.patience)
         if roll.absent:
             raise _lags(address, target.patience, roll.absent[address])
         return bool(roll.present)

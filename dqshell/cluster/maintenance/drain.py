@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from time import time
 
 from ...driver import VOTER
+from ...driver.routing.kept_connections import forget_connections
 from ...errors import Error, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import NOTHING_CHANGED
@@ -30,7 +31,6 @@ from ..planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
-from ..status.kept_connections import forget_connections
 from ..status.quorum import Member, QuorumState, absences
 
 _log = logging.getLogger(__name__)

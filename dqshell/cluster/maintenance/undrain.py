@@ -22,6 +22,7 @@ from collections.abc import Mapping, Sequence
 
 from ...driver import SPARE, VOTER
 from ...driver.node.restart_marker import set_weight
+from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError, Error, Interrupted
 from ...errors.facts import NOTHING_CHANGED
 from ..membership.cluster_admin import ClusterAdmin
@@ -30,7 +31,6 @@ from ..planning import plan as plans
 from ..planning.drain_records import DrainRecord
 from ..readiness.application import wait_for_heartbeat, wait_for_voters
 from ..status.drain_marker import read_marker
-from ..status.kept_connections import borrow
 from ..status.quorum import Member
 from ..status.waiting import wait_until_followed
 from .catch_up_check import check_caught_up

@@ -162,7 +162,7 @@ class _StepRunner:
         target = copy(self._target)
         if isinstance(step, AssignStep) and step.role == VOTER:  # a promotion ends only when the node has caught up
             target.wait = self._policy.restarted.get(step.address, target.wait)
-        MemberChange(step, target, self._listener, check, self._policy.awaited, is_first=is_first).carry_out()
+        MemberChange(step, target, self._listener, check, is_first=is_first).carry_out()
         return str(step)
 
     def _check_before_request(self, step: AssignStep | AddStep, view: View) -> None:
@@ -248,7 +248,7 @@ class _StepRunner:
         """
         assert before.leader is not None
         old = before.leader.address
-        view = ClusterPoller(self._target, self._listener, self._policy.awaited).probe_with_leader()
+        view = ClusterPoller(self._target, self._listener).probe_with_leader()
         followed = {member.address for member in before.members() if member.online}
         deaf = [node.address for node in view.cut_off if node.address in followed]
         following = [node for node in view.voters if node.named_leader == leader and node.address != old]

@@ -17,9 +17,12 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from copy import copy
 
 from ...driver import SPARE, Connection, Listener
 from ...driver.node.restart_marker import set_weight
+from ...driver.routing.countdown import Countdown
+from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError, Error, NoLeader, Outcome, Refused
 from ...errors.classes import Cancelled
 from ...wording import listed
@@ -28,9 +31,7 @@ from ..planning.approval import Approval
 from ..planning.plan import Plan
 from ..planning.policy import Policy
 from ..readiness.roll_call import remove_leftover
-from ..status.countdown import Countdown
 from ..status.drain_marker import DrainMarker, read_marker, this_user
-from ..status.kept_connections import borrow
 from ..status.node import View
 from ..status.poller import ClusterPoller
 from ..status.quorum import DRAINED_WEIGHT, Member
@@ -77,14 +78,12 @@ class ClusterAdmin:
         It always waits for an election. If no majority of the voters even answers, it fails at once, unless `patient`.
 
         Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
-
-        `policy.awaited` has the nodes that get the whole --timeout to answer, whatever their role.
         """
         is_first = not self.view.nodes
         if is_first:
             self.view = self._first_probe(patient)
         else:
-            self.view = wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
+            self.view = wait_for_confirmed_leader(self.target, self.listener, patient)
         for node in self.view.nodes:
             if node.has_unknown_role:
                 raise Refused(
@@ -114,22 +113,24 @@ class ClusterAdmin:
         the nodes are probed once more if time is left. The wait goes on if that probe finds an old list or a confirmed
         leader. Otherwise the error is raised.
         """
-        poller = ClusterPoller(self.target, self.listener, self.policy.awaited)
+        poller = ClusterPoller(self.target, self.listener)
         try:
-            view = wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
+            view = wait_for_confirmed_leader(self.target, self.listener, patient)
             if not _with_old_lists(view):
                 return view
         except NoLeader:
-            if poller.countdown.has_passed:
+            if poller.has_passed:
                 raise
             view = poller.probe()
             if not (_with_old_lists(view) or view.leader_is_confirmed):
                 raise
-        while late := _with_old_lists(view):
-            if not poller.countdown.keep_waiting(f"waiting for {listed(late)} to get the leader's list of members"):
-                break
-            view = poller.probe()
-        return wait_for_confirmed_leader(self.target, self.listener, patient, self.policy.awaited)
+
+        def obstacle(view: View) -> str:
+            late = _with_old_lists(view)
+            return f"waiting for {listed(late)} to get the leader's list of members" if late else ""
+
+        poller.until(poller.probe, obstacle, view)
+        return wait_for_confirmed_leader(self.target, self.listener, patient)
 
     def members(self, patient: bool = False) -> tuple[View, list[Member]]:
         """The result of `probe_with_leader`, and its members with all that is known about them."""
@@ -139,8 +140,9 @@ class ClusterAdmin:
     def wait_for_answer(self, node: Member) -> tuple[Member, list[Member]]:
         """Give a node the whole --timeout, if it was silent in the latest probe. Returns it, and all members."""
         if node.silent:
-            awaited = {*self.policy.awaited, node.address}
-            self.view = wait_for_confirmed_leader(self.target, self.listener, awaited=awaited)
+            patient = copy(self.target)
+            patient.awaited = {*patient.awaited, node.address}
+            self.view = wait_for_confirmed_leader(patient, self.listener)
         members = self.known_members()
         return still_present(members, node.id, node.address), members
 
@@ -150,19 +152,17 @@ class ClusterAdmin:
         A voter that catches up loses the leader now and then, because the heartbeats wait behind its data.
         """
 
-        def are_cut_off() -> bool:
-            return {node.address for node in self.view.cut_off}.issuperset(voters)
+        def obstacle(view: View) -> str:
+            are_cut_off = {node.address for node in view.cut_off}.issuperset(voters)
+            return f"waiting for {listed(voters)}" if are_cut_off else ""
 
-        if not (voters and seconds and are_cut_off()):
+        if not (voters and seconds and obstacle(self.view)):
             return
-        names = listed(voters)
         self.listener.notice(
-            f"waiting up to {seconds:g} s for {names} to follow the leader. A node that was just restarted may "
-            "still be catching up"
+            f"waiting up to {seconds:g} s for {listed(voters)} to follow the leader. A node that was just restarted "
+            "may still be catching up"
         )
-        countdown = Countdown(seconds, self.listener)
-        while are_cut_off() and countdown.keep_waiting(f"waiting for {names}"):
-            self.probe_with_leader()
+        Countdown(seconds, self.listener).until(self.probe_with_leader, obstacle, self.view)
 
     def known_members(self) -> list[Member]:
         """The members of the latest view."""

@@ -11,10 +11,11 @@ is up. change.py uses this for each step of a plan that adds a member, removes o
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 
 from ...driver import VOTER, Connection, Listener
 from ...driver.quirks.releases import REFUSES_LARGE_MESSAGES, identify
+from ...driver.routing.kept_connections import borrow
 from ...errors import (
     Abandoned,
     DatabaseError,
@@ -31,7 +32,6 @@ from ...shell_command import shell_command
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.plan import AddStep, AssignStep
-from ..status.kept_connections import borrow
 from ..status.node import Node, View
 from ..status.poller import ClusterPoller
 from ..status.target import Target
@@ -65,7 +65,6 @@ class MemberChange:
     """One step in progress.
 
     `check` gets the view before each request, and raises Refused if that must not be sent.
-    `awaited` has the addresses of nodes that get the whole --timeout to answer a probe.
     `is_first` means that no step came before. The error for the timeout of a later step does not name that step,
     because the caller adds a list of all steps.
 
@@ -83,7 +82,6 @@ class MemberChange:
         target: Target,
         listener: Listener,
         check: Callable[[View], None] | None,
-        awaited: Collection[str] = (),
         *,
         is_first: bool = True,
     ) -> None:
@@ -92,7 +90,7 @@ class MemberChange:
         self._target = target
         self._listener = listener
         self._check = check
-        self._poller = ClusterPoller(target, listener, awaited)
+        self._poller = ClusterPoller(target, listener)
         self._accepted = False
         self._has_retried = False
         self._unknown_outcome: OutcomeUnknown | None = None
@@ -106,7 +104,7 @@ class MemberChange:
             self._if_it_hangs = _about_the_disks(self._step, view)
             while not self._is_applied(view):
                 self._request_if_needed(view)
-                has_time = self._poller.countdown.keep_waiting(f"waiting to {self._step}")
+                has_time = self._poller.keep_waiting(f"waiting to {self._step}")
                 view = self._probe_with_leader()
                 if not has_time and not self._is_applied(view):
                     raise self._timed_out(view)
@@ -184,7 +182,7 @@ class MemberChange:
 
     def _send_on(self, connection: Connection) -> None:
         # The answer to a promotion comes only when the node has caught up, so it gets all the time that is left.
-        timeout = max(round(self._poller.countdown.left, 1), self._target.network.timeout)
+        timeout = max(round(self._poller.left, 1), self._target.network.timeout)
         _log.info("asking %s to %s", connection.address, self._step)
         if isinstance(self._step, AssignStep) and self._step.role is None:  # a removal
             # Stop expecting this member. Otherwise, a first node that remains alone would look like a new cluster.
@@ -227,7 +225,7 @@ class MemberChange:
 
     def _timed_out(self, view: View) -> Error:
         assert view.leader is not None
-        after = f"after {self._poller.countdown.elapsed:.0f} s"
+        after = f"after {self._poller.elapsed:.0f} s"
         what = f"not done {after}: dqshell could not {self._step}"
         if not self._is_first:
             what = f"a step has timed out {after}"

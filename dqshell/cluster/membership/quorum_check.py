@@ -89,7 +89,7 @@ def check_by_roll_call(check: RollCallCheck, target: Target, listener: Listener,
     """
     seconds = max(target.patience, *(policy.restarted.get(address, 0.0) for address in check.voters))
     try:
-        roll = roll_call.call_roll(check.voters, check.needed, target, listener, seconds, policy.awaited)
+        roll = roll_call.call_roll(check.voters, check.needed, target, listener, seconds)
     except Refused as error:
         raise _not_proven(check.node, error.reason, error.advice) from None
     is_news = not policy.lagging.issuperset(roll.absent)

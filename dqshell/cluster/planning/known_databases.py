@@ -28,9 +28,9 @@ from ...driver.node.crashes import may_ask_another
 from ...driver.quirks.refusals import check_database
 from ...driver.quirks.releases import CRASHES_ON_DUMP, MIXES_DATABASES, identify
 from ...driver.routing.databases import found_by
+from ...driver.routing.kept_connections import borrow
 from ...driver.routing.member_releases import members_that_may
 from ...errors.classes import DatabaseError, EndangersServer, Interrupted, OperationalError, ProgrammingError
-from ..status.kept_connections import borrow
 from ..status.node import View
 from .policy import Policy
 

@@ -39,7 +39,6 @@ class Policy:
     all_databases   lists every database of the cluster that a node leads; returns None if it cannot, as is usual
     own_writer      the address of the node on which our own open transaction holds a write lock; or ""
     unsafe          hand over even without the write lock (--unsafe)
-    awaited         the addresses of nodes that get the whole --timeout to answer, whatever their role
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
     lagging         the addresses of voters that were absent at the latest roll call
     restarted       the seconds that each node which this command has restarted may take to catch up, by address
@@ -54,7 +53,6 @@ class Policy:
     all_databases: Callable[[Node], list[str] | None] = lambda _leader: None
     own_writer: str = ""
     unsafe: bool = False
-    awaited: set[str] = field(default_factory=set)
     former_leaders: set[str] = field(default_factory=set)
     lagging: set[str] = field(default_factory=set)
     approval: Approval | None = None

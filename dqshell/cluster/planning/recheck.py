@@ -56,7 +56,7 @@ def _probe_with_leader(target: Target, listener: Listener, policy: Policy) -> Vi
     In that case, no node has a list of our members (`view.authority` is None), and some node is a "stranger": its list
     is that of another cluster.
     """
-    poller = ClusterPoller(target, listener, policy.awaited)
+    poller = ClusterPoller(target, listener)
     try:
         return poller.probe_with_leader()
     except NoLeader:
@@ -76,7 +76,7 @@ def under_approval(approval: Approval, target: Target, listener: Listener, polic
     except (ApprovalLapsed, NoLeader, Interrupted, Abandoned):
         raise
     except Error as error:
-        raise approval.explained(error, ClusterPoller(target, listener, policy.awaited).probe()) from None
+        raise approval.explained(error, ClusterPoller(target, listener).probe()) from None
     finally:
         policy.approval = None
 

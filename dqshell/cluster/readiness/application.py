@@ -17,7 +17,6 @@ from ...driver import Listener
 from ...errors import Error, TimedOut
 from ...errors.classes import Cancelled
 from ...shell_command import shell_command
-from ...system import clock
 from ...wording import listed
 from ..status import application_members
 from ..status.node import View
@@ -27,7 +26,6 @@ from .upgrade import must_wait
 
 # Long enough for several heartbeats, which come every 10 s, and for go-dqlite to adjust the roles, every 30 s.
 APPLICATION_WAIT_SECONDS = 35.0
-_POLL_SECONDS = 0.5
 
 _USUAL_VOTERS = 3  # all applications keep so many voters, if they have enough members
 
@@ -83,7 +81,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
     poller = ClusterPoller(target, listener, wait=max(target.wait, APPLICATION_WAIT_SECONDS))
     while True:
         view = poller.probe_with_leader()
-        waited = poller.countdown.elapsed
+        waited = poller.elapsed
         found = application_members.ask(view, target.network)
         members = [member for member in found.members if member.address in addresses]
         serving = [member for member in members if not must_wait(member, found.members, application)]
@@ -91,7 +89,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             problem = "a restarted member serves no requests until all members are upgraded"
         elif offline := _offline_names(serving):
             what = f"{application.title} counts {listed(offline)} as offline"
-            if not _keep_waiting(poller, what):
+            if not poller.keep_waiting(what):
                 advice = f"To find out why, run `{shell_command('dqshell', 'health')}`. --wait allows more time."
                 raise TimedOut(f"after {waited:.0f} s, {what}", advice=advice)
             continue
@@ -100,7 +98,7 @@ def _wait(target: Target, listener: Listener, addresses: Collection[str], must_b
             problem = "the member has answered no heartbeat since its restart" if unheard else found.unchecked
             is_temporary = unheard or not found.tables  # without tables, the leader has not answered
             what = f"waiting for a heartbeat of {application.title}"
-            if is_temporary and waited < APPLICATION_WAIT_SECONDS and _keep_waiting(poller, what):
+            if is_temporary and waited < APPLICATION_WAIT_SECONDS and poller.keep_waiting(what):
                 continue
         listener.waiting("")
         application_members.read_anew(target)
@@ -125,23 +123,14 @@ def wait_for_voters(target: Target, listener: Listener) -> None:
     if application is None:
         return
     poller = ClusterPoller(target, listener, wait=APPLICATION_WAIT_SECONDS)
-    while _lacks_voters(poller.probe_with_leader()):
-        if not _keep_waiting(poller, f"waiting for {application.title} to choose another voter"):
-            listener.warning(
-                f"{application.title} has not chosen another voter within {APPLICATION_WAIT_SECONDS:g} s, so the "
-                f"cluster has fewer than {_USUAL_VOTERS} voters. Take no other node down until it has "
-                f"{_USUAL_VOTERS} again"
-            )
-            return
+    what = f"waiting for {application.title} to choose another voter"
+    if _lacks_voters(poller.until(poller.probe_with_leader, lambda view: what if _lacks_voters(view) else "")):
+        listener.warning(
+            f"{application.title} has not chosen another voter within {APPLICATION_WAIT_SECONDS:g} s, so the cluster "
+            f"has fewer than {_USUAL_VOTERS} voters. Take no other node down until it has {_USUAL_VOTERS} again"
+        )
 
 
 def _lacks_voters(view: View) -> bool:
     """Whether there are fewer than three voters, although enough members are online to have three."""
     return len(view.voters) < _USUAL_VOTERS <= sum(member.online for member in view.members())
-
-
-def _keep_waiting(poller: ClusterPoller, what: str) -> bool:
-    if not poller.countdown.keep_waiting(what):
-        return False
-    clock.sleep(_POLL_SECONDS)
-    return True

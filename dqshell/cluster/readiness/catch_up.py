@@ -24,6 +24,7 @@ from ...data_directory.tail import LogTail
 from ...driver import Listener, Session
 from ...driver.node.crashes import may_ask_another, suspected
 from ...driver.quirks.shrinking import SHAPE, next_version
+from ...driver.routing.countdown import Countdown
 from ...errors import (
     Abandoned,
     Busy,
@@ -34,7 +35,6 @@ from ...errors import (
     TimedOut,
 )
 from ...system import clock
-from ..status.countdown import Countdown
 from ..status.target import Target
 
 _log = logging.getLogger(__name__)

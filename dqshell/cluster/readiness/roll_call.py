@@ -30,17 +30,17 @@ from typing import NamedTuple
 
 from ... import temporary_spare
 from ...driver import SPARE, Connection, Listener
+from ...driver.routing.countdown import Countdown
+from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError, Refused
 from ...errors.classes import Cancelled
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
-from ..status.countdown import Countdown
-from ..status.kept_connections import borrow, reusing_connections
 from ..status.leftover import how_to_remove, stays
 from ..status.node import View
 from ..status.poller import ClusterPoller
-from ..status.target import Target
+from ..status.target import Target, reusing_connections
 
 _log = logging.getLogger(__name__)
 
@@ -88,22 +88,15 @@ def is_possible(members: Sized) -> bool:
     return len(members) >= _MIN_MEMBERS
 
 
-def call_roll(
-    addresses: Sequence[str],
-    needed: int,
-    target: Target,
-    listener: Listener,
-    seconds: float,
-    awaited: Collection[str] = (),
-) -> RollCall:
+def call_roll(addresses: Sequence[str], needed: int, target: Target, listener: Listener, seconds: float) -> RollCall:
     """Call the roll until `needed` of these nodes are present, for up to `seconds`.
 
-    A node that is a spare by now is neither present nor absent, and is not waited for. The `awaited` nodes get the
-    whole --timeout to answer a probe. Raises NoLeader, and Refused if the cluster does not commit the changes.
+    A node that is a spare by now is neither present nor absent, and is not waited for.
+    Raises NoLeader, and Refused if the cluster does not commit the changes.
     """
     countdown = Countdown(seconds, listener)
     with reusing_connections(target) as reusing:
-        caller = _Caller(reusing, listener, awaited)
+        caller = _Caller(reusing, listener)
         while True:
             roll = caller.call(addresses, needed)
             _log.info("roll call: present %s, absent %s", roll.present, list(roll.absent))
@@ -120,7 +113,7 @@ def remove_leftover(target: Target, listener: Listener) -> bool:
 
     Raises NoLeader, and Refused if one is still listed.
     """
-    caller = _Caller(target, listener, awaited=())
+    caller = _Caller(target, listener)
     caller.probe_without_spare()
     return caller.has_removed_leftover
 
@@ -128,10 +121,9 @@ def remove_leftover(target: Target, listener: Listener) -> bool:
 class _Caller:
     """Adds and removes the temporary spare. `_view` is the latest probe of the cluster, and has a leader."""
 
-    def __init__(self, target: Target, listener: Listener, awaited: Collection[str]) -> None:
+    def __init__(self, target: Target, listener: Listener) -> None:
         self._target = target
         self._listener = listener
-        self._awaited = awaited
         self._view = View([])
         self._doubts: Counter[str] = Counter()  # how many more calls each node must pass
         self.has_removed_leftover = False
@@ -254,7 +246,7 @@ class _Caller:
 
     def _probe(self) -> int | None:
         """Probe the cluster. Returns the id of the temporary spare that its leader lists. Raises NoLeader."""
-        self._view = ClusterPoller(self._target, self._listener, self._awaited).probe_with_leader()
+        self._view = ClusterPoller(self._target, self._listener).probe_with_leader()
         assert self._view.leader is not None
         return self._view.leader.temporary_spare
 

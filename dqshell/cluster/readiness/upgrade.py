@@ -77,9 +77,9 @@ class MemberVersions:
                 self._listener.waiting("")
                 return
             what = f"{member.name} still has the old release of {application.title}"
-            if not poller.countdown.keep_waiting(what):
+            if not poller.keep_waiting(what):
                 raise TimedOut(
-                    f"after {poller.countdown.seconds:g} s {what}, so it serves no requests",
+                    f"after {poller.seconds:g} s {what}, so it serves no requests",
                     advice=f"Finish the upgrade on {_names(behind)}, by hand or with an --exec that upgrades.",
                 )
 

@@ -4,7 +4,7 @@ To probe a cluster is to ask its nodes who leads and who the members are. The re
 
     target.py                    which cluster a command works on, and how to reach it
     probe.py, node.py            one probe, and the View that it returns; begin to read here
-    lookup.py                    the probes that commands call, by what they need to know
+    lookup.py                    finds the leader or one node, without waiting for the others
     poller.py, waiting.py        repeat probes until there is a leader, or until a node is back
     quorum.py                    the members as plain data, and the arithmetic of majorities
     health.py                    the verdict on a View, with findings from absences.py and agreement.py

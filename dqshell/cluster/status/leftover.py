@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from ... import temporary_spare
 from ...driver import Connection, Network
+from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
-from .kept_connections import borrow
 from .node import View
 
 _LEFTOVER_SECONDS = 5.0  # no roll call keeps its spare for so long

@@ -16,7 +16,7 @@ stand-bys always list the members of their cluster, and a leader names itself wi
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from errno import ECONNREFUSED
 from typing import TYPE_CHECKING
 
@@ -25,9 +25,10 @@ from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
 from ...driver.routing.advice.absent import Absent, answer_in
 from ...driver.routing.advice.outage import Outage
 from ...driver.routing.cluster_identity import about_stranger
+from ...driver.routing.probe import NodeReply
 from ...driver.transport.dial import Rejected
 from ...driver.transport.via import Via
-from ...errors import Error, InterfaceError, NoLeader
+from ...errors import InterfaceError, NoLeader
 from ...errors.short_form import NodeAnswer
 from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...wording import listed
@@ -47,29 +48,23 @@ ALONE = "it lists itself as the only voter, so it has probably lost its data"
 
 
 @dataclass(eq=False)
-class Node:
-    """One node: what the cluster knows about it, and what it says itself.
+class Node(NodeReply):
+    """One node: what the cluster knows about it, and what it says itself (see NodeReply).
 
     id, role          None if it is in no list of members. Roles are 0 voter, 1 stand-by, 2 spare
     listed_as         its address in the list, if different from `address`
     latency           milliseconds of one round trip
     error             why it does not answer, or why it is not the listed member (`is_replaced`)
-    named_leader      the address of the leader that it names; "" if it knows none
-    named_id          that leader's id
-    members           its own list of members
-    temporary_spare   the id of a roll call's spare, which that list leaves out; None if the node lists none
+    temporary_spare   the id of a roll call's spare, which its list of members leaves out; None if the node lists none
     is_stranger       that list is not of the cluster that is meant (see driver/routing/known_cluster.py)
     certificate_days  how long its certificate is valid; None without one
     restart_mark      why it must be restarted, if a client has noted that on it (see driver/node/restart_marker.py)
     application_state
                       what the application's tables say about it; None if they were not read, or do not list it
     drain_marker      who has drained it and when; None if nobody has since its last start
-    release           the releases of dqlite that it may run; None if it was not asked, or did not tell
     """
 
-    address: str
     id: int | None = None
-    error: Error | None = None
     role: int | None = None
     is_leader: bool = False
     is_replaced: bool = False
@@ -77,15 +72,11 @@ class Node:
     latency: float | None = None
     failure_domain: int | None = None
     weight: int | None = None
-    named_leader: str | None = None
-    named_id: int | None = None
     listed_as: str | None = None
-    members: list[ServerInfo] = field(default_factory=list)
     certificate_days: float | None = None
     restart_mark: RestartMark | None = None
     application_state: MemberState | None = None
     drain_marker: DrainMarker | None = None
-    release: Releases | None = None
     temporary_spare: int | None = None
 
     @property
@@ -129,14 +120,6 @@ class Node:
         return mark.reason
 
     @property
-    def claims_to_lead(self) -> bool:
-        return self.named_leader == self.address
-
-    @property
-    def is_online(self) -> bool:
-        return self.error is None
-
-    @property
     def absence(self) -> str:
         """The words after the address of a node that is not online, such as "does not answer".
 
@@ -178,15 +161,6 @@ class Node:
         The probe has then marked it as replaced, with the error ALONE (see `why_replaced`).
         """
         return self.error is not None and self.error.reason == ALONE
-
-    @property
-    def said(self) -> str:
-        """Its answer about the leader, or why there was none."""
-        if self.error is not None:
-            return self.error.message
-        if self.claims_to_lead:
-            return "leads"
-        return f"says that {self.named_leader} leads" if self.named_leader else "knows no leader"
 
     @property
     def role_name(self) -> str | None:
@@ -335,10 +309,6 @@ class View:
 
     def answers(self) -> list[NodeAnswer]:
         return [NodeAnswer(node.address, node.said, node.role_name) for node in self.nodes]
-
-    def report(self) -> list[str]:
-        """One line for each node with its answer."""
-        return list(map(str, self.answers()))
 
     def find(self, wanted: str, *, lenient: bool = False) -> Node:
         """Find a node by one of its names (see naming.py). Raises InterfaceError.

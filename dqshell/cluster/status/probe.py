@@ -9,8 +9,7 @@ who the members are, and what its weight is. Any member that an answer names is 
 
 A "stranger" is a node that lists the members of another cluster. The nodes that it names are not asked.
 
-By default, a probe waits for every node. A WaitRule lets it stop earlier, for example once a majority has named the
-leader. Most commands do not call `probe_nodes` themselves, but lookup.py or poller.py, which choose the rule.
+Commands call `probe`. To wait until something has happened, they repeat it with a ClusterPoller (poller.py).
 """
 
 from __future__ import annotations
@@ -24,109 +23,54 @@ from ...driver.node.restart_marker import split_weight
 from ...driver.quirks.releases import QUESTIONS, identify
 from ...driver.routing.advice.absent import NotAwaited
 from ...driver.routing.cluster_identity import about_stranger
-from ...driver.routing.known_cluster import Census, KnownCluster
-from ...driver.routing.no_leader import believed
+from ...driver.routing.known_cluster import Census, KnownCluster, believed
+from ...driver.routing.probe import Probe
 from ...driver.routing.remembered_members import remember, remembered_cluster, still_belong
 from ...driver.transport.dial import is_same_endpoint
-from ...errors import Error, InterfaceError, NodeUnreachable
+from ...errors import Error, NodeUnreachable
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.threads import Inbox, start_question
 from ...temporary_spare import without_temporary_spare
 from ...wire.messages import Cluster, Describe, ServerInfo
 from .drain_marker import marker_in
-from .kept_connections import borrow
-from .naming import SELF
-from .node import Node, View, find_member, has_own_majority, moved_leader, why_replaced
+from .node import Node, View, has_own_majority, moved_leader, why_replaced
+from .target import Silence, Target
 
-# Nodes that have delayed a command, by address, with the reason. They are still asked in the background, but
-# nothing waits for them until they answer.
-Silence = dict[str, tuple[Error, "NodeProbe"]]
-
-# Gets the nodes that have answered, and those that have not. Once the answers suffice, it returns how many more
-# seconds to wait for the rest. Later answers can only shorten that.
-WaitRule = Callable[[Sequence[Node], Sequence[Node]], float | None]
+# Gets the nodes that have answered, and the addresses of the others. Once the answers suffice, it returns how many
+# more seconds to wait for the rest. Later answers can only shorten that.
+WaitRule = Callable[[Sequence[Node], Sequence[str]], float | None]
 
 _SLOW_FAILURE_SECONDS = 0.5  # a node that fails later than this has delayed us
 _ASK_AGAIN_SECONDS = 1.0
+_SHARE_OF_TIMEOUT = 0.4  # how long silent nodes are waited for after the leader is known
 
 
-class NodeProbe:
-    """Asks one node in its own thread, fills in `node`, and then puts itself into the queue `done`.
-
-    `seconds` is how long that took, and None until then. After the question for the leader, the other requests are sent
-    together, so that they take only one round trip. `foresee` does that, and takes each request with the version of its
-    layout, which is 0 here.
-    """
-
-    def __init__(
-        self, address: str, network: Network, timeout: float | None, done: Inbox, with_release: bool = False
-    ) -> None:
-        self._with_release = with_release
-        self.node = Node(address)
-        self.begun = clock.monotonic()
-        self.seconds: float | None = None
-        start_question(self._ask, (network, timeout, done))
-
-    def _ask(self, network: Network, timeout: float | None, done: Inbox) -> None:
-        node = self.node
-        try:
-            with borrow(network, node.address, Connection.leader, timeout) as (connection, named):
-                about_release = QUESTIONS if self._with_release and connection.release is None else ()
-                begun = clock.monotonic()
-                connection.foresee((Cluster(), 0), (Describe(), 0), *about_release)
-                servers = connection.all_servers()
-                node.members = without_temporary_spare(servers)
-                node.temporary_spare = next((one.id for one in servers if one not in node.members), None)
-                node.latency = (clock.monotonic() - begun) * 1000
-                metadata = connection.describe()
-                node.named_leader, node.named_id = named.address, named.id
-                node.failure_domain = metadata.failure_domain
-                node.weight, node.restart_mark = split_weight(metadata.weight)
-                node.drain_marker = marker_in(metadata.weight)
-                if connection.certificate is not None:
-                    node.certificate_days = connection.certificate.days_left
-                if self._with_release:
-                    with suppress(NodeUnreachable):  # it has answered all that decides whether it is online
-                        node.release = identify(connection)
-        except Error as error:
-            node.error = error
-        finally:
-            self.seconds = clock.monotonic() - self.begun
-            done.put(self)
-
-
-def probe_nodes(
-    addresses: Iterable[str],
-    network: Network | None = None,
-    timeout: float | None = None,
+def probe(
+    target: Target,
     listener: Listener | None = None,
-    silence: Silence | None = None,
-    wait_rule: WaitRule | None = None,
     *,
+    until: WaitRule | None = None,
+    timeout: float | None = None,
     with_releases: bool = False,
-    cluster: KnownCluster | None = None,
+    silence: Silence | None = None,
 ) -> View:
-    """Ask `addresses`, and every member that they name, at the same time. Each step may take `timeout` seconds.
+    """Ask the nodes of the cluster. Never fails: a node that does not answer is returned with an error.
 
-    Never fails: a node that does not answer is returned with an error. The listener hears the answers.
-
-    silence        the nodes that did not answer earlier, which are not waited for again. This call adds to it
-    wait_rule      says when to stop waiting; without it, all nodes are waited for
+    until          says when to stop waiting. By default, all nodes are waited for, but once the leader is known, they
+                   get only a part of the default timeout, which is meant for a busy leader
+    timeout        the seconds for each step with a node, in place of --timeout
     with_releases  also find out each node's release
-    cluster        says which cluster is meant, by default that of `addresses`. If a majority confirms the leader, it is
-                   updated with the leader's list of members
+    silence        the nodes that did not answer earlier, which are not waited for again. This call adds to it
 
-    If no node answers, the members that `network` remembers from an earlier run are asked.
+    If no node answers, the members that are remembered from an earlier run are asked. If a majority confirms the
+    leader, `target.cluster` is updated with its list of members. The listener hears the answers.
     """
-    network = network or Network()
+    network, cluster, servers = target.network, target.cluster, target.cluster.servers
+    until = until or once_led(network.brief(_SHARE_OF_TIMEOUT * network.timeout))
     silence = {} if silence is None else silence
-    addresses = list(dict.fromkeys(addresses))
-    cluster = cluster or KnownCluster(addresses)
-    servers = cluster.servers
 
     def ask(addresses: Sequence[str], cluster: KnownCluster) -> tuple[View, Census]:
-        new_round = partial(_Round, cluster, network, timeout, silence, wait_rule, with_releases)
+        new_round = partial(_Round, cluster, network, timeout, silence, until, with_releases)
         silent_before = set(silence)
         view, census = new_round().view(addresses)
         if view.leader is None and view.majority_answers and silence.keys() - silent_before:
@@ -134,7 +78,7 @@ def probe_nodes(
             return new_round().view(addresses)
         return view, census
 
-    view, census = ask(addresses, cluster)
+    view, census = ask(target.addresses, cluster)
     if not any(node.is_online for node in view.nodes) and (remembered := remembered_cluster(network, cluster)):
         before = remembered.members
         wider, wider_census = ask(remembered.addresses, remembered)
@@ -149,24 +93,45 @@ def probe_nodes(
     if network.application is not None:
         view.names = cache(partial(_names, view, network))
     if listener is not None:
-        listener.detail(f"asked all nodes: {'; '.join(view.report())}")
+        listener.detail(f"asked all nodes: {'; '.join(map(str, view.answers()))}")
     return view
 
 
-def ask_nodes(
+def probe_nodes(
     addresses: Iterable[str],
-    network: Network,
-    timeout: float | None,
-    silence: Silence,
-    wait_rule: WaitRule | None,
-    cluster: KnownCluster | None = None,
-    with_releases: bool = False,
+    network: Network | None = None,
+    timeout: float | None = None,
+    until: WaitRule | None = None,
 ) -> View:
-    """As `probe_nodes`, but without what the network knows: its application, its tunnels, and remembered members."""
-    addresses = list(addresses)
-    cluster = cluster or KnownCluster(addresses)
-    view, _ = _Round(cluster, network, timeout, silence, wait_rule, with_releases).view(addresses)
+    """As `probe`, for addresses that need not be of the command's cluster, so nothing is remembered or looked up.
+
+    Without `until`, each node gets the whole timeout.
+    """
+    cluster = KnownCluster(addresses)
+    view, _ = _Round(cluster, network or Network(), timeout, {}, until or all_heard).view(cluster.servers)
     return view
+
+
+def _ask_for_status(node: Node, connection: Connection, with_release: bool) -> None:
+    """After the question for the leader, `foresee` sends the other requests together, so they take one round trip."""
+    named = connection.leader()
+    about_release = QUESTIONS if with_release and connection.release is None else ()
+    begun = clock.monotonic()
+    connection.foresee((Cluster(), 0), (Describe(), 0), *about_release)  # 0 is the version of a request's format
+    servers = connection.all_servers()
+    node.members = without_temporary_spare(servers)
+    node.temporary_spare = next((one.id for one in servers if one not in node.members), None)
+    node.latency = (clock.monotonic() - begun) * 1000
+    metadata = connection.describe()
+    node.named_leader, node.named_id = named.address, named.id
+    node.failure_domain = metadata.failure_domain
+    node.weight, node.restart_mark = split_weight(metadata.weight)
+    node.drain_marker = marker_in(metadata.weight)
+    if connection.certificate is not None:
+        node.certificate_days = connection.certificate.days_left
+    if with_release:
+        with suppress(NodeUnreachable):  # it has answered all that decides whether it is online
+            node.release = identify(connection)
 
 
 def _names(view: View, network: Network) -> dict[str, str]:
@@ -176,7 +141,7 @@ def _names(view: View, network: Network) -> dict[str, str]:
 
 
 class _Round:
-    """One round of questions: to some nodes, and to all members that they name. See `probe_nodes` for the arguments.
+    """One round of questions: to some nodes, and to all members that they name. See `probe` for the arguments.
 
     The `Census` sorts the nodes that answer into members of `cluster` (`own`) and strangers. If another cluster has
     taken its place, as after a rebuild, the census may move to that `successor`.
@@ -188,20 +153,17 @@ class _Round:
         network: Network,
         timeout: float | None,
         silence: Silence,
-        wait_rule: WaitRule | None,
+        wait_rule: WaitRule,
         with_releases: bool = False,
     ) -> None:
         self._cluster = cluster
         self._census = Census(cluster)
-        self._with_releases = with_releases
         self._network = network
-        self._timeout = timeout
+        self._new_probe = partial(Probe, Node, partial(_ask_for_status, with_release=with_releases), network, timeout)
+        self._probe = self._new_probe()
         self._silence = silence
         self._wait_rule = wait_rule
         self._nodes: dict[str, Node | None] = {}  # in the order in which they were asked; None: no answer so far
-        self._pending: dict[str, NodeProbe] = {}
-        self._asked_again: set[str] = set()  # nodes whose next answer is welcome, but not awaited
-        self._done = Inbox()
         self._deadline: Deadline | None = None  # None until the wait rule is satisfied
 
     def view(self, addresses: Sequence[str]) -> tuple[View, Census]:
@@ -232,31 +194,34 @@ class _Round:
         """The nodes that have answered or failed, in the order in which they were asked."""
         return [node for node in self._nodes.values() if node is not None]
 
+    @property
+    def _awaited(self) -> list[str]:
+        """The nodes whose first answer is missing. A further answer of the others is welcome, but not awaited."""
+        return [address for address, node in self._nodes.items() if node is None]
+
     def _ask_and_wait(self, addresses: Iterable[str]) -> None:
         for address in addresses:
             self._ask(address)
-        while self._pending and not self._is_over():
-            probe = self._next_answer()
-            while probe is not None:  # the wait rule is to see all answers that have arrived
-                self._note_answer(probe)
-                probe = self._done.take()
-        for probe in self._pending.values():
-            self._give_up_on(probe)
-        self._pending = {}
+        while self._awaited and not self._is_over():
+            node = self._next_answer()
+            while node is not None:  # the wait rule is to see all answers that have arrived
+                self._note_answer(node)
+                node = self._probe.take()
+        for address in self._awaited:
+            self._give_up_on(self._probe.pending[address])
 
-    def _next_answer(self) -> NodeProbe | None:
+    def _next_answer(self) -> Node | None:
         """Wait for the next answer; None if none comes in time.
 
         A --timeout that the user has given may outlast an election, after which a silent node is not needed any more.
         So while the answers do not satisfy the wait rule, the nodes that have answered are asked again each second.
         """
         asks_again = self._network.is_timeout_given and self._deadline is None
-        probe: NodeProbe | None = self._done.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
-        if probe is None and asks_again:
-            for address in {node.address for node in self._heard if node.is_online} - self._asked_again:
-                self._asked_again.add(address)
-                NodeProbe(address, self._network, self._timeout, self._done, self._with_releases)
-        return probe
+        node = self._probe.take(_ASK_AGAIN_SECONDS if asks_again else self._time_left())
+        if node is None and asks_again:
+            for address in [one.address for one in self._heard if one.is_online]:
+                self._probe.ask(address)
+        return node
 
     def _ask(self, address: str) -> None:
         if address in self._nodes:
@@ -265,32 +230,28 @@ class _Round:
             self._nodes[address] = Node(address, error=error)
         else:
             self._nodes[address] = None
-            self._pending[address] = NodeProbe(address, self._network, self._timeout, self._done, self._with_releases)
+            self._probe.ask(address)
 
     def _still_silent(self, address: str) -> Error | None:
         """The error of a node that has delayed us before, unless it has answered in the background since.
 
-        Returns None if the node is to be asked as usual. If its probe in the background has failed, a new one is
-        started.
+        Returns None if the node is to be asked as usual. If it has failed in the background, it is asked there again.
         """
         if address not in self._silence:
             return None
-        error, probe = self._silence[address]
-        if probe.seconds is None:
+        error, reply = self._silence[address]
+        if reply.seconds is None:
             return error
-        if probe.node.error is None:
+        if reply.error is None:
             del self._silence[address]
             return None
-        self._silence[address] = probe.node.error, NodeProbe(address, self._network, self._timeout, Inbox())
-        return probe.node.error
+        self._silence[address] = reply.error, self._new_probe().ask(address)
+        return reply.error
 
-    def _note_answer(self, probe: NodeProbe) -> None:
-        node = probe.node
-        self._pending.pop(node.address, None)
-        self._asked_again.discard(node.address)
+    def _note_answer(self, node: Node) -> None:
         self._nodes[node.address] = node
-        if node.error is not None and (probe.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
-            self._silence[node.address] = node.error, probe
+        if node.error is not None and (node.seconds or 0.0) > _SLOW_FAILURE_SECONDS:
+            self._silence[node.address] = node.error, node
         self._census.add(node.address, node.members, has_leader=bool(node.named_leader))
         self._follow_lists()
 
@@ -307,10 +268,9 @@ class _Round:
 
     def _is_over(self) -> bool:
         """Whether the answers suffice, and the other nodes have had the time that the wait rule gives them."""
-        if self._wait_rule is not None:
-            more = self._wait_rule(self._heard, [probe.node for probe in self._pending.values()])
-            if more is not None and (self._deadline is None or more < self._deadline.left):
-                self._deadline = Deadline(more)
+        more = self._wait_rule(self._heard, self._awaited)
+        if more is not None and (self._deadline is None or more < self._deadline.left):
+            self._deadline = Deadline(more)
         return self._time_left() <= 0
 
     def _time_left(self) -> float:
@@ -318,41 +278,26 @@ class _Round:
             return 60.0  # any time will do, because each node's probe ends by its own timeout
         return self._deadline.left
 
-    def _give_up_on(self, probe: NodeProbe) -> None:
-        address = probe.node.address
-        error = NotAwaited(f"no answer within {clock.monotonic() - probe.begun:.1f} s", node=address)
-        self._silence[address] = error, probe
-        self._nodes[address] = Node(address, error=error)  # a late answer changes only the probe's own Node
+    def _give_up_on(self, pending: Node) -> None:
+        address = pending.address
+        error = NotAwaited(f"no answer within {clock.monotonic() - pending.asked_at:.1f} s", node=address)
+        self._silence[address] = error, pending
+        self._nodes[address] = Node(address, error=error)  # a late answer changes only the `pending` Node
+
+
+def all_heard(heard: Sequence[Node], waiting: Sequence[str]) -> None:
+    """The rule that gives each node its whole timeout."""
 
 
 def once_led(more: float = 0.0) -> WaitRule:
     """A rule that stops `more` seconds after a majority of the voters has named the leader.
 
-    Nodes that have not answered by then count as offline. So with little time, use the View only to learn who leads.
+    Nodes that have not answered by then count as silent. So with little time, use the View only to learn who leads.
     """
 
-    def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
+    def wait_rule(heard: Sequence[Node], waiting: Sequence[str]) -> float | None:
         leader = leader_of(heard)
         return more if leader is not None and has_own_majority(leader, heard) else None
-
-    return wait_rule
-
-
-def once_heard(wanted: str, lenient: bool) -> WaitRule:
-    """A rule that stops when the member `wanted` (see View.find) has answered.
-
-    With `lenient`, the beginning of an address or an id is enough to name it.
-    """
-
-    def wait_rule(heard: Sequence[Node], waiting: Sequence[Node]) -> float | None:
-        leader = leader_of(heard)
-        if leader is None or wanted.lower() == SELF:  # only the whole view tells which node that is
-            return None
-        try:
-            address = find_member(leader.members, wanted, lenient=lenient)
-        except InterfaceError:
-            return None  # it may be the application's name for a node, which only the whole view tells
-        return 0.0 if any(node.address == address for node in heard) else None
 
     return wait_rule
 

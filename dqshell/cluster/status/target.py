@@ -7,18 +7,28 @@ the nodes does not wait for them again.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
 from copy import copy
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from ...driver import Limits, Listener, Network
+from ...driver.routing.kept_connections import KeepingNetwork
 from ...driver.routing.known_cluster import KnownCluster
+from ...driver.routing.probe import NodeReply
+from ...errors import Error
 from ...system.deadline import Deadline
 
 if TYPE_CHECKING:
     from ...applications.facts import ListedMember
     from ...driver import Session
+
+# Nodes that have delayed a command, by address, each with the reason and with its latest reply. They are still asked in
+# the background, but nothing waits for them until they answer.
+Silence = dict[str, tuple[Error, NodeReply]]
+
+_CONNECTION_LIFETIME_SECONDS = 5.0
 
 
 class ApplicationList:
@@ -37,7 +47,8 @@ class Target:
     network       connects to the nodes
     wait          seconds to wait for a leader; see also `patience`
     listed        addresses by id, if they come from a cluster.yaml
-    silence       nodes that have not answered this command; see probe.py
+    silence       nodes that have not answered this command
+    awaited       nodes that the command needs, and that get the whole --timeout to answer, whatever their role
     cut_off       voters that do not name the leader, each with the deadline until which we wait for that
     application_list
                   the application's own list of members, as this command has last read it; see application_members.py
@@ -64,7 +75,8 @@ class Target:
         self._limits = limits or Limits()
         self._readonly = readonly
         self.may_create = may_create
-        self.silence: dict[str, Any] = {}
+        self.silence: Silence = {}
+        self.awaited: set[str] = set()
         self.cut_off: dict[str, Deadline] = {}
         self.application_list = ApplicationList()
 
@@ -125,3 +137,18 @@ class Target:
             "same_cluster_only": True,
         }
         return Session(self.cluster, database, network=self.network, listener=listener, **settings | options)
+
+
+@contextmanager
+def reusing_connections(target: Target, lifetime: float = _CONNECTION_LIFETIME_SECONDS) -> Iterator[Target]:
+    """Yield a target on which `borrow` reuses connections for `lifetime` seconds.
+
+    If `target` does so already, it is yielded unchanged.
+    """
+    if isinstance(target.network, KeepingNetwork):
+        yield target
+        return
+    with closing(KeepingNetwork(target.network, lifetime)) as network:
+        reusing = copy(target)
+        reusing.network = network
+        yield reusing

@@ -12,7 +12,7 @@ planned only once the leader is "confirmed": a majority of the voters names it. 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 
 from ...driver import SPARE, VOTER, Listener, ServerInfo
 from ...driver.routing.advice.next_steps import no_leader_error
@@ -23,35 +23,30 @@ from .agreement import leaders, several_clusters
 from .health import answering
 from .node import Node, View
 from .poller import ClusterPoller
-from .probe import probe_nodes
+from .probe import all_heard, probe
 from .target import Target
 
 _REFILL_WAIT_SECONDS = 5.0  # seconds in which a leader may fill an empty node that has kept its id
 
 
-def wait_for_confirmed_leader(
-    target: Target, listener: Listener, patient: bool = False, awaited: Collection[str] = ()
-) -> View:
+def wait_for_confirmed_leader(target: Target, listener: Listener, patient: bool = False) -> View:
     """The cluster, with a leader that a majority of the voters names. Waits for an election that may be in progress.
 
     Raises NoLeader. If no majority answers, it does so at once, unless it is `patient` and waits for the voters to come
-    back. Raises Refused if the addresses belong to several clusters. The `awaited` nodes get the whole --timeout to
-    answer.
+    back. Raises Refused if the addresses belong to several clusters.
 
     `settled` probes again for a moment while a voter does not name the leader. `out_of_reach` returns an error if the
     voters name a leader that does not answer us.
     """
-    poller = ClusterPoller(target, listener, awaited, wait=target.wait)
+    poller = ClusterPoller(target, listener, wait=target.wait)
     # A separate poller, so that even with --wait 0 the last voter gets a moment to hear of our own transfer.
-    view = ClusterPoller(target, listener, awaited).settled(poller.probe())
+    view = ClusterPoller(target, listener).probe_settled()
     if _lacks_majority(view):
-        # Now give slow nodes their full time.
-        view = probe_nodes(target.addresses, target.network, listener=listener, cluster=target.cluster)
-    while error := view.out_of_reach():  # a leader that has just failed looks the same, until an election
-        if not poller.countdown.keep_waiting(f"waiting for a leader with a majority: {error.message}"):
-            raise error
-        view = poller.settled(poller.probe())
-    listener.waiting("")
+        view = probe(target, listener, until=all_heard)  # now give slow nodes their full time
+    # A leader that has just failed seems to be out of reach, too, until an election.
+    view = poller.until(poller.probe_settled, _about_unreached_leader, view)
+    if error := view.out_of_reach():
+        raise error
     if _lacks_majority(view) and not patient:
         if not view.voters:
             raise no_leader_error(view.no_members, view.answers(), view.outage())
@@ -64,6 +59,11 @@ def wait_for_confirmed_leader(
         view = poller.probe_with_leader()
     _check_that_one_is_meant(view, target)
     return view
+
+
+def _about_unreached_leader(view: View) -> str:
+    error = view.out_of_reach()
+    return f"waiting for a leader with a majority: {error.message}" if error else ""
 
 
 def _lacks_majority(view: View) -> bool:
@@ -101,7 +101,8 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
     A node that is down gets `target.wait` seconds. One that answers gets `target.patience`, which is long enough for a
     healthy cluster even if --wait is short.
     """
-    poller = ClusterPoller(target, listener, [address])
+    target.awaited.add(address)
+    poller = ClusterPoller(target, listener)
     refill = Deadline(_REFILL_WAIT_SECONDS)  # begins anew at each probe in which the node does not look wiped
     while True:
         view = poller.probe_with_leader()
@@ -114,12 +115,12 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
             refill = Deadline(_REFILL_WAIT_SECONDS)
             if not problem:
                 return
-        elif refill.has_passed or poller.countdown.has_passed:
+        elif refill.has_passed or poller.has_passed:
             raise must_be_replaced(address, view)
         problem = problem or "it has no data"
-        waited = poller.countdown.elapsed
+        waited = poller.elapsed
         limit = target.patience if node.is_online else target.wait
-        if not poller.countdown.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
+        if not poller.keep_waiting(f"waiting until {address} is back: {problem}") or waited >= limit:
             advice = "To wait longer for the node, use --wait. To wait longer for each of its answers, use --timeout."
             if node.refuses_connections:
                 advice = "Start the node, unless it is starting already. To wait longer for it, use --wait."

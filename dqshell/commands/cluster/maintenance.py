@@ -327,7 +327,7 @@ def _decide_undrain(
     if admin.dry_run and node.role != VOTER:  # it may get its role back
         node, members = admin.wait_for_answer(node)
     if not admin.dry_run:
-        admin.policy.awaited.add(node.address)
+        admin.target.awaited.add(node.address)
         wait_until_back(admin, node)
         _, members = admin.members()
         node = still_present(members, node.id, node.address)

@@ -168,10 +168,8 @@ def _probe(address: str, admin: InteractiveAdmin) -> Node:
     The members that it lists may be long gone. So once the node has answered, the probe waits 0 more seconds for them.
     """
 
-    def once_it_has_answered(heard: Sequence[Node], _waiting: Sequence[Node]) -> float | None:
-        return 0.0 if any(node.address == address for node in heard) else None
-
-    return probe_nodes([address], admin.target.network, wait_rule=once_it_has_answered).find(address)
+    view = probe_nodes([address], admin.target.network, until=lambda _, waiting: None if address in waiting else 0.0)
+    return view.find(address)
 
 
 def _probe_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:

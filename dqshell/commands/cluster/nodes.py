@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import click
 
-from ...cluster.status.lookup import Leadership, connect_to_leader, probe_majority, unconfirmed
+from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
+from ...cluster.status.node import Node, View
 from ...config.schema import MILLISECONDS, number
-from ...errors import ConfigurationError, Error, NoLeader, Refused
+from ...driver.routing.advice.next_steps import no_leader_error
+from ...errors import ConfigurationError, Error, InterfaceError, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import ExitCode
 from ...output.colours import BAD_VERDICT
@@ -128,35 +130,46 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     """
     console, target = call.console, call.target
     patient = wait is not None  # with --wait, also wait if no node answers yet
-    leadership = probe_majority(console, target)
-    if (fresh or call.must_be_fresh or expected is not None) and not leadership.leader_is_confirmed:
+    view = probe_majority(console, target)
+    if (fresh or call.must_be_fresh or expected is not None) and not view.leader_is_confirmed:
         from ...cluster.status.waiting import wait_for_confirmed_leader
 
         try:
-            leadership = Leadership(wait_for_confirmed_leader(target, console, patient))
+            view = wait_for_confirmed_leader(target, console, patient)
         except NoLeader as error:
             # With --is, a script gets only the exit code. But if no node lists any members, the address may be wrong,
             # so the error is shown.
-            if expected is None or call.at_prompt or not leadership.has_members:
+            if expected is None or call.at_prompt or view.authority is None:
                 raise
             console.detail(error.message)
             return error.exit_code
     if expected is not None:
-        if leadership.leads(expected):
+        if _whole_member(view, expected).is_leader:
             return ExitCode.OK
         if call.at_prompt:  # nobody sees an exit code there
             raise Error(f"{expected} is not the leader")
         return ExitCode.FAILED
-    if leadership.leader is None and target.wait:
+    if view.leader is None and target.wait:
         with connect_to_leader(console, target, patient) as connection:
             found = connection.server
         assert found is not None
         return _leader_result(found.address, found.id, is_confirmed=None, shows_id=id)
-    if leadership.leader is None:
-        raise leadership.no_leader()
-    if not leadership.leader_is_confirmed:
-        console.notice(unconfirmed(leadership.leader))
-    return _leader_result(leadership.leader.address, leadership.leader.id, leadership.leader_is_confirmed, shows_id=id)
+    if view.leader is None:
+        raise view.out_of_reach() or no_leader_error(why_no_leader(view), view.answers(), view.outage())
+    if not view.leader_is_confirmed:
+        console.notice(unconfirmed(view.leader))
+    return _leader_result(view.leader.address, view.leader.id, view.leader_is_confirmed, shows_id=id)
+
+
+def _whole_member(view: View, wanted: str) -> Node:
+    """The member with this whole name. Raises ConfigurationError, so that a typo is not a "no"."""
+    try:
+        node = view.find(wanted)
+    except InterfaceError as error:
+        raise ConfigurationError(error.message, advice="Give a member's whole address, host, name or id.") from None
+    if node.role is None:
+        raise ConfigurationError(f"{node.address} is not a member of this cluster")
+    return node
 
 
 def _leader_result(address: str, id: int | None, is_confirmed: bool | None, shows_id: bool) -> CommandResult:

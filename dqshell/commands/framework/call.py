@@ -302,7 +302,7 @@ class Call:
 
     def admin(self) -> InteractiveAdmin:
         """Changes the cluster, with a plan and a question, as --yes, --force and --dry-run say."""
-        from ...cluster.status.kept_connections import reusing_connections
+        from ...cluster.status.target import reusing_connections
         from .interactive_admin import InteractiveAdmin
 
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))

@@ -286,7 +286,7 @@ class InteractiveAdmin(ClusterAdmin):
 
         The new voters are marked as `awaited`, because a node is often silent for a moment while it gets its data.
         """
-        self.policy.awaited.update(voter.address for voter in plan.new_voters if voter.online)
+        self.target.awaited.update(voter.address for voter in plan.new_voters if voter.online)
         was_asked = question is not None and self.console.will_ask
         self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
         if self._asks_about_risk and was_asked:

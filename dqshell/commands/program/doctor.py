@@ -14,7 +14,7 @@ import click
 
 from ... import applications
 from ...cluster.status.health import GREEN
-from ...cluster.status.lookup import probe_all_nodes
+from ...cluster.status.probe import probe
 from ...config import settings
 from ...data_directory import lz4
 from ...driver.routing.reply import are_compiled
@@ -246,7 +246,7 @@ def _check_cluster(call: Call) -> CheckResult:
         target = call.target
     except Error as error:
         return CheckResult(BAD, error.message, error.advice)
-    view = probe_all_nodes(call.console, target, needs_members=False)
+    view = probe(target, call.console, with_releases=True)
     scope = CheckScope(reads_stopped_node=not view.leader_is_confirmed)
     examination = Examination(call, view, gather(call, view, scope))
     health, line = examination.health, examination.line(call.console.is_for_a_person)

@@ -4,7 +4,8 @@ A session uses a `Link` (link.py), which is its connection to whichever node lea
 
     finding the leader    leader.py, remembered_members.py; no_leader.py and advice/ explain a failure
     the right cluster     cluster_identity.py, known_cluster.py, named_servers.py, witness.py
-    reaching nodes        network.py, from_settings.py
+    reaching nodes        network.py, from_settings.py, kept_connections.py
+    asking many nodes     probe.py; countdown.py repeats that until something has happened
     waiting for answers   reply.py, packet_loss.py, lost_locks.py
     stale reads           stale_reads.py
     existing databases    databases.py, database_names.py; cluster_cache.py stores them, and the members

@@ -27,7 +27,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import Refused
 from ...shell_command import shell_command
-from ...wire.messages import VOTER, ServerInfo
+from ...wire.messages import SPARE, VOTER, ServerInfo
 from ..transport.dial import is_same_endpoint
 from .cluster_identity import another_cluster, descends_from, keys, means_another_node, same_cluster, share_generated_id
 
@@ -275,3 +275,16 @@ def go_to(stranger: str) -> str:
         f"If you mean that cluster, connect afresh: start a new command with `{option}`, or type "
         f"`.connect {stranger}` at the prompt."
     )
+
+
+def believed(lists: Mapping[str, Sequence[ServerInfo]]) -> str | None:
+    """The node whose list of members is the most credible: the one that most `lists` name as a voter; or None.
+
+    Leaders do not update spares, so the list of a spare may be old. The order of the lists does not matter.
+    """
+
+    def credit(address: str) -> tuple[int, int]:
+        roles = [member.role for members in lists.values() for member in members if member.address == address]
+        return roles.count(VOTER), -roles.count(SPARE)
+
+    return max(sorted(lists), key=credit, default=None)

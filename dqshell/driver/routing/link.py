@@ -47,10 +47,10 @@ from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, ne
 from .cluster_identity import another_cluster, distinctive, going_on_with, keys
 from .databases import has_tables
 from .known_cluster import KnownCluster, go_to
-from .leader import Search
+from .leader import Search, ending_with, find_leader
 from .named_servers import check_servers, unlisted
 from .network import Limits, Listener, Network
-from .remembered_members import remember, search_with_others
+from .remembered_members import remember
 from .stale_reads import Vote, Voters
 
 if TYPE_CHECKING:
@@ -133,7 +133,6 @@ class Link:
         self._is_told = False  # whether a message has said why the last connection ended
         self.found_no_leader = False  # whether the last search has failed
         self._quiet = False  # whether we closed the last connection on purpose (see `drop`)
-        self._latest_search: Search | None = None
 
     @property
     def addresses(self) -> list[str]:
@@ -271,7 +270,7 @@ class Link:
         return self._leader_besides(self.address or "")
 
     def _leader_besides(self, current: str) -> str | None:
-        addresses = _ending_with(current, self.addresses)
+        addresses = ending_with(current, self.addresses)
         search = Search(addresses, self.network, cluster=self.cluster.copy(same_cluster_only=True))
         try:
             with search.run(_LEADER_CHECK_SECONDS) as leader:
@@ -304,12 +303,19 @@ class Link:
         """
         has_lost_leader = False
         while True:
-            connection = self._search(clock.monotonic() - begun)
-            search = self._latest_search
-            assert search is not None
+            connection, search = find_leader(
+                self.cluster,
+                self.network,
+                self.limits.wait,
+                self.listener,
+                patient=bool(self.members),  # after an earlier connection, wait even while no node answers
+                spent=clock.monotonic() - begun,
+                former=self.before,
+                questions=QUESTIONS,
+            )
             members, is_identified = search.members, False
             try:
-                self._identify(connection, members, is_for_reading)
+                self._identify(connection, search, is_for_reading)
                 is_identified = True
                 if self._has_several_servers and not self.members:  # this is the first connection
                     strangers = unlisted(self.cluster, connection.address, members)
@@ -339,15 +345,16 @@ class Link:
                 return connection
             clock.sleep(0.02)
 
-    def _identify(self, connection: Connection, members: list[ServerInfo], is_for_reading: bool) -> None:
+    def _identify(self, connection: Connection, search: Search, is_for_reading: bool) -> None:
         """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read.
 
         On some releases, the connection also gets a `Cleanup`, which reads abandoned results to their end. `is_deposed`
         lets it ask whether another node leads, and `goes_on` says that a deposed node keeps its open transactions.
         """
         assert connection.server is not None
+        members = search.members
         self.voters = Voters(connection.server, members, self.network)
-        self.vote = self.voters.ask(search=self._latest_search) if is_for_reading else None
+        self.vote = self.voters.ask(search=search) if is_for_reading else None
         self.kind = identify(connection)
         if needs_cleanup(self.kind):  # on this release, each result must be read to its end
             is_deposed = partial(self._leader_besides, connection.address)
@@ -409,41 +416,6 @@ class Link:
         self._keep_witness(address)
         self.listener.joined(members)
 
-    def _search(self, spent: float) -> Connection:
-        """Find the leader and connect to it. `spent` is how many seconds of `limits.wait` are used up already.
-
-        `search_with_others` also tries the members that earlier runs of dqshell have remembered. If it returns None,
-        the ordinary search follows. That one is `patient`, and waits even while no node answers, if we were connected
-        before.
-        """
-        begun = clock.monotonic() - spent
-        searches: list[Search] = []
-
-        def search(cluster: KnownCluster) -> Search:
-            addresses, progress = _ending_with(self.before, cluster.addresses), self._search_goes_on
-            new = Search(addresses, self.network, cluster=cluster, progress=progress, questions=QUESTIONS)
-            searches.append(new)
-            self._latest_search = new
-            return new
-
-        try:
-            wait, tell = self.limits.wait - spent, self.listener.notice
-            if connection := search_with_others(search, self.cluster, self.network, wait, tell):
-                return connection
-            return search(self.cluster).run(
-                self.limits.wait, patient=bool(self.members), spent=clock.monotonic() - begun
-            )
-        finally:
-            verdicts = [str(verdict) for attempt in searches for verdict in attempt.verdicts]
-            self.listener.detail(f"looked for the leader: {'; '.join(verdicts)}")
-            self.listener.waiting("")
-
-    def _search_goes_on(self, seconds: float, verdicts: Sequence[object]) -> None:
-        if seconds >= 0.5:
-            said = "; ".join(map(str, verdicts)) or "no answer yet"
-            spent = f"{seconds:.0f} s of at most {self.limits.wait:g} s"
-            self.listener.waiting(f"no leader yet; waiting for one ({spent}): {said}")
-
     # The database.
 
     def open(self) -> None:
@@ -480,11 +452,6 @@ class Link:
                 self.listener.caveat(f"{setting.sql} is not set any more: the new leader refuses it ({error.message})")
 
 
-def _ending_with(leader: str, addresses: Sequence[str]) -> list[str]:
-    """The addresses, with this one last, because it may wrongly believe that it leads."""
-    return sorted(addresses, key=lambda address: address == leader)
-
-
 def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:
     """Open the database, and send the `questions` along: queries whose answers the session will read next.
 
@@ -513,10 +480,9 @@ def _died_while_opening(node: str, database: str) -> NodeUnreachable:
     danger = danger_of_name(database)
     advice = "Opening the database may have crashed the node. Check the node's log, then try again."
     if danger:
-        reason, _, step = danger.partition("; ")
         advice = (
-            f"The name of the database may have crashed the node, because {reason}. No other node was tried. Check "
-            f"that the node still runs, and {step}."
+            f"The name of the database may have crashed the node, because {danger.harm}. No other node was tried. "
+            f"Check that the node still runs, and choose {danger.instead}."
         )
     message = f"{node} closed the connection when the database {database[:40]!r} was opened"
     contact = Contact.NODE_GONE if danger else Contact.NODE_GONE_IN_ROUTINE

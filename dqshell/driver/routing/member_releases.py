@@ -15,17 +15,15 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from ...errors import Error
 from ...errors.classes import EndangersServer
 from ...sqltext.statement import Statement
-from ...system.deadline import Deadline
-from ...system.threads import Inbox
 from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.refusals import MIXING, SEVERAL_DATABASES
 from ..quirks.releases import CANNOT_DELETE, CANNOT_SHRINK, MIXES_DATABASES, Releases, identify
 from .network import Listener, Network
+from .probe import NodeReply, ask_all
 
 _log = logging.getLogger(__name__)
 
@@ -54,29 +52,19 @@ def some_member_runs(flaw: Releases, leader: Releases, members: Sequence[ServerI
 def _ask(members: Sequence[ServerInfo], network: Network, seconds: float | None = None) -> dict[str, Releases | None]:
     """The kind of each member by its address; None if it does not answer.
 
-    All are asked at once. With `seconds`, the wait ends that long after the first answer, which has shown how slow the
-    network is.
+    With `seconds`, the wait ends that long after the first answer.
     """
 
-    def ask(address: str) -> tuple[str, Releases | None]:
-        try:
-            with network.connect(address) as connection:
-                return address, identify(connection)
-        except Error:
-            return address, None
+    kinds: dict[str, Releases | None] = dict.fromkeys(member.address for member in members)
+    for reply in ask_all(list(kinds), network, network.timeout, _ask_for_release, grace=seconds):
+        kinds[reply.address] = reply.release
+    return kinds
 
-    addresses = [member.address for member in members]
-    answers = Inbox()
-    for address in addresses:
-        answers.ask(ask, address)
-    kinds: dict[str, Releases | None] = {}
-    deadline = Deadline(network.timeout)
-    while len(kinds) < len(set(addresses)) and (answer := answers.take(deadline.left)):
-        address, kind = answer
-        kinds[address] = kind
-        if seconds and kind is not None:
-            deadline = Deadline(min(seconds, deadline.left))
-    return {address: kinds.get(address) for address in addresses}
+
+def _ask_for_release(reply: NodeReply, connection: Connection) -> None:
+    if connection.release is not None:  # on a kept connection, `identify` would not show that the node still answers
+        connection.leader()
+    reply.release = identify(connection)
 
 
 def _with_flaw(flaw: Releases, kinds: dict[str, Releases | None]) -> str:

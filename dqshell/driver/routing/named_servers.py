@@ -10,24 +10,14 @@ again before its first write.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import partial
-from typing import NamedTuple
 
-from ...errors import Error, Refused
+from ...errors import Refused
 from ...shell_command import shell_command
-from ...system.threads import ask_all
-from ...wire.messages import VOTER, Cluster, Leader, ServerInfo
+from ...wire.messages import VOTER, ServerInfo
 from .cluster_identity import keys, same_cluster
 from .known_cluster import KnownCluster
 from .network import Network
-
-
-class Answer(NamedTuple):
-    """What a server says: the address of its leader, or "", and its members. Both are empty if it is silent."""
-
-    address: str
-    leader: str
-    members: list[ServerInfo]
+from .probe import NodeReply, ask_all
 
 
 def unlisted(cluster: KnownCluster, node: str, members: Sequence[ServerInfo]) -> list[str]:
@@ -45,9 +35,7 @@ def check_servers(
 
     Returns those that have answered that they follow this leader.
     """
-    answers: dict[str, Answer] = {}
-    for answer in ask_all(partial(_ask, network, seconds), servers, seconds):
-        answers[answer.address] = answer
+    answers = {reply.address: reply for reply in ask_all(servers, network, seconds)}
     for answer in answers.values():
         if _is_of_another_cluster(answer, leader, members, answers):
             raise Refused(
@@ -55,11 +43,11 @@ def check_servers(
                 advice="Name servers of one cluster only: "
                 f"`{shell_command('-s', leader)}` or `{shell_command('-s', answer.address)}`.",
             )
-    return [answer.address for answer in answers.values() if answer.leader == leader]
+    return [answer.address for answer in answers.values() if answer.named_leader == leader]
 
 
 def _is_of_another_cluster(
-    answer: Answer, leader: str, members: Sequence[ServerInfo], answers: Mapping[str, Answer]
+    answer: NodeReply, leader: str, members: Sequence[ServerInfo], answers: Mapping[str, NodeReply]
 ) -> bool:
     """Whether the server that gave this `answer` belongs to another cluster than our `leader` with its `members`.
 
@@ -74,21 +62,12 @@ def _is_of_another_cluster(
         return False
     if keys(answer.members).isdisjoint(keys(members)):
         return True
-    if answer.leader == leader:
+    if answer.named_leader == leader:
         return False
-    if answer.leader:
+    if answer.named_leader:
         # After a recovery, `leader` may be alone while the others still list it.
         is_listed = any(member.address == answer.address for member in answer.members)
         return is_listed or not same_cluster(answer.members, members)
     voters = [member.address for member in answer.members if member.role == VOTER]
     agreeing = [address for address in voters if address in answers and answers[address].members == answer.members]
     return 2 * len(agreeing) > len(voters)  # they are about to elect a leader
-
-
-def _ask(network: Network, seconds: float, address: str) -> Answer:
-    try:
-        with network.connect(address, seconds) as connection:
-            connection.foresee((Leader(), 0), (Cluster(), 0))
-            return Answer(address, connection.leader().address, connection.cluster())
-    except Error:
-        return Answer(address, "", [])

@@ -18,16 +18,17 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from ...errors import DatabaseError, Error
+from ...errors import DatabaseError
 from ...system import clock
 from ...system.deadline import Deadline
-from ...system.threads import Inbox
 from ...wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
 from ...wording import plural
 from ..node.connection import Connection
 from ..quirks.releases import KEEPS_TRANSACTIONS, Releases
+from .kept_connections import KeepingNetwork
 from .leader import Search
 from .network import Network
+from .probe import NodeReply, Probe, ask_for_leader
 
 _log = logging.getLogger(__name__)
 
@@ -46,9 +47,7 @@ class Voters:
         self.leader = leader
         self.timeout = max(VOTER_TIMEOUT, network.brief(VOTER_TIMEOUT))  # seconds for a vote
         self._members = members
-        self._network = network
-        self._idle: dict[str, Connection] = {}
-        self._is_closed = False
+        self.network = KeepingNetwork(network)
 
     def ask(self, seconds: float | None = None, search: Search | None = None) -> Vote:
         """Ask whether a majority follows the leader. Does not wait for the answers, which may take `seconds`.
@@ -58,31 +57,8 @@ class Voters:
         """
         return Vote(self, self._members, seconds, search)
 
-    def named_by(self, address: str, seconds: float) -> tuple[str, Server | None]:
-        """The address, and the leader that this voter names; None if it does not answer."""
-        connection = self._idle.pop(address, None)
-        if connection is not None and not connection.is_valid():
-            connection.close()
-            connection = None
-        try:
-            if connection is None:
-                connection = self._network.connect(address, min(seconds, self._network.timeout))
-            named = connection.leader()
-        except Error:
-            if connection is not None:
-                connection.close()
-            return address, None
-        if self._idle.setdefault(address, connection) is not connection:  # another vote has asked it, too
-            connection.close()
-        if self._is_closed:
-            self.close()
-        return address, named
-
     def close(self) -> None:
-        self._is_closed = True
-        for address in self._idle.copy():
-            if connection := self._idle.pop(address, None):  # the thread of a vote may have taken it
-                connection.close()
+        self.network.close()
 
 
 class Vote:
@@ -102,16 +78,14 @@ class Vote:
         self._seconds = voters.timeout if seconds is None else seconds
         self._following: set[str] = set()  # the other voters that have named the leader
         self.rival = ""  # the address of another leader that a voter has named
-        self._refusals = 0  # how many have named another leader or none, or have failed to answer
-        if search:  # it has asked some voters already, and their answers count
-            asked = search.asked
-            self._answers = search.named
-        else:
-            asked = set()
-            self._answers = Inbox()
+        self._refusing: set[str] = set()  # those that have named another leader or none, or have failed to answer
+        timeout = min(self._seconds, voters.network.timeout)
+        self._probe = Probe(NodeReply, ask_for_leader, voters.network, timeout, search.probe if search else None)
+        for reply in self._probe.replies.values():  # the search has asked some voters already, and their answers count
+            self._count_reply(reply)
+        asked = {*self._probe.replies, *self._probe.pending}
         self._unasked = [address for address in self._others if address not in asked]
-        already_asked = len(self._others) - len(self._unasked)
-        self._ask(self._missing - already_asked)
+        self._ask_enough()
 
     @property
     def _count(self) -> int:
@@ -123,9 +97,10 @@ class Vote:
         """How many more voters must name the leader."""
         return len(self._all_voters) // 2 + 1 - self._count
 
-    def _ask(self, more: int) -> None:
-        for _ in range(min(more, len(self._unasked))):
-            self._answers.ask(self._voters.named_by, self._unasked.pop(0), self._seconds)
+    def _ask_enough(self) -> None:
+        """Ask further voters, until those that are being asked could complete the majority."""
+        while self._unasked and len(self._probe.pending.keys() & self._others) < self._missing:
+            self._probe.ask(self._unasked.pop(0))
 
     def doubt(self, patience: float | None = None) -> str:
         """Wait until a majority has named the leader, and return ""; or return why there is none. Raises Cancelled.
@@ -133,13 +108,14 @@ class Vote:
         It waits at most `patience` seconds, or by default the `seconds` of the vote.
         """
         seconds = self._seconds if patience is None else patience
-        while self._missing > 0 and self._refusals < len(self._others):
+        while self._missing > 0 and len(self._refusing) < len(self._others):
             limit = _HEAD_START_SECONDS if self._unasked else seconds
-            answer = self._answers.take(self._started + limit - clock.monotonic())
-            if answer is not None:
-                self._count_answer(*answer)
+            if reply := self._probe.take(self._started + limit - clock.monotonic()):
+                self._count_reply(reply)
+                self._ask_enough()
             elif self._unasked:  # those that were asked are slow, so ask all
-                self._ask(len(self._unasked))
+                while self._unasked:
+                    self._probe.ask(self._unasked.pop(0))
             else:
                 break
         leader = self._voters.leader.address
@@ -152,17 +128,16 @@ class Vote:
         verb = plural(self._count, "confirms", "confirm")
         return f"only {self._count} of {len(self._all_voters)} voters {verb} that {leader} is the leader"
 
-    def _count_answer(self, address: str, named: Server | None) -> None:
-        if address not in self._others:
+    def _count_reply(self, reply: NodeReply) -> None:
+        if reply.address not in self._others:
             return  # the search has also asked the leader, and nodes that do not vote
         leader = self._voters.leader
-        if named is not None and (named.id, named.address) == (leader.id, leader.address):
-            self._following.add(address)
+        if (reply.named_id, reply.named_leader) == (leader.id, leader.address):
+            self._following.add(reply.address)
         else:
-            self._refusals += 1
-            if named is not None and named.address not in ("", leader.address):
-                self.rival = named.address
-            self._ask(1)
+            self._refusing.add(reply.address)
+            if reply.named_leader and reply.named_leader != leader.address:
+                self.rival = reply.named_leader
 
 
 class ReadCheck:

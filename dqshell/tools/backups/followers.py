@@ -77,7 +77,8 @@ class Followers:
         if cluster is None or not roll_call.is_possible(follower.cluster()):
             return self._seems_to_keep_up(follower, database, shape)
         nodes = [follower.address]
-        if roll_call.call_roll(nodes, 1, cluster, self._listener, cluster.patience, awaited=nodes).present:
+        cluster.awaited.update(nodes)
+        if roll_call.call_roll(nodes, 1, cluster, self._listener, cluster.patience).present:
             self._present.add(key)
         return key in self._present
 

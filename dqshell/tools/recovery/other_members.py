@@ -23,7 +23,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from ...cluster.status.node import Node
-from ...cluster.status.probe import ask_nodes
+from ...cluster.status.probe import probe_nodes
 from ...cluster.status.quorum import majority
 from ...data_directory.configuration import StoredMember
 from ...driver import VOTER, Network
@@ -148,7 +148,7 @@ def ask_members(members: Sequence[StoredMember], ways: Iterable[Network]) -> Mem
     addresses = list(dict.fromkeys(member.address for member in members))
     nodes: dict[str, Node] = {}
     for network in ways:
-        for node in ask_nodes(addresses, network, timeout=None, silence={}, wait_rule=None).nodes:
+        for node in probe_nodes(addresses, network).nodes:
             # The first way is the likeliest, so its error stays unless another one has found out more.
             if node.address not in nodes or _knowledge(node) > _knowledge(nodes[node.address]):
                 nodes[node.address] = node

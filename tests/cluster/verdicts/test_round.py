@@ -199,7 +199,7 @@ def test_on_1_18_2_the_leadership_does_not_return(sim, cluster_of, preferred, br
 
 def test_a_slow_voter_takes_part_if_the_command_waits_for_it(cluster_of):
     cluster = cluster_of(3)
-    cluster.slow, cluster.policy.awaited = {2}, {N2}
+    cluster.slow, cluster.target.awaited = {2}, {N2}
     assert cluster.check(3) is None
 
 

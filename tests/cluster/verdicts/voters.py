@@ -63,7 +63,7 @@ class Voters:
         self.asked: list[int] = []
         self.policy = Policy()
         self.target = Target([address(1)], sim.network)
-        monkeypatch.setattr(ClusterPoller, "probe", lambda poller: self.view(poller._awaited))
+        monkeypatch.setattr(ClusterPoller, "probe", lambda poller: self.view(poller._target.awaited))
         monkeypatch.setattr(transfer, "hand_over", self.hand_over)
         monkeypatch.setattr(transfer, "is_stuck", lambda *_: False)
 
@@ -100,7 +100,7 @@ class Voters:
 
     def step(self, without: int) -> ElectionsStep:
         """The elections of `drain --strict` for a follower."""
-        members = self.policy.members(self.view(self.policy.awaited))
+        members = self.policy.members(self.view(self.target.awaited))
         [step] = with_elections(Plan(members, [], leaves=without), members[without - 1], self.sim.network).steps
         assert isinstance(step, ElectionsStep)
         return step

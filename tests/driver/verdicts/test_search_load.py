@@ -1,10 +1,8 @@
 """What a client costs the nodes while it waits for a leader, and how soon it finds the new one."""
 
-from collections import Counter
-
 import pytest
 
-from dqshell.driver import SPARE, Network, ServerInfo
+from dqshell.driver import SPARE, Connection, Network, ServerInfo
 from dqshell.driver.routing.leader import Search
 from dqshell.errors import NoLeader
 from tests.driver.simulated import N1, N2, N3, N4
@@ -20,14 +18,15 @@ def dials(sim):
     return dialled
 
 
-def test_a_search_keeps_its_connections_and_asks_only_live_voters_often(sim, dials):
-    search = Search([N2], sim.network)
+def test_a_search_keeps_its_connections_and_asks_only_live_voters_often(sim, dials, monkeypatch):
+    asked, leader = [], Connection.leader
+    monkeypatch.setattr(Connection, "leader", lambda one: asked.append(one.address) or leader(one))
     with pytest.raises(NoLeader):
-        search.run(15)
+        Search([N2], sim.network).run(15)
     sim.clock.finish_threads()
     assert [dials.count(node) for node in (N2, N3, N4)] == [1, 1, 1]
     assert dials.count(N1) <= 32
-    assert Counter(address for address, _ in iter(search.named.take, None))[N4] <= 32
+    assert asked.count(N4) <= 32
     assert not any(stream.is_quiet() for stream in sim.streams)  # all are closed
 
 

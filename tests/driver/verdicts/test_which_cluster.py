@@ -4,7 +4,7 @@ from contextlib import closing, nullcontext
 
 import pytest
 
-from dqshell.cluster.status.lookup import probe_all_nodes
+from dqshell.cluster.status.probe import probe
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.kept_options import missing_options
 from dqshell.driver import SPARE, Connection, Limits, Listener, ServerInfo, Session
@@ -51,7 +51,7 @@ def write(land, servers, **options):
 
 
 def view_of(target):
-    return probe_all_nodes(Listener(), target, needs_members=False)
+    return probe(target, Listener())
 
 
 @pytest.mark.parametrize(
@@ -286,7 +286,7 @@ def test_the_library_logs_a_warning_when_it_goes_on(land, caplog):
 @pytest.mark.parametrize("is_emptied", [False, True])
 def test_a_watch_follows_a_shrink_to_the_first_node_while_the_others_run(land, named, steps, is_emptied):
     land.run("A b c", "a")
-    with closing(_Watcher(Target([address(one) for one in named], land.network), Listener(), print)) as watcher:
+    with closing(_Watcher(Target([address(one) for one in named], land.network), print)) as watcher:
         for listed in steps:
             watcher.probe_quickly(1.0)
             land.run("A b c", at="bc")

@@ -38,14 +38,14 @@ _FIRST_DATA_WAIT_SECONDS = 3.0
 def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Member]:
     """Probe the members, and give those that are slow or not ready some time. Returns the members.
 
-    All but the `absent` ones are needed. So they are added to `policy.awaited`, the nodes that get the whole --timeout
+    All but the `absent` ones are needed. So they are added to `target.awaited`, the nodes that get the whole --timeout
     to answer. If a member has not answered before it was added, the probe is repeated. A new stand-by looks `replaced`
     by another node until it has data, so a member that looks replaced is given a few seconds, too.
     """
     _, members = admin.members()
     addresses = {one.address for one in members}.difference(absent)
-    not_awaited = addresses - admin.policy.awaited
-    admin.policy.awaited |= addresses
+    not_awaited = addresses - admin.target.awaited
+    admin.target.awaited |= addresses
     if any(not one.answers and one.address in not_awaited for one in members):
         _, members = admin.members()
     deadline = Deadline(_FIRST_DATA_WAIT_SECONDS)
@@ -90,7 +90,7 @@ class Planner:
         self.lead_once = {address for address in online if must_not_lead_again(address, admin.target.network)}
         local = [one.address for one in admin.view.on_this_machine()]
         self.own = local[0] if len(local) == 1 else ""  # several nodes on one machine are a sandbox
-        admin.policy.awaited -= self.absent
+        admin.target.awaited -= self.absent
         admin.policy.former_leaders = state.former_leaders  # the same set, so that each transfer adds to the state
 
     def foresee(self) -> Schedule:

@@ -1,7 +1,7 @@
-"""Use one connection for many of a command's requests to a node. Each new one costs round trips, more so with TLS.
+"""Use one connection for many requests to a node. Each new one costs round trips, more so with TLS.
 
-    with reusing_connections(target) as target:
-        with borrow(target.network, "10.0.0.1:9001", Connection.leader) as (connection, leader):
+    with closing(KeepingNetwork(network, lifetime=5.0)) as keeping:
+        with borrow(keeping, "10.0.0.1:9001", Connection.leader) as (connection, leader):
             ...
 
 Only `borrow` returns a connection that was used before; `Network.connect` always makes a new one. An old connection
@@ -9,45 +9,29 @@ must give the same result as a new one would. These are the ways in which it cou
 
     it may have died unnoticed      each use begins with a question that changes nothing. If that gets no answer, it is
                                     asked again on a new connection, and only a failure there counts
-    an answer may come late         only one thread uses it at a time, and it is closed if any answer is missing
+    an answer may come late         only one thread uses it at a time, and it is not lent again if any answer is missing
     it may have opened a database   then it is closed: it can open no other, and may hold a lock
-    a new one might fail, or reach  it is used for a few seconds only, and `forget_connections` ends that early. (A new
+    a new one might fail, or reach  it is used only for its `lifetime`, and `forget_connections` ends that early. (A new
       another machine               one may fail because a firewall's new rule spares established connections.)
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
-from contextlib import closing, contextmanager
-from copy import copy
+from contextlib import contextmanager
+from math import inf
 from typing import TypeVar
 
-from ...driver import Connection, Network
 from ...errors.classes import ConnectionLost, NodeUnreachable, NotSent
 from ...system.deadline import Deadline
 from ...system.threads import Inbox
-from .target import Target
+from ..node.connection import Connection
+from .network import Network
 
 Answer = TypeVar("Answer")
 
-_LIFETIME_SECONDS = 5.0
 # How long to wait for a connection that another thread uses. A probe may end just before the last node has answered.
 _RETURN_WAIT_SECONDS = 0.1
-
-
-@contextmanager
-def reusing_connections(target: Target, lifetime: float = _LIFETIME_SECONDS) -> Iterator[Target]:
-    """Yield a target on which `borrow` reuses connections for `lifetime` seconds.
-
-    If `target` does so already, it is yielded unchanged.
-    """
-    if isinstance(target.network, _KeepingNetwork):
-        yield target
-        return
-    with closing(_KeepingNetwork(target.network, lifetime)) as network:
-        reusing = copy(target)
-        reusing.network = network
-        yield reusing
 
 
 @contextmanager
@@ -58,7 +42,7 @@ def borrow(
 
     The question must send a request, and be safe to ask twice.
     """
-    if not isinstance(network, _KeepingNetwork):
+    if not isinstance(network, KeepingNetwork):
         with network.connect(address, timeout) as connection:
             yield connection, question(connection)
         return
@@ -85,14 +69,14 @@ def borrow(
 
 def forget_connections(network: Network, but: Collection[str] = ()) -> None:
     """Use none of the present connections again, except those to some addresses."""
-    if isinstance(network, _KeepingNetwork):
+    if isinstance(network, KeepingNetwork):
         network.forget(but)
 
 
-class _KeepingNetwork(Network):
+class KeepingNetwork(Network):
     """A Network that connects like the given one, and also keeps connections for `borrow`. Threads may share it."""
 
-    def __init__(self, network: Network, lifetime: float) -> None:
+    def __init__(self, network: Network, lifetime: float = inf) -> None:
         for setting in Network.__slots__:
             setattr(self, setting, getattr(network, setting))
         self._network = network
@@ -107,14 +91,16 @@ class _KeepingNetwork(Network):
     def take(self, address: str) -> Connection | None:
         """A connection that was given back, if there is one. It may be dead.
 
-        As long as the address has a connection, idle or in use, this waits a moment for one to be given back.
+        If the node's connection is in use, this waits a moment for it to be given back.
         """
-        while any(one.address == address for one in self._expiry.copy()):
-            connection: Connection | None = self._idle[address].take(_RETURN_WAIT_SECONDS)
-            if connection is None or self._is_reusable(connection):
-                return connection
-            self._expiry.pop(connection, None)
-            connection.close()
+        if not any(one.address == address for one in self._expiry.copy()):
+            return None
+        connection: Connection | None = self._idle[address].take(_RETURN_WAIT_SECONDS)
+        if connection is None or (
+            self._may_stay(connection) and not connection.has_sent_ahead and connection.is_valid()
+        ):
+            return connection
+        self._discard(connection)
         return None
 
     def take_new(self, address: str, timeout: float | None) -> Connection:
@@ -123,19 +109,30 @@ class _KeepingNetwork(Network):
         self._expiry[connection] = Deadline(self._lifetime)
         return connection
 
+    def take_for_good(self, address: str) -> Connection:
+        """The connection that was given back last, which the caller then owns. It may have unread answers."""
+        connection: Connection = self._idle[address].take()
+        del self._expiry[connection]
+        return connection
+
     def give_back(self, connection: Connection) -> None:
-        if not self._is_reusable(connection):
+        idle = self._idle[connection.address]
+        if not self._may_stay(connection):
             connection.close()
-        self._idle[connection.address].put(connection)  # even a closed one, because somebody may wait for it
+        elif other := idle.take():  # one for each node is enough
+            self._discard(other)
+        idle.put(connection)  # even a closed one, because somebody may wait for it
         if self._is_closed:  # the connection came back after the command had ended
             self.forget()
 
-    def _is_reusable(self, connection: Connection) -> bool:
-        """Whether the connection is still young and open, has opened no database, and is owed no further answers."""
+    def _may_stay(self, connection: Connection) -> bool:
+        """Whether the connection is still young, and has opened no database."""
         expiry = self._expiry.get(connection)
-        if expiry is None or expiry.has_passed:
-            return False
-        return connection.database is None and not connection.has_sent_ahead and connection.is_valid()
+        return expiry is not None and not expiry.has_passed and connection.database is None
+
+    def _discard(self, connection: Connection) -> None:
+        self._expiry.pop(connection, None)
+        connection.close()
 
     def forget(self, but: Collection[str] = ()) -> None:
         """See `forget_connections`. Connections that are in use are closed when they are given back."""
