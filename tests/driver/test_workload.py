@@ -6,8 +6,6 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.errors import Outcome
-
 from .workload import run
 
 if TYPE_CHECKING:
@@ -24,4 +22,3 @@ def test_in_the_end_the_cluster_holds_what_the_writers_were_told(fresh_cluster: 
     print(report)
     assert report.lies == []
     assert report.failovers
-    assert report.told[Outcome.APPLIED]

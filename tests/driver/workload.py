@@ -2,9 +2,10 @@
 
     python -m tests.driver.workload --seconds 60 --writers 6 --seed 1
 
-Each writer is a dqshell process that reads its statements from a pipe; one more is a Session in this process. They
-insert numbers, one by one and in transactions. Meanwhile leadership is transferred, and nodes are killed, frozen and
-restarted at random. What a writer was told about a number is then compared with what the cluster holds.
+Each writer is a dqshell process that reads its statements from a pipe; others are threads of this process, which use a
+Session or run_transaction, with and without exactly-once. They insert numbers, one by one and in transactions.
+Meanwhile leadership is transferred, and nodes are killed, frozen and restarted at random. What a writer was told about
+a number is then compared with what the cluster holds.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ import tempfile
 import threading
 import time
 from collections import Counter
-from contextlib import suppress
+from contextlib import closing, suppress
 from itertools import count
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from dqshell.driver import Limits, Session
+from dqshell.driver import Limits, Session, connect, run_transaction
 from dqshell.errors import Error, Outcome
 from dqshell.errors.facts import ExitCode
 from tests.cli.program import command, surroundings
@@ -36,6 +37,7 @@ from .nodes import leader_of, leads, mend, rows_by_number, transfer
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from dqshell.driver.pep249.connection import DatabaseConnection
     from dqshell.sandbox.local import Sandbox
 
 # One for all. On 1.18.1, a node with several that are small cannot be started again: it has a snapshot of a database
@@ -46,6 +48,18 @@ WAIT = 30.0  # for a leader, seconds
 BUSY = 10.0  # for another writer, seconds
 EVENT_LIMIT = 15.0  # for what is done to the cluster, seconds
 PIPE = 4096  # bytes that a writer is ahead of its dqshell at the most
+
+# Ways to insert the number {n}, which exactly-once handles differently. Each `?` is bound to the number.
+WAYS = (
+    ["INSERT INTO t VALUES ({n})"],
+    ["INSERT INTO t VALUES (?)"],
+    ["INSERT INTO t VALUES ((SELECT ?))"],
+    ["INSERT INTO t VALUES ((SELECT ? ORDER BY ?))"],  # two requests
+    ["INSERT INTO t VALUES ({n}) /* no end"],  # three
+    ["BEGIN", "INSERT INTO t VALUES ({n})", "COMMIT"],
+    ["BEGIN IMMEDIATE", "SELECT n FROM t LIMIT 1", "INSERT INTO t VALUES ({n})", "COMMIT"],
+    ["SAVEPOINT a", "INSERT INTO t VALUES ({n})", "RELEASE a"],
+)
 
 _ERROR = re.compile(r"error: line (\d+): (.*)")
 
@@ -102,43 +116,108 @@ class Writer:
         """Do not wait for anything."""
 
 
-class SessionWriter(Writer):
-    """Uses a Session. `longest_gap`: the longest time between two writes that were applied, in seconds."""
+class ThreadWriter(Writer):
+    """Writes in a thread of this process. With `exactly_once`, it must never be left in doubt.
 
-    def __init__(self, seed: int, number: int, addresses: list[str]) -> None:
+    `longest_gap`: the longest time between two writes that were applied, in seconds.
+    """
+
+    def __init__(self, seed: int, number: int, addresses: list[str], exactly_once: bool = False) -> None:
         super().__init__(seed, number, addresses)
+        self.exactly_once = exactly_once
         self.longest_gap = 0.0
-        self._thread: threading.Thread | None = None
 
     def start(self, stop: threading.Event) -> None:
-        self._thread = threading.Thread(target=self._write, args=(stop,), daemon=True)
+        # Connect before the faults begin: to lose the leader while the database is opened is an error, on purpose.
+        self._thread = threading.Thread(target=self._write_until, args=(stop, self._connect()), daemon=True)
         self._thread.start()
 
-    def _write(self, stop: threading.Event) -> None:
-        limits = Limits(step=STEP, wait=WAIT, busy=BUSY)
-        last = time.monotonic()
-        with Session(self.addresses, DATABASE, limits=limits) as session:
-            while not stop.is_set():
-                unit = next(self.units)
-                errors: list[str] = []
-                told = [self._run(session, statement, errors) for statement in unit.statements]
-                self.promises.append((unit.numbers, unit.promises(told, errors)))
-                if told[-1] is Outcome.APPLIED:
-                    self.longest_gap = max(self.longest_gap, time.monotonic() - last)
-                    last = time.monotonic()
+    def _connect(self) -> Session | DatabaseConnection:
+        raise NotImplementedError
 
-    @staticmethod
-    def _run(session: Session, statement: str, errors: list[str]) -> Outcome:
+    def _write(self, unit: Unit) -> list[Outcome]:
+        """Write the numbers of the unit. Returns what was said of each."""
+        raise NotImplementedError
+
+    def _write_until(self, stop: threading.Event, connection: Session | DatabaseConnection) -> None:
+        last = time.monotonic()
         try:
-            session.run(statement)
+            with closing(connection):
+                while not stop.is_set():
+                    unit = next(self.units)
+                    outcomes = self._write(unit)
+                    self.promises.append((unit.numbers, outcomes))
+                    if self.exactly_once and Outcome.UNKNOWN in outcomes:
+                        self.problem = f"{unit.numbers} stayed in doubt"
+                    if Outcome.APPLIED in outcomes:
+                        self.longest_gap = max(self.longest_gap, time.monotonic() - last)
+                        last = time.monotonic()
+        except Exception as error:  # for whoever reads the report
+            self.problem = repr(error)
+
+    def finish(self) -> None:
+        self._thread.join(4 * WAIT)
+        if self._thread.is_alive():
+            self.problem = "a writer hangs"
+
+
+class SessionWriter(ThreadWriter):
+    """Uses a Session, and goes on after a statement that has failed."""
+
+    def _connect(self) -> Session:
+        limits = Limits(step=STEP, wait=WAIT, busy=BUSY)
+        self._session = Session(self.addresses, DATABASE, limits=limits, exactly_once=self.exactly_once)
+        return self._session
+
+    def _write(self, unit: Unit) -> list[Outcome]:
+        errors: list[str] = []
+        return unit.promises([self._run(statement, errors) for statement in unit.statements], errors)
+
+    def _run(self, statement: str, errors: list[str]) -> Outcome:
+        try:
+            self._session.run(statement)
         except Error as error:
             errors.append(f"{statement}: {error!r}")
             return error.outcome
         return Outcome.APPLIED
 
-    def finish(self) -> None:
-        assert self._thread is not None
-        self._thread.join()
+
+class EveryWayWriter(SessionWriter):
+    """Writes each number by itself, in one of the WAYS."""
+
+    def _write(self, unit: Unit) -> list[Outcome]:
+        return [self._insert(number, WAYS[number % len(WAYS)]) for number in unit.numbers]
+
+    def _insert(self, number: int, way: list[str]) -> Outcome:
+        try:
+            for sql in way:
+                self._session.run(sql.format(n=number), [number] * sql.count("?"))
+        except Error as error:
+            if self._session.transaction.is_open or self._session.transaction.is_lost:
+                self._session.run("ROLLBACK")
+            return error.outcome
+        return Outcome.APPLIED
+
+
+class RerunWriter(ThreadWriter):
+    """Uses run_transaction."""
+
+    def _connect(self) -> DatabaseConnection:
+        self._connection = connect(
+            self.addresses, DATABASE, timeout=STEP, wait=WAIT, busy_timeout=BUSY, exactly_once=self.exactly_once
+        )
+        return self._connection
+
+    def _write(self, unit: Unit) -> list[Outcome]:
+        def insert(connection: DatabaseConnection) -> None:
+            for number in unit.numbers:
+                connection.execute("INSERT INTO t VALUES (?)", [number])
+
+        try:
+            run_transaction(self._connection, insert)
+        except Error as error:
+            return [error.outcome] * len(unit.numbers)
+        return [Outcome.APPLIED] * len(unit.numbers)
 
 
 class ShellWriter(Writer):
@@ -330,17 +409,26 @@ class Report:
 
 
 def run(cluster: Sandbox, seconds: float, writers: int, seed: int) -> Report:
-    """Have `writers` dqshell processes and a Session write, and break the cluster, for so many seconds."""
-    with Session(cluster.addresses, DATABASE, create=True) as setup:
+    """Have `writers` dqshell processes and one thread of each kind write, and break the cluster, for so long."""
+    with Session(cluster.addresses, DATABASE, create=True, exactly_once=True) as setup:
         setup.run("CREATE TABLE t (n INTEGER)")
     chaos = Chaos(cluster, random.Random(seed))
     stop = threading.Event()
     with tempfile.TemporaryDirectory() as home:
         session = SessionWriter(seed, writers, cluster.addresses)
-        everyone = [*(ShellWriter(seed, number, cluster.addresses, home) for number in range(writers)), session]
+        rerunning = [RerunWriter(seed, writers + 1 + once, cluster.addresses, once) for once in (False, True)]
+        shells = [ShellWriter(seed, number, cluster.addresses, home) for number in range(writers)]
+        everyone = [
+            *shells,
+            session,
+            *rerunning,
+            EveryWayWriter(seed, writers + 3, cluster.addresses, exactly_once=True),
+        ]
         for writer in everyone:
             writer.start(stop)
         try:
+            for event in (chaos.kill_leader, chaos.freeze_leader, chaos.transfer):  # at least these
+                chaos.do(event)
             chaos.run(seconds)
             stop.set()
             for writer in everyone:
@@ -354,6 +442,8 @@ def run(cluster: Sandbox, seconds: float, writers: int, seed: int) -> Report:
     report.events, report.failovers, report.longest_gap = chaos.events, chaos.failovers, session.longest_gap
     rows = rows_by_number(cluster, DATABASE)
     for writer in everyone:
+        if not any(Outcome.APPLIED in outcomes for _, outcomes in writer.promises):
+            report.lies.append(f"a {type(writer).__name__} has written nothing")
         report.compare(writer, rows)
     return report
 
@@ -364,7 +454,7 @@ def main() -> int:
     parser.add_argument("--writers", type=int, default=4, help="dqshell processes")
     parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
     arguments = parser.parse_args()
-    print(f"seed {arguments.seed}, {arguments.writers} dqshell processes and a Session, {arguments.seconds:g} s")
+    print(f"seed {arguments.seed}, {arguments.writers} dqshell processes and four threads, {arguments.seconds:g} s")
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     with running_sandbox(3, LATENCY_MS, launcher) as cluster:
         report = run(cluster, arguments.seconds, arguments.writers, arguments.seed)
