@@ -422,7 +422,7 @@ def test_a_later_session_settles_only_doubts_of_its_database_and_cluster(
     assert (stored(journal), sim.told.notices) == (([], [Facts(INSERT, "applied")]) if is_ours else ([INSERT], []))
 
 
-@pytest.mark.parametrize("faults", [[BUSY] * 60, [SYNTAX], [IO_ERROR]], ids=["busy", "refused", "closed"])
+@pytest.mark.parametrize("faults", [[BUSY] * 600, [SYNTAX], [IO_ERROR]], ids=["busy", "refused", "closed"])
 def test_a_later_session_keeps_a_doubt_that_it_cannot_settle_now(sim, journal, doubt, faults):
     sim.fail(CLAIM, *faults)
     sim.session(exactly_once=True, journal=lambda: journal)
