@@ -21,6 +21,7 @@ from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import probe
 from ..cluster.status.target import Target
+from ..driver.routing.advice.absent import Presence
 from ..driver.routing.advice.next_steps import no_leader_error
 from ..errors.classes import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
@@ -177,7 +178,7 @@ def _state(node: Node, view: View) -> str:
         # It is not in the leader's list. Without a confirmed leader, the list in use may be old, and proves nothing.
         return "non-member"
     if not node.is_online:
-        return _absence(node, view)
+        return node.presence.value
     if node.restart_reason:
         trouble = "RESTART"
     elif node.is_drained:
@@ -185,25 +186,12 @@ def _state(node: Node, view: View) -> str:
     else:
         trouble = ""
     if node.is_leader:
-        state = "leader" if view.leader_is_confirmed else "CUT-OFF"
+        state = "leader" if view.leader_is_confirmed else Presence.CUT_OFF.value
         return f"{state},{trouble}" if trouble else state
     # "follower" would be wrong without a leader, and for a node that gets no data or has not got any yet.
     if view.leader is None or node.role in (SPARE, None) or node.awaits_data:
         return trouble or "online"
-    return trouble or ("CUT-OFF" if node in view.cut_off else "follower")
-
-
-def _absence(node: Node, view: View) -> str:
-    """The state of a node that is not online.
-
-    It is not called DOWN if it may only be busy (SILENT), or if something answers at its address (UNUSABLE, REPLACED).
-    """
-    absent = view.absent([node])
-    if node.is_replaced:
-        return "REPLACED"
-    if absent.unusable:
-        return "UNUSABLE"
-    return "SILENT" if absent.silent else "DOWN"
+    return trouble or (Presence.CUT_OFF.value if node in view.cut_off else "follower")
 
 
 def _explanations(view: View) -> Iterator[str]:

@@ -9,8 +9,7 @@ from dqshell.cluster.status.health import Health
 from dqshell.commands.framework.words import split_words
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.driver.routing.advice.absent import NotAwaited
-from dqshell.errors import NodeUnreachable
+from dqshell.driver.routing.advice.absent import NotAwaited, Replaced
 from dqshell.repl.writer import PromptWriter
 from tests.cli.program import within
 from tests.cluster.views import voters
@@ -84,7 +83,7 @@ def test_only_a_failure_domain_that_was_set_is_warned_of(domain, warnings):
 
 def test_a_person_is_not_told_that_a_replaced_node_does_not_answer():
     cluster = voters(3)
-    cluster.nodes[2].error, cluster.nodes[2].is_replaced = NodeUnreachable("it leads a cluster of its own"), True
+    cluster.nodes[2].error = Replaced("it leads a cluster of its own")
     text = "n3.invalid:1 is lost to this cluster: it leads a cluster of its own"
     assert ("problem", text) in Health(cluster.view, {}, None).remarks(on_terminal=True)
     assert text in map(str, ClusterWatch().see(cluster.view, 0.0))

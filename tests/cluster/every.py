@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from dqshell.cluster.status.quorum import Member
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
+from tests.cluster.views import up_if
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,7 +25,14 @@ def clusters(most: int = MOST) -> Iterator[list[Member]]:
     for size in range(1, most + 1):
         for kinds in combinations_with_replacement(KINDS, size):
             yield [
-                Member(number, f"n{number}.invalid:9001", role, online=online, domain=number, latency=float(number))
+                Member(
+                    number,
+                    f"n{number}.invalid:9001",
+                    role,
+                    presence=up_if(online),
+                    domain=number,
+                    latency=float(number),
+                )
                 for number, (role, online) in enumerate(kinds, 1)
             ]
 

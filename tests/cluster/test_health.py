@@ -286,7 +286,7 @@ def test_a_new_stand_by_is_not_called_another_node() -> None:
     cluster = Cluster(VOTER, VOTER, VOTER, STANDBY)
     new = cluster.nodes[3]
     new.members, new.named_leader = [], ""
-    assert why_replaced(new, cluster.members[3], cluster.nodes[0], cluster.nodes) == ""
+    assert why_replaced(new, cluster.members[3], cluster.nodes[0], cluster.nodes) is None
     health = judge(cluster)
     assert (health.problems, health.warnings) == ([Facts("n4.invalid:1", "has not received", "data yet")], [])
 

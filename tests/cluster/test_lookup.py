@@ -7,6 +7,7 @@ from threading import Event
 from dqshell.cluster.status.lookup import probe_majority
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Listener, Network
+from dqshell.driver.routing.advice.absent import Presence
 from dqshell.errors import NodeUnreachable
 from tests.driver.nodes import leader_of
 from tests.limits import LIMIT
@@ -24,4 +25,4 @@ def test_a_brief_look_lists_a_late_voter_as_silent(cluster):
     found = probe_majority(Listener(), Target(cluster.addresses, Network(LIMIT, dial)))
     is_over.set()
     assert {member.address for member in found.members()} == set(cluster.addresses)
-    assert [member.address for member in found.members() if member.silent] == [late]
+    assert [member.address for member in found.members() if member.presence is Presence.SILENT] == [late]

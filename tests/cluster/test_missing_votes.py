@@ -8,9 +8,8 @@ import pytest
 from dqshell.applications.facts import MemberPhase, MemberState
 from dqshell.applications.lxd import LXD
 from dqshell.cluster.status.health import DEGRADED, Health
-from dqshell.cluster.status.node import ALONE, why_replaced
+from dqshell.cluster.status.node import ALONE, LoneVoter, why_replaced
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, Session
-from dqshell.errors import NodeUnreachable
 from tests.cli.program import within
 from tests.cluster.views import Cluster, voters
 from tests.conftest import running_sandbox
@@ -37,17 +36,18 @@ def test_the_member_that_lxd_has_demoted_is_named_with_its_way_back():
     assert line_of_lxd(cluster) == Facts("Start m3")
 
 
-@pytest.mark.parametrize(("role", "why"), [(VOTER, ALONE), (STANDBY, ALONE), (SPARE, "")])
-def test_a_follower_that_is_its_own_only_voter_is_not_the_member(role, why):
+@pytest.mark.parametrize(("role", "is_lone"), [(VOTER, True), (STANDBY, True), (SPARE, False)])
+def test_a_follower_that_is_its_own_only_voter_is_not_the_member(role, is_lone):
     cluster = Cluster(VOTER, VOTER, role)
     cluster.nodes[2].members = voters(3).members[2:]
-    assert why_replaced(cluster.nodes[2], cluster.members[2], cluster.nodes[0], cluster.nodes) == why
-    assert why_replaced(cluster.nodes[2], cluster.members[2], None, cluster.nodes) == ""
+    why = why_replaced(cluster.nodes[2], cluster.members[2], cluster.nodes[0], cluster.nodes)
+    assert type(why) is LoneVoter if is_lone else why is None
+    assert why_replaced(cluster.nodes[2], cluster.members[2], None, cluster.nodes) is None
 
 
 def test_it_is_not_stopped_while_writes_need_its_vote():
     cluster = voters(3)
-    cluster.nodes[2].error, cluster.nodes[2].is_replaced = NodeUnreachable(ALONE), True
+    cluster.nodes[2].error = LoneVoter(ALONE)
     cluster.kill(2)
     health = Health(cluster.view, {}, None)
     assert (health.state, "NO QUORUM" in health.summary) == (DEGRADED, False)

@@ -16,8 +16,9 @@ from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.cluster.status.lookup import why_no_leader
-from dqshell.cluster.status.node import ALONE, BLANK
+from dqshell.cluster.status.node import ALONE, BLANK, LoneVoter
 from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.driver.routing.advice.absent import Replaced
 from dqshell.driver.routing.advice.finding import Fact, Finding
 from dqshell.driver.transport.dial import Answered, Rejected
 from dqshell.errors import NodeUnreachable, Refused
@@ -30,7 +31,9 @@ def test_nothing_says_that_a_node_which_answers_does_not(answer):
     cluster = Cluster(VOTER, VOTER, STANDBY)
     before = cluster.view.members()
     for node in cluster.nodes[1:]:
-        node.error, node.is_replaced = NodeUnreachable(str(answer)), isinstance(answer, str)
+        node.error = {ALONE: LoneVoter}.get(answer, Replaced if isinstance(answer, str) else NodeUnreachable)(
+            str(answer)
+        )
         node.error.__cause__ = None if node.is_replaced else answer
     view = cluster.view
     members, health = view.members(), Health(view, {}, None)
@@ -48,7 +51,7 @@ def test_nothing_says_that_a_node_which_answers_does_not(answer):
 def test_a_terminal_and_a_program_get_the_same_problems():
     cluster = voters(5)
     cluster.kill(2)
-    cluster.nodes[2].error, cluster.nodes[2].is_replaced = NodeUnreachable(BLANK), True
+    cluster.nodes[2].error = Replaced(BLANK)
     health = Health(cluster.view, {}, None)
     down, _, replaced, step = (text for _, text in health.remarks(on_terminal=True, with_minor=False))
     assert health.problems == [down, f"{replaced}. {step}"]

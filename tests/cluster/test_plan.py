@@ -10,7 +10,9 @@ from dqshell.cluster.planning.choice import best_leader, substitute
 from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
 from dqshell.cluster.planning.remedy import remedy
 from dqshell.cluster.status.quorum import Member, QuorumState
+from dqshell.driver.routing.advice.absent import Presence
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
+from tests.cluster.views import up_if
 from tests.facts import Facts
 
 from .every import ROLES, alike, clusters, different, led_clusters
@@ -122,7 +124,7 @@ def test_a_drain_without_a_substitute_does_the_best_that_can_be_done() -> None:
             if node.role != VOTER or substitute(members, node) is not None:
                 continue
             plan = drain(members, node)
-            down = [member.changed(online=member.online and member is not node) for member in members]
+            down = [member.changed(presence=up_if(member.online and member is not node)) for member in members]
             without = [member.changed(role=SPARE) if member.id == node.id else member for member in down]
             best = max(QuorumState(state).tolerates for state in (down, without))
             if not plan.dangers:
@@ -138,7 +140,7 @@ def test_nodes_that_are_drained_one_after_the_other_may_all_be_down_at_once() ->
                 continue
             for second in different(_without(before.after, first)):
                 plan = drain(marked(before.after, first.id), second)
-                down = [m.changed(online=m.online and m.id not in (first.id, second.id)) for m in plan.after]
+                down = [m.changed(presence=up_if(m.online and m.id not in (first.id, second.id))) for m in plan.after]
                 assert plan.dangers or works(down), (members, first, second)
                 count += 1
                 refused += bool(plan.dangers)
@@ -169,7 +171,7 @@ def test_nothing_speaks_against_the_steps_of_a_drain_because_the_node_is_marked_
 
 
 def down(members: list[Member]) -> list[Member]:
-    return [member.changed(online=member.online and not member.drained) for member in members]
+    return [member.changed(presence=up_if(member.online and not member.drained)) for member in members]
 
 
 @pytest.mark.slow
@@ -229,7 +231,14 @@ def test_the_vote_goes_where_there_are_fewest_then_to_a_standby_then_to_a_light_
 
 def three(dead: int | None = None, spares: int = 0) -> list[Member]:
     voters = [
-        Member(number, f"n{number}.invalid:1", VOTER, online=number != dead, leads=number == 1, latency=float(number))
+        Member(
+            number,
+            f"n{number}.invalid:1",
+            VOTER,
+            presence=up_if(number != dead),
+            leads=number == 1,
+            latency=float(number),
+        )
         for number in (1, 2, 3)
     ]
     return voters + [Member(number, f"n{number}.invalid:1", SPARE) for number in range(4, 4 + spares)]
@@ -248,8 +257,10 @@ def test_a_plan_is_told_step_by_step_with_the_arithmetic() -> None:
 
 
 def test_absent_nodes_are_named_together_and_their_absence_is_told_once() -> None:
-    members = [Member(number, f"n{number}", VOTER, online=number < 4, leads=number == 1) for number in range(1, 6)]
-    members.append(Member(6, "n6", SPARE, online=False))
+    members = [
+        Member(number, f"n{number}", VOTER, presence=up_if(number < 4), leads=number == 1) for number in range(1, 6)
+    ]
+    members.append(Member(6, "n6", SPARE, presence=Presence.DOWN))
     plan = assign(members, members[-1], VOTER)
     assert plan.dangers == [
         Facts("quorum", "lost", "n4, n5 and n6 do not answer"),
@@ -277,7 +288,7 @@ def marked(members: list[Member], *ids: int) -> list[Member]:
             [Facts("n1.invalid:1 leads", "no other voter"), "n1.invalid:1 is the last voter"],
         ),
         (
-            add(three(), 9, "n9.invalid:1", VOTER, online=False),
+            add(three(), 9, "n9.invalid:1", VOTER, presence=Presence.DOWN),
             [Facts("n9.invalid:1 does not answer", "cannot catch up")],
         ),
         (drain(three(dead=3), three()[1]), [Facts("quorum", "lost", "n3.invalid:1 does not answer")]),
@@ -321,7 +332,7 @@ def test_a_dead_node_is_demoted_before_another_one_is_promoted() -> None:
 
 def test_undrain_takes_the_vote_from_a_substitute_that_died_before_it_gives_it_back() -> None:
     members = three(spares=1)
-    after = [one.changed(online=one.id != 4) for one in drain(members, members[2]).after]
+    after = [one.changed(presence=up_if(one.id != 4)) for one in drain(members, members[2]).after]
     plan = undrain(after, after[2], {3: VOTER, 4: SPARE})
     assert [str(step) for step in plan.steps] == ["make n4.invalid:1 a spare", "make n3.invalid:1 a voter"]
     assert plan.dangers == []

@@ -8,6 +8,7 @@ import pytest
 
 from dqshell.cluster.status.quorum import Member, QuorumState, majority
 from dqshell.wire.messages import SPARE, VOTER
+from tests.cluster.views import up_if
 
 from .every import MOST, clusters
 
@@ -30,7 +31,7 @@ def test_what_is_tolerated_is_what_may_still_fail_whichever_nodes_it_hits() -> N
         alive = [member for member in members if member.role == VOTER and member.online]
         for failures in range(len(alive) + 1):
             for victims in combinations(alive, failures):
-                left = [member.changed(online=member.online and member not in victims) for member in members]
+                left = [member.changed(presence=up_if(member.online and member not in victims)) for member in members]
                 assert works(left) == (failures <= quorum_state.tolerates), (members, victims)
         count += 1
     assert count == 1715, "clusters of 1 to 7 nodes of six kinds: (7 + 6 over 6) - 1"
@@ -55,5 +56,7 @@ def test_two_majorities_always_share_a_node_and_a_smaller_one_would_not() -> Non
     ],
 )
 def test_it_is_said_in_one_line(voters: int, online: int, text: str) -> None:
-    members = [Member(number, f"n{number}.invalid:1", VOTER, online=number < online) for number in range(voters)]
+    members = [
+        Member(number, f"n{number}.invalid:1", VOTER, presence=up_if(number < online)) for number in range(voters)
+    ]
     assert str(QuorumState([*members, Member(99, "spare.invalid:1", SPARE)])) == text

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dqshell.cluster.status.node import Node, View
 from dqshell.driver import VOTER, ServerInfo
+from dqshell.driver.routing.advice.absent import Presence
 from dqshell.errors import NodeUnreachable
 
 
@@ -45,3 +46,7 @@ class Cluster:
 
 def voters(count: int) -> Cluster:
     return Cluster(*[VOTER] * count)
+
+
+def up_if(is_online: bool) -> Presence:
+    return Presence.ONLINE if is_online else Presence.DOWN

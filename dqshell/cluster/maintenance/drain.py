@@ -31,7 +31,7 @@ from ..planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
-from ..status.quorum import Member, QuorumState, absences
+from ..status.quorum import Member, QuorumState, absences, without
 
 _log = logging.getLogger(__name__)
 
@@ -166,8 +166,7 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
             f"{node.address} must not go down. The cluster has changed during the drain: {_each_once(dangers)}",
             advice=_keep_running(node),
         )
-    counted = [one.changed(online=False) if one.address in admin.policy.lagging else one for one in members]
-    return DrainResult(admin.is_proven and not dangers, counted)
+    return DrainResult(admin.is_proven and not dangers, without(members, admin.policy.lagging))
 
 
 def _keep_running(node: Member) -> str:

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from ...driver.routing.advice.absent import Presence
 from ...errors import Refused
 from ...shell_command import shell_command
 from ...system import clock
@@ -47,7 +48,7 @@ def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
     # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
     if still_present(admin.known_members(), node.id, node.address).marker is None:
         advice = f"Start {node.address}, and try again. If the node does not start, drain it without --strict."
-        if node.silent:  # it does not answer, but may be running: busy or frozen
+        if node.presence is Presence.SILENT:  # it does not answer, but may be running: busy or frozen
             advice = f"{node.how_to_get_back} Or drain it without --strict."
         cause = "" if node.answers else ", because the node does not answer"
         raise Refused(

@@ -21,6 +21,7 @@ from copy import copy
 
 from ...driver import SPARE, Connection, Listener
 from ...driver.node.restart_marker import set_weight
+from ...driver.routing.advice.absent import Presence
 from ...driver.routing.countdown import Countdown
 from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError, Error, NoLeader, Outcome, Refused
@@ -139,7 +140,7 @@ class ClusterAdmin:
 
     def wait_for_answer(self, node: Member) -> tuple[Member, list[Member]]:
         """Give a node the whole --timeout, if it was silent in the latest probe. Returns it, and all members."""
-        if node.silent:
+        if node.presence is Presence.SILENT:
             patient = copy(self.target)
             patient.awaited = {*patient.awaited, node.address}
             self.view = wait_for_confirmed_leader(patient, self.listener)
@@ -172,10 +173,10 @@ class ClusterAdmin:
     def _with_marker(self, member: Member, members: Sequence[Member]) -> Member:
         """Add the drain marker to a member that has one, and whether this user has drained it on this machine.
 
-        `member.weight` is DRAINED_WEIGHT for any marker. If the member is `replaced`, that weight belongs to another
+        `member.weight` is DRAINED_WEIGHT for any marker. If the member is replaced, that weight belongs to another
         node at its address. A marker `is_rolling` if a rolling restart has set it.
         """
-        if member.weight != DRAINED_WEIGHT or member.replaced:
+        if member.weight != DRAINED_WEIGHT or member.presence is Presence.REPLACED:
             return member
         seen = next(node for node in self.view.nodes if node.address == member.address)
         marker = seen.drain_marker or DrainMarker(DRAINED_WEIGHT)

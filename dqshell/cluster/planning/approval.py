@@ -28,6 +28,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from ...driver import SPARE, VOTER
+from ...driver.routing.advice.absent import Presence
 from ...errors import Error, Refused
 from ...shell_command import shell_command
 from ...wording import joined, listed, plural
@@ -157,7 +158,7 @@ class Approval:
         ]
         if not found:
             return error
-        if any(one.address == view.authority.address and one.now is not None and one.now.replaced for one in found):
+        if any(one.address == view.authority.address and one.presence is Presence.REPLACED for one in found):
             found = [one for one in found if one.change is not DifferenceKind.LEFT]  # a stranger's list proves nothing
         advice = _advice_after_failure(error, found, view)
         if all(str(one) in error.reason for one in found):
@@ -358,7 +359,7 @@ def _check_the_nodes() -> str:
 
 
 def _advice_after_failure(error: Error, found: Sequence[MemberDifference], view: View) -> str:
-    if all(one.now is not None and one.now.silent for one in found):  # our own request may keep them busy
+    if all(one.presence is Presence.SILENT for one in found):  # our own request may keep them busy
         return error.advice
     if all(_has_stopped(one) for one in found) and not QuorumState(_members_of(view)).works:
         nodes = shell_command("dqshell", "nodes")
@@ -376,8 +377,7 @@ def _when_to_try_again(found: Sequence[MemberDifference]) -> str:
 
 def _has_stopped(difference: MemberDifference) -> bool:
     """Whether the member has merely stopped answering, so that it can come back as it was."""
-    now = difference.now
-    return difference.change is DifferenceKind.DOWN and now is not None and not (now.replaced or now.unusable)
+    return difference.change is DifferenceKind.DOWN and difference.presence in (Presence.DOWN, Presence.SILENT)
 
 
 def _sentences(found: Sequence[MemberDifference]) -> str:

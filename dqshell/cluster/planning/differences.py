@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from ...driver.routing.advice.absent import Presence
 from ...driver.routing.cluster_identity import same_cluster
 from ...wire.messages import VOTER, role_name
 from ..status.naming import id_text
@@ -57,6 +58,10 @@ class MemberDifference:
     def is_voter(self) -> bool:
         return self.now is not None and self.now.role == VOTER
 
+    @property
+    def presence(self) -> Presence | None:
+        return None if self.now is None else self.now.presence
+
     def __str__(self) -> str:
         if self.now is None:
             return f"{self.address} is no longer a member"
@@ -64,9 +69,9 @@ class MemberDifference:
             base = " (hexadecimal)" if self.now.id > 9 else ""
             role = role_name(self.now.role)
             return f"{self.address} has joined as a {role}, with the id {id_text(self.now.id)}{base}"
-        if self.change is DifferenceKind.DOWN and self.now.replaced:
+        if self.change is DifferenceKind.DOWN and self.presence is Presence.REPLACED:
             return f"{self.address} has lost its data, or a different node has taken its address"
-        if self.change is DifferenceKind.DOWN and self.now.unusable:
+        if self.change is DifferenceKind.DOWN and self.presence is Presence.UNUSABLE:
             return f"{self.now.absence} now"
         what = {
             DifferenceKind.REPLACED: (
@@ -107,14 +112,14 @@ def _changes(then: Member | None, now: Member | None) -> Iterator[DifferenceKind
 def _changes_of_state(then: Member, now: Member) -> Iterator[DifferenceKind]:
     """The changes of a member that has kept its id and its address.
 
-    A member `answers` if it is `online`, or if it is `cut_off`: a voter that does not follow the leader. Its `marker`
+    A member `answers` if it is `online`, or if it is cut off: a voter that does not follow the leader. Its `marker`
     tells who has drained it and when, so a different marker means that it was drained anew.
     """
     if now.role != then.role:
         yield DifferenceKind.ROLE
     if then.answers and not now.answers:
         yield DifferenceKind.DOWN
-    if then.online and now.cut_off:
+    if then.online and now.presence is Presence.CUT_OFF:
         yield DifferenceKind.CUT_OFF
     if now.answers and not then.answers:
         yield DifferenceKind.BACK

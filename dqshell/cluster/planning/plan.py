@@ -23,6 +23,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar
 
+from ...driver.routing.advice.absent import Presence
 from ...wire.messages import ROLE_NAMES, SPARE, VOTER
 from ...wording import counted, listed, plural
 from ..status.naming import id_text
@@ -95,17 +96,11 @@ class AssignStep:
 
 @dataclass(eq=False)
 class AddStep:
-    """Add a node as a spare, which takes part in nothing.
-
-    If the node is not `online`, it may be `silent` (it does not answer, but may be running) or `unusable` (it answers,
-    but rejects our certificate, for example).
-    """
+    """Add a node as a spare, which takes part in nothing."""
 
     id: int
     address: str
-    online: bool = True
-    silent: bool = False
-    unusable: bool = False
+    presence: Presence = Presence.ONLINE
 
     def __str__(self) -> str:
         return f"add {self.address} as a spare, with the id {id_text(self.id)}"
@@ -118,10 +113,10 @@ class AddStep:
 
     @property
     def newcomer(self) -> Member:
-        return Member(self.id, self.address, SPARE, online=self.online, unusable=self.unusable)
+        return Member(self.id, self.address, SPARE, presence=self.presence)
 
     def dangers(self, members: Members) -> list[str]:
-        return [] if self.online else [self.newcomer.absence]
+        return [] if self.newcomer.online else [self.newcomer.absence]
 
 
 @dataclass(eq=False)
@@ -326,11 +321,9 @@ def assign(members: Members, node: Member, role: int) -> Plan:
     return Plan(members, steps, again=lambda now: assign(now, _still_present(now, node), role))
 
 
-def add(
-    members: Members, id: int, address: str, role: int, online: bool, silent: bool = False, unusable: bool = False
-) -> Plan:
+def add(members: Members, id: int, address: str, role: int, presence: Presence) -> Plan:
     """Add a node, then give it its role."""
-    steps: list[Step] = [AddStep(id, address, online, silent, unusable)]
+    steps: list[Step] = [AddStep(id, address, presence)]
     if role != SPARE:
         steps.append(AssignStep(id, address, role))
     return Plan(members, steps)
@@ -474,12 +467,13 @@ def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> l
 
 
 def _relies_on_replaced(members: Members) -> bool:
-    """Whether too few voters are online for a quorum, and a voter is `replaced`: another node runs at its address.
+    """Whether too few voters are online for a quorum, and a voter is replaced: another node runs at its address.
 
     That may be a first node that has lost its data. It can follow the leader, and so keep the cluster working, although
     we do not count its vote.
     """
-    return not QuorumState(members).works and any(member.replaced and member.role == VOTER for member in members)
+    voters = [member for member in members if member.role == VOTER]
+    return not QuorumState(members).works and any(voter.presence is Presence.REPLACED for voter in voters)
 
 
 def about_roll_call(what: str) -> str:

@@ -6,9 +6,7 @@ again. That plan has no dangers, so the advice is "Start 10.0.0.3:9001 first."
 
 _CURES lists the possible repairs. All combinations of those that apply are tried, the smallest first.
 
-A member is `silent` if it does not answer but may be running, and `unusable` if it answers but cannot be asked, as when
-it rejects our certificate. It is `cut_off` if it is a voter that answers but does not name the leader, and `replaced`
-if another node runs at its address. It is `drained_here` if this user has drained it on this machine, and its `marker`
+A member is `drained_here` if this user has drained it on this machine, and its `marker`
 is its drain marker, which it loses when it restarts. `plan.leaves` is the id of the member that goes down after the
 steps, and `plan.again(members)` makes the same plan for other members.
 """
@@ -21,6 +19,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from ...driver import VOTER
+from ...driver.routing.advice.absent import Presence
 from ...wording import listed
 from ..status.quorum import Member
 from .plan import AddStep, Members, Plan
@@ -50,23 +49,23 @@ class _Cure(NamedTuple):
         return [one for one in after if one is not None]
 
 
-def _is_down(member: Member) -> bool:
-    return not member.answers and not (member.replaced or member.silent or member.unusable)
-
-
 def _undrained(member: Member) -> Member:
     return member.changed(drained=False)
 
 
+def _has(presence: Presence) -> Callable[[Member], bool]:
+    return lambda member: member.presence is presence
+
+
+def _online(member: Member) -> Member:
+    return member.changed(presence=Presence.ONLINE)
+
+
 _CURES = (
-    _Cure("start {}", _is_down, lambda one: one.changed(online=True)),
-    _Cure("get {} to answer", lambda one: one.silent, lambda one: one.changed(online=True)),
-    _Cure("find out why dqshell cannot talk to {}", lambda one: one.unusable, lambda one: one.changed(online=True)),
-    _Cure(
-        "fix the network between the leader and {}",
-        lambda one: one.cut_off,
-        lambda one: one.changed(online=True, cut_off=False),
-    ),
+    _Cure("start {}", _has(Presence.DOWN), _online),
+    _Cure("get {} to answer", _has(Presence.SILENT), _online),
+    _Cure("find out why dqshell cannot talk to {}", _has(Presence.UNUSABLE), _online),
+    _Cure("fix the network between the leader and {}", _has(Presence.CUT_OFF), _online),
     _Cure("restart {}", lambda one: one.needs_restart, lambda one: one.changed(needs_restart=False), takes_down=True),
     # A node that still has its drain marker may be shutting down. To undrain it would only hide that.
     _Cure("let the maintenance of {} end", lambda one: one.drained_by_others, _undrained),
@@ -74,7 +73,7 @@ _CURES = (
         "restart and undrain {}", lambda one: one.marker is not None and one.drained_here, _undrained, takes_down=True
     ),
     _Cure("undrain {}", lambda one: one.drained and one.marker is None, _undrained),
-    _Cure("remove {} from the cluster", lambda one: one.replaced, lambda _: None),
+    _Cure("remove {} from the cluster", _has(Presence.REPLACED), lambda _: None),
 )
 _ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(0, "", VOTER)])
 
@@ -82,12 +81,8 @@ _ANOTHER_VOTER = _Action("add another voter", lambda members: [*members, Member(
 def remedy(plan: Plan) -> str:
     """The fewest actions after which the plan would be safe, as advice; "" if none helps."""
     for step in plan.steps:
-        if isinstance(step, AddStep) and step.silent:
-            return f"{step.address} may be busy or frozen. Wait until it answers, or restart it."
-        if isinstance(step, AddStep) and step.unusable:
-            return step.newcomer.how_to_get_back
-        if isinstance(step, AddStep) and not step.online:
-            return f"Start {step.address} first."
+        if isinstance(step, AddStep) and not step.newcomer.online:
+            return f"Start {step.address} first." if step.presence is Presence.DOWN else step.newcomer.how_to_get_back
     chosen = _fewest_actions(plan)
     if not chosen:
         return ""
@@ -97,7 +92,7 @@ def remedy(plan: Plan) -> str:
     if any(one.drained_by_others for one in voters):
         text = f"wait, and {text}"
     advice = f"{text[0].upper()}{text[1:]} first."
-    if any(one.silent for one in voters):
+    if any(one.presence is Presence.SILENT for one in voters):
         advice += " A silent node may be busy or frozen, so wait for it, or restart it."
     return advice
 
@@ -134,7 +129,7 @@ def voters_in_the_way(plan: Plan) -> list[Member]:
     They may be gone for good. Silent voters count, because a machine that is switched off is silent. Drained voters do
     not count, because they are expected back.
     """
-    absent = [one for one in plan.before if (_is_down(one) or one.silent) and not one.drained]
+    absent = [one for one in plan.before if one.presence in (Presence.DOWN, Presence.SILENT) and not one.drained]
     gone = [one for one in absent if one.role == VOTER and one.id != plan.leaves]
     remaining = [one for one in plan.before if one not in gone]
     return gone if plan.new_voters and not plan.again(remaining).dangers else []

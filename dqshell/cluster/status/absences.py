@@ -23,7 +23,7 @@ from collections.abc import Iterator, Sequence
 from ...applications import Application
 from ...applications.facts import MemberPhase
 from ...driver import VOTER
-from ...driver.routing.advice.absent import Absent, health_elsewhere
+from ...driver.routing.advice.absent import Absent, Presence, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import shell_command
@@ -113,8 +113,7 @@ def how_a_vote_returns(view: View) -> str:
     """
     application = view.application
     for node in view.nodes:
-        something_answers = node.is_online or node.is_replaced or bool(view.absent([node]).unusable)
-        is_away = node.is_evacuated or not something_answers
+        is_away = node.is_evacuated or node.presence in (Presence.DOWN, Presence.SILENT)
         if node.role in (None, VOTER) or not is_away:
             continue
         name = view.names().get(node.address, node.address)

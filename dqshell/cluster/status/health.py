@@ -28,7 +28,7 @@ from dataclasses import replace
 from ...driver import STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
-from ...driver.routing.advice.absent import run_health_on
+from ...driver.routing.advice.absent import Presence, run_health_on
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.advice.outage import ELECTION_SECONDS
@@ -47,7 +47,7 @@ from .agreement import about, about_several_clusters, contradictions, outdated
 from .elections_result import ElectionsResult
 from .health_findings import HealthFindings
 from .node import Node, View
-from .quorum import Member, QuorumState, without_drained
+from .quorum import Member, QuorumState, without, without_drained
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 
@@ -300,12 +300,12 @@ def _quorum_state(view: View, failed: Collection[str]) -> QuorumState:
     """
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
         return answering(view)
-    return QuorumState(one.changed(online=one.online and one.address not in failed) for one in view.members())
+    return QuorumState(without(view.members(), failed))
 
 
 def answering(view: View) -> QuorumState:
     """The votes for an election. Every voter that answers counts, because none names a leader before the election."""
-    return QuorumState(member.changed(online=member.answers) for member in view.members())
+    return QuorumState(one.changed(presence=Presence.ONLINE) if one.answers else one for one in view.members())
 
 
 def _quorum_is_unknown(view: View) -> bool:
@@ -340,7 +340,7 @@ def _numbers(view: View, quorum_state: QuorumState) -> str:
         unusable = view.absent(view.voters).possible_nodes
         return f"{quorum_state.counts}: {counted(len(unusable), 'more voter')} may be running, but cannot be asked"
     if view.unreached_leader is not None:
-        verb = "ask" if view.absent([view.unreached_leader]).unusable else "reach"
+        verb = "ask" if view.unreached_leader.presence is Presence.UNUSABLE else "reach"
         return f"{quorum_state.counts}: this machine cannot {verb} the leader"
     if _lacks_tunnels(view):
         return f"{quorum_state.counts}: there is no tunnel to the other nodes"

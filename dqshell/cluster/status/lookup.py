@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...driver import Connection, Listener
+from ...driver.routing.advice.absent import Presence
 from ...driver.routing.leader import find_leader
 from ...driver.routing.remembered_members import remembered_cluster
 from ...errors import InterfaceError
@@ -46,7 +47,7 @@ def why_no_leader(view: View) -> str:
     voters = len(view.voters)
     answering = sum(node.is_online for node in view.voters)
     if answering < view.quorum:
-        some_answer = any(node.is_replaced for node in view.voters) or view.absent(view.voters).unusable
+        some_answer = any(node.presence in (Presence.REPLACED, Presence.UNUSABLE) for node in view.voters)
         state = "not online" if some_answer else "unreachable"
         return f"no leader: {voters - answering} of {voters} voters {state}, no majority"
     health = shell_command("dqshell", "health")

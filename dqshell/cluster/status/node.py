@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 from ...driver.node.restart_marker import KEEPS_A_QUERY, RestartMark
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
-from ...driver.routing.advice.absent import Absent, answer_in
+from ...driver.routing.advice.absent import Absent, Presence, Replaced, answer_in, presence_after
 from ...driver.routing.advice.outage import Outage
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.probe import NodeReply
@@ -47,6 +47,10 @@ BLANK = "a node without data runs at its address"
 ALONE = "it lists itself as the only voter, so it has probably lost its data"
 
 
+class LoneVoter(Replaced):
+    """A member lists itself as the only voter while another node leads."""
+
+
 @dataclass(eq=False)
 class Node(NodeReply):
     """One node: what the cluster knows about it, and what it says itself (see NodeReply).
@@ -67,7 +71,6 @@ class Node(NodeReply):
     id: int | None = None
     role: int | None = None
     is_leader: bool = False
-    is_replaced: bool = False
     is_stranger: bool = False
     latency: float | None = None
     failure_domain: int | None = None
@@ -78,6 +81,15 @@ class Node(NodeReply):
     application_state: MemberState | None = None
     drain_marker: DrainMarker | None = None
     temporary_spare: int | None = None
+
+    @property
+    def presence(self) -> Presence:
+        """As far as its own answer shows that. Only a View can tell that it is cut off."""
+        return Presence.ONLINE if self.error is None else presence_after(self.error)
+
+    @property
+    def is_replaced(self) -> bool:
+        return self.presence is Presence.REPLACED
 
     @property
     def is_drained(self) -> bool:
@@ -127,12 +139,9 @@ class Node(NodeReply):
         """
         if self.is_replaced:
             return "is lost to this cluster"
-        answer = answer_in(self.error)
-        if answer is None:
-            return "does not answer"
-        return (
-            "is running, but rejects this machine" if isinstance(answer, Rejected) else "answers, but cannot be asked"
-        )
+        if isinstance(answer_in(self.error), Rejected):
+            return "is running, but rejects this machine"
+        return "answers, but cannot be asked" if self.presence is Presence.UNUSABLE else "does not answer"
 
     @property
     def refuses_connections(self) -> bool:
@@ -156,11 +165,8 @@ class Node(NodeReply):
 
     @property
     def would_lead_alone(self) -> bool:
-        """Whether it `stands_alone` while another node leads, and so would need no vote to lead after a failover.
-
-        The probe has then marked it as replaced, with the error ALONE (see `why_replaced`).
-        """
-        return self.error is not None and self.error.reason == ALONE
+        """Whether it `stands_alone` while another node leads, and so would need no vote to lead after a failover."""
+        return isinstance(self.error, LoneVoter)
 
     @property
     def role_name(self) -> str | None:
@@ -283,24 +289,17 @@ class View:
     def members(self) -> list[Member]:
         """The members, as plans need them."""
         cut_off = self.cut_off
-        absent = self.absent(self.nodes)
         return [
             Member(
                 node.id,
                 node.address,
                 node.role,
-                online=node.is_online and node not in cut_off,
+                presence=Presence.CUT_OFF if node in cut_off else node.presence,
                 leads=node.is_leader,
                 domain=node.domain,
                 weight=node.weight,
                 latency=node.latency,
                 drained=node.is_drained,
-                replaced=node.is_replaced,
-                cut_off=node in cut_off,
-                silent=node.address in absent.silent,
-                # Where any member needs a tunnel, another machine may have this address in our network.
-                is_stopped=node.refuses_connections and not self.via.routes,
-                unusable=node.address in absent.unusable,
                 needs_restart=bool(node.restart_reason),
             )
             for node in self.nodes
@@ -425,27 +424,27 @@ def moved_leader(leader: Node) -> ServerInfo | None:
     return own if own is not None and own.address != leader.address else None
 
 
-def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> str:
-    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; "" if it seems to be that member.
+def why_replaced(node: Node, member: ServerInfo, leader: Node | None, nodes: Sequence[Node]) -> Replaced | None:
+    """Why `node`, one of `nodes`, is not the `member` at whose address it answers; None if it seems to be that member.
 
     A spare's own list may be very old. So a spare is not suspected if that list has another id for it, or has it as the
     only voter.
     """
     if node is leader:
-        return ""
+        return None
     if not node.members:
         # Leaders do not update spares, and a new stand-by gets its data only after its role.
-        return "" if member.role in (SPARE, STANDBY) else BLANK
+        return None if member.role in (SPARE, STANDBY) else Replaced(BLANK, node=node.address)
     other = next((own.id for own in node.members if own.address == node.address and own.id != member.id), None)
     if other is not None and member.role != SPARE:
-        return f"a different node runs at its address, with the id {id_text(other)}"
+        return Replaced(f"a different node runs at its address, with the id {id_text(other)}", node=node.address)
     if (leader is not None or node.is_stranger) and has_own_majority(node, nodes):
-        return "it leads a cluster of its own"
+        return Replaced("it leads a cluster of its own", node=node.address)
     if node.stands_alone and member.role != SPARE and leader is not None and has_own_majority(leader, nodes):
-        return ALONE  # it follows for now, but needs no vote to lead as soon as the leader fails
+        return LoneVoter(ALONE, node=node.address)  # it follows for now, but would lead without a vote
     if node.is_stranger and node.named_leader:  # without a leader, its list may only be old
-        return f"it {about_stranger(node.members, has_leader=True)}"
-    return ""
+        return Replaced(f"it {about_stranger(node.members, has_leader=True)}", node=node.address)
+    return None
 
 
 def has_own_majority(node: Node, nodes: Sequence[Node]) -> bool:

@@ -21,7 +21,7 @@ from functools import cache, partial
 from ...driver import Connection, Listener, Network
 from ...driver.node.restart_marker import split_weight
 from ...driver.quirks.releases import QUESTIONS, identify
-from ...driver.routing.advice.absent import NotAwaited
+from ...driver.routing.advice.absent import NotAwaited, Replaced
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.known_cluster import Census, KnownCluster, believed
 from ...driver.routing.probe import Probe
@@ -329,9 +329,7 @@ def _merged(nodes: Sequence[Node], known: Sequence[ServerInfo]) -> View:
             node = leader
         node.id, node.role = member.id, member.role
         node.is_leader = node is leader
-        if node.is_online and (why := why_replaced(node, member, leader, nodes)):
-            node.error = NodeUnreachable(why, node=node.address)
-            node.is_replaced = True
+        node.error = node.error or why_replaced(node, member, leader, nodes)
         merged.append(node)
     non_members = [node for node in by_address.values() if not _is_alias(node, merged)]
     return View(merged + non_members, authority)
@@ -342,7 +340,7 @@ def _without_members(nodes: Sequence[Node], known: Sequence[ServerInfo]) -> View
     for node in nodes:
         if node.is_stranger and any(member.address == node.address for member in known):
             why = about_stranger(node.members, has_leader=bool(node.named_leader))
-            node.error, node.is_replaced = NodeUnreachable(f"it {why}", node=node.address), True
+            node.error = Replaced(f"it {why}", node=node.address)
     return View(nodes)
 
 

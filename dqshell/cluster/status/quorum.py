@@ -13,12 +13,13 @@ A "drained" member was prepared for maintenance, and may go down at any time. `w
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from ...driver import VOTER
 from ...driver.node import restart_marker
+from ...driver.routing.advice.absent import Presence
 from ...wording import counted, listed, plural
 
 if TYPE_CHECKING:
@@ -29,22 +30,31 @@ DRAINED_WEIGHT = restart_marker.DRAINED_WEIGHT
 
 NOT_PREFERRED_RANK = 1 << 30  # the `preference` of a member that is not among the preferred leaders
 
+# Why one member is not online, and why several are. Any other presence means that they do not answer.
+_ABSENCES = {
+    Presence.CUT_OFF: ("{} answers, but does not follow the leader", "{} answer, but do not follow the leader"),
+    Presence.UNUSABLE: ("{} answers, but cannot be asked", "{} answer, but cannot be asked"),
+    Presence.REPLACED: (
+        "an empty or different node runs in place of the member {}",
+        "empty or different nodes run in place of the members {}",
+    ),
+}
+_HOW_TO_GET_BACK = {
+    Presence.SILENT: "It may be busy or frozen. Wait until it is back, or restart it.",
+    Presence.UNUSABLE: "Check the certificates and the transport with which this machine reaches it.",
+    Presence.REPLACED: "Remove that member, and then add the node at its address as a new member.",
+}
+
 
 @dataclass(eq=False)
 class Member:
     """One member of a cluster.
 
     role           0 voter, 1 stand-by, 2 spare
-    online         it answers; a voter must also name the leader
     latency        in milliseconds
     drained        it may go down at any time
     marker         who drained it and when; None if the node has no drain marker, or if it was not read
     drained_here   this user has drained it, on this machine
-    replaced       it is not online, and another node runs at its address
-    cut_off        it is not online, although it answers: a voter that names no leader, or another one
-    silent         it does not answer, but may be running: busy or frozen
-    is_stopped     its own machine refuses connections to its port
-    unusable       it answers, but cannot be asked: it rejects our certificate, for example
     needs_restart  it must not get the leadership before it was restarted
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
     preference     its place among the preferred leaders, from 0
@@ -56,7 +66,7 @@ class Member:
     address: str
     role: int
     _: KW_ONLY
-    online: bool = True
+    presence: Presence = Presence.ONLINE
     leads: bool = False
     domain: int | None = None
     weight: int | None = None
@@ -64,11 +74,6 @@ class Member:
     drained: bool = False
     marker: DrainMarker | None = None
     drained_here: bool = False
-    replaced: bool = False
-    cut_off: bool = False
-    silent: bool = False
-    is_stopped: bool = False
-    unusable: bool = False
     needs_restart: bool = False
     avoided: str = ""
     preference: int = NOT_PREFERRED_RANK
@@ -76,8 +81,12 @@ class Member:
     keeps_role: bool = False
 
     @property
+    def online(self) -> bool:
+        return self.presence is Presence.ONLINE
+
+    @property
     def answers(self) -> bool:
-        return self.online or self.cut_off
+        return self.presence in (Presence.ONLINE, Presence.CUT_OFF)
 
     @property
     def absence(self) -> str:
@@ -87,13 +96,7 @@ class Member:
     @property
     def how_to_get_back(self) -> str:
         """The advice for a member that does not answer as itself."""
-        if self.replaced:
-            return "Remove that member, and then add the node at its address as a new member."
-        if self.unusable:
-            return "Check the certificates and the transport with which this machine reaches it."
-        if self.silent:
-            return "It may be busy or frozen. Wait until it is back, or restart it."
-        return "Wait until it is back, or start it."
+        return _HOW_TO_GET_BACK.get(self.presence, "Wait until it is back, or start it.")
 
     @property
     def drained_by_others(self) -> bool:
@@ -153,26 +156,19 @@ def absences(members: Iterable[Member]) -> list[str]:
     """Why these members are not online, with one sentence for all that have the same reason."""
     groups: dict[tuple[str, str], list[str]] = {}
     for member in members:
-        groups.setdefault(_absence_of_one_and_several(member), []).append(member.address)
+        forms = _ABSENCES.get(member.presence, ("{} does not answer", "{} do not answer"))
+        groups.setdefault(forms, []).append(member.address)
     return [plural(len(names), *forms).format(listed(names)) for forms, names in groups.items()]
 
 
-def _absence_of_one_and_several(member: Member) -> tuple[str, str]:
-    if member.replaced:
-        return (
-            "an empty or different node runs in place of the member {}",
-            "empty or different nodes run in place of the members {}",
-        )
-    if member.cut_off:
-        return "{} answers, but does not follow the leader", "{} answer, but do not follow the leader"
-    if member.unusable:
-        return "{} answers, but cannot be asked", "{} answer, but cannot be asked"
-    return "{} does not answer", "{} do not answer"
+def without(members: Iterable[Member], addresses: Collection[str]) -> list[Member]:
+    """A copy of the members in which those with these addresses count as offline."""
+    return [one.changed(presence=Presence.DOWN) if one.address in addresses else one for one in members]
 
 
 def without_drained(members: Iterable[Member], leaves: int | None = None) -> list[Member]:
     """A copy of the members in which the drained ones, and the one with the id `leaves`, count as offline."""
-    return [one.changed(online=False) if one.drained or one.id == leaves else one for one in members]
+    return [one.changed(presence=Presence.DOWN) if one.drained or one.id == leaves else one for one in members]
 
 
 def majority(voters: int) -> int:

@@ -26,6 +26,7 @@ from ...cluster.status.node import Node, View
 from ...cluster.status.probe import probe_nodes
 from ...cluster.status.quorum import DRAINED_WEIGHT, Member
 from ...cluster.status.waiting import must_be_replaced
+from ...driver.routing.advice.absent import Presence
 from ...driver.routing.cluster_identity import keys
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError, Refused
@@ -96,7 +97,7 @@ def _assign(
         node, members = admin.wait_for_answer(node)
     plan = plans.assign(members, node, new)
     if not plan.steps:
-        if node.replaced and new != SPARE:
+        if node.presence is Presence.REPLACED and new != SPARE:
             raise must_be_replaced(node.address, admin.view)
         return admin.planned(plan, f"{node.address} is a {ROLE_NAMES[new]} already", node=node.address)
     admin.check_new_role(node, new)
@@ -147,10 +148,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
     if existing is not None:  # an earlier run may have added the node, and ended before giving it its role
         return _assign(admin, members, existing, existing.role if role is None else new)
     _check_in_no_other_cluster(newcomer, view)
-    absent = view.absent([newcomer])
-    plan = plans.add(
-        members, node_id, address, new, newcomer.is_online, silent=bool(absent.silent), unusable=bool(absent.unusable)
-    )
+    plan = plans.add(members, node_id, address, new, newcomer.presence)
     admin.show_plan(plan)
     if admin.dry_run:
         return admin.planned(plan, node=address)
@@ -158,7 +156,7 @@ def add(call: Call, address: str, *, id: str | None, role: str | None) -> Comman
     if newcomer.is_online:
         newcomer = _probe_newcomer_again(address, admin)
     admin.perform(plan)
-    _forget_drain(admin, Member(node_id, address, new, weight=newcomer.weight, online=newcomer.is_online))
+    _forget_drain(admin, Member(node_id, address, new, weight=newcomer.weight, presence=newcomer.presence))
     return admin.conclude(f"{address} is a {ROLE_NAMES[new]}", members, planned=plan.after, node=address)
 
 

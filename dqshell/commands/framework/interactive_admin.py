@@ -50,6 +50,7 @@ from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, QuorumState, absences
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
+from ...driver.routing.advice.absent import Presence
 from ...driver.routing.cluster_cache import Databases
 from ...errors import Error
 from ...errors.classes import NoLeader, Refused, Unavailable
@@ -195,7 +196,7 @@ class InteractiveAdmin(ClusterAdmin):
                 end = "\n" if "\n" in way_back else ". "  # a command has a line of its own
                 return f"{way_back}{end}{forcing}"
         advice = remedy(plan)
-        if advice and any(member.cut_off for member in plan.before):
+        if advice and any(member.presence is Presence.CUT_OFF for member in plan.before):
             advice += f" {UNLESS_RESTARTED}"
         gone = [self.view.find(voter.address) for voter in voters_in_the_way(plan)]
         removals = "".join(f"{if_gone_for_good(node, self.view, node.address)}\n" for node in gone)
@@ -203,17 +204,10 @@ class InteractiveAdmin(ClusterAdmin):
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         """Tell the user why this member does not count, or what the plan risks with it."""
-        if member.replaced and self.view.find(member.address).would_lead_alone:
+        if self.view.find(member.address).would_lead_alone:
             self.console.warning(f"{member.address} lists only itself as a voter. Stop it first, or it may lead alone")
-        elif member.replaced:
-            self.console.notice(
-                f"the member {member.address} does not count for the quorum, because a different node has taken over "
-                "its address"
-            )
-        elif member.cut_off:
-            self.console.notice(
-                f"{member.address} answers, but does not follow the leader, so it does not count for the quorum"
-            )
+        elif member.presence in (Presence.REPLACED, Presence.CUT_OFF):
+            self.console.notice(f"{member.absence}, so {member.address} does not count for the quorum")
         if member.drained_by_others:
             self.console.notice(
                 f"{member.maintenance}. Somebody may be working on that node, so it may be down during this change"
@@ -250,9 +244,8 @@ class InteractiveAdmin(ClusterAdmin):
         else:
             role = "the leader" if node.leads else f"a {role_name(node.role)}"
             state = role if node.answers else f"{role} that does not answer"
-            if node.replaced or node.unusable:
-                why = "another node runs at its address" if node.replaced else "dqshell cannot ask it for its state"
-                state = f"listed as {role}, but does not count for the quorum, because {why}"
+            if node.presence in (Presence.REPLACED, Presence.UNUSABLE):
+                state = f"listed as {role}, but does not count for the quorum, because {node.absence}"
             sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
         if plan.former_leaders:
             sentences.append(consequences(plan.former_leaders, self.target.network))

@@ -10,6 +10,7 @@ from dqshell.cluster.maintenance.undrain import Undrain
 from dqshell.cluster.planning import plan as plans
 from dqshell.cluster.planning.drain_records import DrainRecord
 from dqshell.cluster.status.quorum import Member
+from tests.cluster.views import up_if
 
 ROLES = "vbs"  # voter, stand-by, spare
 
@@ -18,7 +19,14 @@ def members_of(letters, keeps_role):
     """A capital is a member that is down. The first voter leads."""
     facts = {"is_managed": True, "keeps_role": keeps_role}
     return [
-        Member(id, f"n{id}", ROLES.index(one.lower()), online=one.islower(), leads=id == letters.index("v"), **facts)
+        Member(
+            id,
+            f"n{id}",
+            ROLES.index(one.lower()),
+            presence=up_if(one.islower()),
+            leads=id == letters.index("v"),
+            **facts,
+        )
         for id, one in enumerate(letters)
     ]
 

@@ -13,11 +13,13 @@ from dqshell.cluster.membership.quorum_check import with_elections, with_roll_ca
 from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
 from dqshell.cluster.status.quorum import Member
 from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.driver.routing.advice.absent import Presence
 from dqshell.errors import Refused
 from tests.cluster.verdicts.voters import address, number_of
 from tests.facts import Facts
 
 ROLES = {"V": VOTER, "S": STANDBY, "P": SPARE}
+PRESENCES = {"-": Presence.DOWN, "c": Presence.CUT_OFF, "x": Presence.REPLACED}
 LETTERS = {role: letter for letter, role in ROLES.items()} | {None: "out"}
 
 
@@ -28,9 +30,7 @@ def members_of(words):
             address(number),
             ROLES[word[0]],
             leads="*" in word,
-            online=not set("-cx") & set(word),
-            cut_off="c" in word,
-            replaced="x" in word,
+            presence=next((PRESENCES[sign] for sign in word if sign in PRESENCES), Presence.ONLINE),
             drained="d" in word,
             needs_restart="r" in word,
             avoided="is evacuated" if "a" in word else "",
@@ -182,7 +182,7 @@ def test_a_plan_is_refused_for_each_of_its_dangers_and_for_nothing_else(words, c
         ("V* V V", AssignStep(1, address(1), None), True),
         ("V* V V", AssignStep(1, address(1), VOTER), False),
         ("V*", AddStep(2, address(2)), False),
-        ("V*", AddStep(2, address(2), online=False), True),
+        ("V*", AddStep(2, address(2), presence=Presence.DOWN), True),
     ],
 )
 def test_a_step_is_refused_if_the_cluster_has_changed_since_the_plan(words, step, is_refused):
@@ -194,7 +194,7 @@ def test_a_leader_that_gets_a_vote_keeps_the_leadership():
 
 
 def test_a_new_node_that_does_not_answer_is_refused_as_a_member_and_as_a_voter():
-    plan = add(members_of("V* V V"), 4, address(4), VOTER, online=False)
+    plan = add(members_of("V* V V"), 4, address(4), VOTER, presence=Presence.DOWN)
     assert (brief(plan), plan.dangers) == ("add 4, 4 V", [Facts(address(4), "does not answer", "cannot catch up")])
 
 
@@ -281,7 +281,7 @@ def test_a_plan_is_made_anew_for_the_members_as_they_are_now(command):
 
 def test_no_voter_is_added_while_another_one_is_cut_off():
     members = members_of("V* V V- S")
-    members[2].cut_off = True
+    members[2].presence = Presence.CUT_OFF
     assert assign(members, members[3], VOTER).dangers == [Facts(address(3), "does not follow")]
 
 

@@ -297,7 +297,7 @@ def test_a_watch_follows_a_shrink_to_the_first_node_while_the_others_run(land, n
 def test_a_watch_of_a_cluster_yaml_goes_on_with_its_first_node_alone(land):
     notices, cluster = [], from_yaml("A b c")
     land.run("A b c", "c")
-    watcher = _Watcher(Target(cluster.servers, land.network, listed=cluster.listed), Listener(), notices.append)
+    watcher = _Watcher(Target(cluster.servers, land.network, listed=cluster.listed), notices.append)
     watcher.probe_quickly(1.0)
     land.kill("abc")
     land.run("A", "a")
@@ -490,7 +490,7 @@ def test_suggested_commands_no_longer_name_a_server_that_has_left():
 def test_a_watch_stays_while_a_member_answers_and_then_goes_on_with_a_recovered_node(land, kept):
     notices, letter = [], kept[1]
     land.run("1a 2b 3c", "c")
-    watcher = _Watcher(Target([address(one) for one in "abc"], land.network), Listener(), notices.append)
+    watcher = _Watcher(Target([address(one) for one in "abc"], land.network), notices.append)
     watcher.probe_quickly(1.0)
     land.kill("ab")
     land.run("1a 2b 3c", at="c")

@@ -9,6 +9,7 @@ from dqshell.cluster.planning.plan import Plan
 from dqshell.cluster.planning.remedy import remedy
 from dqshell.cluster.status.quorum import Member
 from dqshell.driver import SPARE, VOTER
+from dqshell.driver.routing.advice.absent import Presence
 
 from ...cluster.every import led_clusters
 
@@ -19,7 +20,7 @@ def cluster(*roles: int) -> list[Member]:
 
 def test_a_dead_voter_is_started_first() -> None:
     members = cluster(VOTER, VOTER, VOTER)
-    members[2] = members[2].changed(online=False)
+    members[2] = members[2].changed(presence=Presence.DOWN)
     assert remedy(plans.drain(members, members[1])) == "Start n3.invalid:1 first."
     assert remedy(plans.remove(members, members[1])) == "Start n3.invalid:1 first."
 
@@ -28,13 +29,13 @@ def test_a_drained_voter_is_undrained_and_one_that_is_down_as_well_is_started_to
     members = cluster(VOTER, VOTER, VOTER)
     members[2] = members[2].changed(drained=True)
     assert remedy(plans.drain(members, members[1])) == "Undrain n3.invalid:1 first."
-    members[2] = members[2].changed(online=False)
+    members[2] = members[2].changed(presence=Presence.DOWN)
     assert remedy(plans.drain(members, members[1])) == "Start n3.invalid:1 and undrain it first."
 
 
 def test_a_member_that_another_node_has_replaced_is_removed() -> None:
     members = cluster(VOTER, VOTER, VOTER)
-    members[2] = members[2].changed(online=False, replaced=True)
+    members[2] = members[2].changed(presence=Presence.REPLACED)
     assert remedy(plans.drain(members, members[1])) == "Remove n3.invalid:1 from the cluster first."
 
 
@@ -45,9 +46,12 @@ def test_the_last_voter_goes_when_there_is_another_one() -> None:
 
 def test_a_node_that_is_to_vote_is_started() -> None:
     members = cluster(VOTER, SPARE)
-    members[1] = members[1].changed(online=False)
+    members[1] = members[1].changed(presence=Presence.DOWN)
     assert remedy(plans.assign(members, members[1], VOTER)) == "Start n2.invalid:1 first."
-    assert remedy(plans.add(cluster(VOTER), 7, "n7.invalid:1", SPARE, online=False)) == "Start n7.invalid:1 first."
+    assert (
+        remedy(plans.add(cluster(VOTER), 7, "n7.invalid:1", SPARE, presence=Presence.DOWN))
+        == "Start n7.invalid:1 first."
+    )
 
 
 @pytest.mark.parametrize("change", [plans.drain, plans.remove])

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ....driver import VOTER
+from ....driver.routing.advice.absent import Presence
 from ....errors import Refused, TimedOut
 from ....system.deadline import Deadline
 from ...leadership.transfer_guards import must_not_lead_again
@@ -39,7 +40,7 @@ def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Mem
     """Probe the members, and give those that are slow or not ready some time. Returns the members.
 
     All but the `absent` ones are needed. So they are added to `target.awaited`, the nodes that get the whole --timeout
-    to answer. If a member has not answered before it was added, the probe is repeated. A new stand-by looks `replaced`
+    to answer. If a member has not answered before it was added, the probe is repeated. A new stand-by looks replaced
     by another node until it has data, so a member that looks replaced is given a few seconds, too.
     """
     _, members = admin.members()
@@ -49,7 +50,9 @@ def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Mem
     if any(not one.answers and one.address in not_awaited for one in members):
         _, members = admin.members()
     deadline = Deadline(_FIRST_DATA_WAIT_SECONDS)
-    while any(one.replaced and one.address in addresses for one in members) and deadline.pause(0.1):
+    while any(one.presence is Presence.REPLACED and one.address in addresses for one in members) and deadline.pause(
+        0.1
+    ):
         _, members = admin.members()
     return await_restarted(admin, absent)
 
@@ -216,12 +219,9 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
             advice = f"Try again when {member.address} is back and undrained."
             if member.marker is not None and member.marker.is_rolling:
                 advice += " If that rolling restart has stopped, continue it on the machine where it was started."
-        elif member.cut_off:
-            problem = member.absence
-            advice = IF_CUT_OFF
         elif not member.online:
             problem = member.absence
-            advice = member.how_to_get_back
+            advice = IF_CUT_OFF if member.answers else member.how_to_get_back
         elif member.drained:
             problem = f"{member.address} is drained"
             advice = f"When {member.address} has restarted, undrain it on this machine."

@@ -14,6 +14,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from ....driver import VOTER
+from ....driver.routing.advice.absent import Presence
 from ....errors import Refused
 from ....wording import joined
 from ...membership.quorum_check import with_roll_calls
@@ -95,7 +96,7 @@ def _after_restart(plan: Plan, former_leaders: Collection[str]) -> list[Member]:
 def as_restarted(member: Member) -> Member:
     """The member as it will be after a restart, which also removes its drain marker."""
     avoided = "" if member.avoided == FORMER_LEADER else member.avoided
-    return member.changed(online=True, cut_off=False, drained=False, marker=None, needs_restart=False, avoided=avoided)
+    return member.changed(presence=Presence.ONLINE, drained=False, marker=None, needs_restart=False, avoided=avoided)
 
 
 def transfer_to_best(members: Members) -> TransferStep | None:

@@ -4,7 +4,7 @@ The operating system accepts connections for a node even while the node is busy 
 data and its vote, so we must not advise starting it, or leaving it out of a recovery. The same holds for a node whose
 answer we cannot use.
 
-    what happened to our connection            class     the node is
+    what happened to our connection            presence  the node is
     it was refused, or closed                  down      down
     connecting timed out                       down      probably down; but a busy node queues only 128 connections
     the network lost the request or answer     down      out of reach, though it may be running
@@ -21,6 +21,7 @@ answer we cannot use.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from enum import Enum
 from errno import ECONNREFUSED
 
 from ....errors import Error, NodeUnreachable
@@ -30,6 +31,21 @@ from ....wire.framing import PeerSpeaksTls
 from ....wording import MAX_LISTED_NODES, listed, plural
 from ...transport.dial import Answered, NotAccepted, NotConnected, OtherProgram, Rejected
 from ...transport.via import Via
+
+
+class Presence(Enum):
+    """Whether a member takes part in its cluster, or why not. The values are the states that `nodes` shows."""
+
+    ONLINE = "online"  # it answers; a voter must also name the leader
+    CUT_OFF = "CUT-OFF"  # a voter that answers, but names no leader, or another one
+    DOWN = "DOWN"
+    SILENT = "SILENT"  # it does not answer, but may be running: busy or frozen
+    UNUSABLE = "UNUSABLE"  # it answers, but cannot be asked: it rejects our certificate, for example
+    REPLACED = "REPLACED"  # another node answers at its address
+
+
+class Replaced(NodeUnreachable):
+    """The node that answers at a member's address is not that member."""
 
 
 class NotAwaited(NodeUnreachable):
@@ -48,6 +64,23 @@ def answer_in(error: Error | None) -> Answered | None:
     if error is not None and error.code is not None:  # a failure response of dqlite
         return Answered()
     return None
+
+
+def presence_after(error: Error) -> Presence:
+    """What an error says about the node, by the table above. Its cause is the kind of failure (transport/dial.py)."""
+    if isinstance(error, Replaced):
+        return Presence.REPLACED
+    if answer_in(error):
+        return Presence.UNUSABLE
+    if _is_unreached(error):
+        return Presence.DOWN
+    is_silent = isinstance(error, NotAwaited) or isinstance(error.__cause__, (NoAnswer, TimeoutError))
+    return Presence.SILENT if is_silent else Presence.DOWN
+
+
+def _is_unreached(error: Error) -> bool:
+    """Whether connecting timed out, or the network lost the request or its answer."""
+    return isinstance(error.__cause__, (NotAccepted, ConnectionDropped))
 
 
 def health_elsewhere(application: str = "") -> str:
@@ -69,58 +102,39 @@ def _some(addresses: Sequence[str]) -> str:
 class Absent:
     """The nodes that do not answer, sorted by cause. `errors` has the error of each; None if it is still being asked.
 
-    Each address is in exactly one of the lists `down`, `silent` and `unusable` (see the table above). The indented
-    lists hold a part of the list under which they stand:
+    Each address is in exactly one of the lists `down`, `silent` and `unusable`, by its Presence. Three more lists hold
+    a part of these:
 
-        down
-          refused_or_closed  the node's own machine, and no tunnel, has refused or closed the connection
-          _unreached         connecting timed out, or the network lost the request or its answer (ConnectionDropped)
-        silent
-          accepting          the connection was accepted
-            busy             neither a tunnel nor TLS can explain the silence, so the node is busy or frozen
-        unusable
-          rejecting          the node rejects our certificate
-          other_programs     the answer is one that no dqlite node gives
+        accepting       silent nodes that have accepted the connection
+        rejecting       unusable nodes that reject our certificate
+        other_programs  unusable nodes whose answer is one that no dqlite node gives
 
-    The kind of failure is the `__cause__` of an error (see transport/dial.py). `via.routes` has the addresses that are
-    reached through a tunnel. There, the tunnel may be what accepts or refuses a connection, so neither says anything
-    about the node.
+    `via.routes` has the addresses that are reached through a tunnel. There, the tunnel may be what accepts or refuses a
+    connection, so neither says anything about the node.
     """
 
     def __init__(self, errors: Mapping[str, Error | None], via: Via) -> None:
         self._via = via
-        self.down: list[str] = []
-        self.refused_or_closed: list[str] = []
-        self.silent: list[str] = []
-        self.accepting: list[str] = []
-        self.busy: list[str] = []
-        self.unusable: list[str] = []
-        self.rejecting: list[str] = []
-        self.other_programs: list[str] = []
-        self._unreached: list[str] = []
-        for address, error in errors.items():
-            cause = None if error is None else error.__cause__
-            if answer := answer_in(error):
-                self.unusable.append(address)
-                if isinstance(answer, Rejected):
-                    self.rejecting.append(address)
-                elif isinstance(answer, OtherProgram):
-                    self.other_programs.append(address)
-            elif isinstance(cause, (NotAccepted, ConnectionDropped)):
-                self.down.append(address)
-                self._unreached.append(address)
-            elif error is None or isinstance(error, NotAwaited):
-                self.silent.append(address)
-            elif isinstance(cause, (NoAnswer, TimeoutError)):
-                self.silent.append(address)
-                self.accepting.append(address)
-                if isinstance(cause, NoAnswer) and address not in via.routes:
-                    self.busy.append(address)
-            else:
-                self.down.append(address)
-                has_no_route = isinstance(cause, NotConnected) and cause.errno != ECONNREFUSED
-                if not has_no_route and address not in via.routes:
-                    self.refused_or_closed.append(address)
+        self._errors = {address: error or NotAwaited("no answer so far") for address, error in errors.items()}
+        self.down, self.silent, self.unusable = (
+            [address for address, error in self._errors.items() if presence_after(error) is presence]
+            for presence in (Presence.DOWN, Presence.SILENT, Presence.UNUSABLE)
+        )
+        self.accepting = [address for address in self.silent if not isinstance(self._errors[address], NotAwaited)]
+        self.rejecting = [address for address in self.unusable if isinstance(answer_in(errors[address]), Rejected)]
+        self.other_programs = [one for one in self.unusable if isinstance(answer_in(errors[one]), OtherProgram)]
+
+    @property
+    def busy(self) -> list[str]:
+        """The nodes whose silence neither a tunnel nor TLS can explain, so that they are busy or frozen."""
+        direct = [address for address in self.accepting if address not in self._via.routes]
+        return [address for address in direct if isinstance(self._errors[address].__cause__, NoAnswer)]
+
+    def _has_refused_or_closed(self, address: str) -> bool:
+        """Whether the node's own machine, and no tunnel, has refused or closed the connection."""
+        error = self._errors[address]
+        has_no_route = isinstance(error.__cause__, NotConnected) and error.__cause__.errno != ECONNREFUSED
+        return address in self.down and not (has_no_route or _is_unreached(error) or address in self._via.routes)
 
     def __len__(self) -> int:
         return len(self.down) + len(self.silent) + len(self.unusable)
@@ -191,7 +205,7 @@ class Absent:
             f"Check the route and the firewall from here to {leader}, {other_ways}. If that node has only just "
             f"failed, the other nodes notice that within seconds.{doubt}"
         )
-        if leader in self.refused_or_closed:
+        if self._has_refused_or_closed(leader):
             return "takes no connections from dqshell", (
                 f"If {leader} has just stopped, the other voters elect a new leader within seconds, so try again. "
                 f"If the voters still name it as the leader, {other_ways}."
@@ -220,9 +234,9 @@ class Absent:
         if not_down:
             # Without the added words, two addresses would follow each other.
             steps.append(f"In addition, {not_down}" if self.down and not self.unusable else not_down)
-        if self._unreached:
+        if unreached := [address for address in self.down if _is_unreached(self._errors[address])]:
             steps.append(
-                f"If {' or '.join(self._unreached)} is running already, it is cut off, or has long been busy or "
+                f"If {' or '.join(unreached)} is running already, it is cut off, or has long been busy or "
                 "frozen. Then check the network, and restart the node only "
                 "if it does not answer on its own machine either."
             )
