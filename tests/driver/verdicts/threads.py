@@ -25,7 +25,6 @@ class Threads:
         self.asleep = {}
         self.most = 100
         self.started = 0
-        self.delay_the_exit = False
         self._clock = clock
         self._turns = {}
         self._tests_turn = Semaphore(0)
@@ -35,7 +34,6 @@ class Threads:
         if len(self.asleep) >= self.most:
             raise OperationalError("the system allows no more threads")
         self.started += 1
-        self.delay_the_exit |= not daemon
         thread = Thread(target=self._live, args=(function, arguments), daemon=True)
         self.asleep[thread], self._turns[thread] = self._clock.elapsed, Semaphore(0)
         self._clock.background.add(thread)
