@@ -33,22 +33,8 @@ REGEX_FUNCTIONS = "search match fullmatch findall finditer sub".split()
 
 # These functions still read our messages. Add none.
 KNOWN = """
-cluster/maintenance/rolling/report.py:stopped_by
 cluster/maintenance/rolling/unfinished.py:_how_to_continue
-cluster/membership/change.py:call_roll
-cluster/membership/change.py:carry_out
-cluster/membership/change.py:with_progress
-cluster/membership/member_change.py:_check_safety
 cluster/membership/member_change.py:_note_failure
-cluster/planning/remedy.py:remedy
-cluster/status/events.py:restore
-cluster/status/health.py:_choose_steps
-cluster/status/health.py:_how_to_restart
-cluster/status/health.py:_with_name
-cluster/status/health.py:_without_repeated_step
-cluster/status/health.py:line
-cluster/status/node.py:would_lead_alone
-commands/cluster/maintenance.py:_check_certain
 commands/data/compare.py:_advice
 commands/framework/call.py:_may_create
 commands/framework/call.py:known_databases
@@ -58,7 +44,6 @@ commands/recovery/outdated_servers.py:outdated_servers
 commands/recovery/recovery.py:_possible_losses
 driver/routing/advice/next_steps.py:choose
 driver/routing/from_settings.py:application_of
-driver/routing/leader.py:_record
 errors/base.py:_beginning_with
 monitoring/local_causes.py:with_local_causes
 monitoring/watch.py:lines

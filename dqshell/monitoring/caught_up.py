@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from .. import temporary_spare
 from ..cluster.readiness.roll_call import call_roll
+from ..cluster.status.agreement import about
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
 from ..cluster.status.target import Target
@@ -42,6 +43,7 @@ def who_has_caught_up(
             "Take no other node down until it has caught up. If it has just restarted, repeat this command with a "
             f"longer --wait. Otherwise, {run_health_on([address])}."
         )
-        kind = findings.problems if view.find(address).role == VOTER else findings.warnings
-        kind.append(Finding(f"{address} has not caught up within {seconds:g} s: it {why}", step, address))
+        node = view.find(address)
+        kind = findings.problems if node.role == VOTER else findings.warnings
+        kind.append(about(node, f"has not caught up within {seconds:g} s: it {why}", step))
     return caught_up | dict.fromkeys(roll.present, True) | dict.fromkeys(roll.absent, False)

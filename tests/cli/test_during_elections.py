@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from dqshell.cluster.status.target import Target
-from dqshell.driver import Listener, Network
+from dqshell.driver import Network
 from dqshell.errors import NodeUnreachable
 from dqshell.monitoring.watch import _Watcher
 from dqshell.wire import messages
@@ -134,6 +134,6 @@ def test_a_watch_with_a_long_timeout_bears_a_slow_node_and_shows_a_silent_one(si
     sim.members = sim.members[:1]
     network = Network(30.0, dial)
     network.is_timeout_given = True
-    [node] = _Watcher(Target([N1], network), Listener(), print).probe_quickly(1.0).nodes
+    [node] = _Watcher(Target([N1], network), print).probe_quickly(1.0).nodes
     sim.clock.finish_threads()
     assert node.is_online is is_online

@@ -103,10 +103,11 @@ def pause_and_wait(cluster: Sandbox, numbers: list[int]) -> None:
 def test_a_spare_becomes_a_voter_and_a_standby_and_a_spare_again(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster(spares=1, latency_ms=UNHURRIED_MS)
     for role in (VOTER, STANDBY, SPARE):
-        notices, done = Notices(), []
-        carry_out(spare_becomes(cluster, role), target_of(cluster), notices, note=done.append)
+        notices, done = Notices(), {}
+        carry_out(spare_becomes(cluster, role), target_of(cluster), notices, note=done.__setitem__)
         assert roles(cluster)[3] == ROLE_NAMES[role]
-        assert (done, notices.heard) == ([f"make {cluster.addresses[3]} a {ROLE_NAMES[role]}"], [])
+        change = f"{cluster.addresses[3]} a {ROLE_NAMES[role]}"
+        assert (done, notices.heard) == ({f"make {change}": f"made {change}"}, [])
 
 
 def test_an_answer_that_was_lost_is_looked_for_in_the_cluster_and_found(fresh_cluster: ClusterFactory) -> None:

@@ -26,7 +26,7 @@ from ...shell_command import shell_command
 from ...wording import ago, listed
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
-from ..planning.approval import ApprovalLapsed
+from ..planning.approval import ApprovalLapsed, NotDone
 from ..planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
@@ -216,14 +216,14 @@ def about_shutting_down(nodes: Mapping[str, float]) -> str:
 
 
 def check_certain(plan: Plan, doubts: Mapping[str, float]) -> None:
-    """Raise Refused if the quorum without the drained node depends on voters that are `perhaps_shutting_down`."""
+    """Raise NotDone if the quorum without the drained node depends on voters that are `perhaps_shutting_down`."""
     voters = [one.address for one in plan.meanwhile if one.role == VOTER and one.online]
     uncertain = {address: doubts[address] for address in voters if address in doubts}
     if len(uncertain) > max(QuorumState(plan.meanwhile).tolerates, 0):
         leaving = next(one.address for one in plan.before if one.id == plan.leaves)
         commands = "".join(f"\n  {shell_command('dqshell', 'undrain', address)}" for address in uncertain)
-        raise Refused(
-            f"not done: without {leaving}, the quorum may be lost, because {about_shutting_down(uncertain)}",
+        raise NotDone(
+            f"without {leaving}, the quorum may be lost, because {about_shutting_down(uncertain)}",
             advice="dqshell cannot tell whether a machine is about to restart. When you know that none is, say so with "
             f"another `undrain`, and then try again:{commands}",
         )

@@ -14,7 +14,7 @@ is no longer as the user has approved it (see planning/approval.py). Commands ca
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from copy import copy
 from functools import partial
 
@@ -23,13 +23,12 @@ from ...errors import Error, Outcome, Refused
 from ...errors.classes import Cancelled, LeaderElsewhere, partly_done
 from ...errors.facts import Partial
 from ...system import clock
-from ...system.progress import ignore
 from ...wording import joined, listed
 from ..leadership import transfer
 from ..leadership.old_leader import TransferWithheld
 from ..planning.approval import TRY_AGAIN, Approval, ApprovalLapsed
 from ..planning.choice import best_leader
-from ..planning.plan import AddStep, AssignStep, ElectionsStep, Plan, RollCallCheck, TransferStep, in_prose
+from ..planning.plan import AddStep, AssignStep, ElectionsStep, Plan, RollCallCheck, TransferStep
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again, under_approval
 from ..readiness.roll_call import remove_leftover
@@ -42,9 +41,6 @@ from .quorum_check import NotProven, check_by_elections, check_by_roll_call
 
 _log = logging.getLogger(__name__)
 
-_PAST = {"add": "added", "make": "made", "move": "moved", "remove": "removed"}
-_GERUND = {"add": "adding", "check": "checking", "make": "making", "move": "moving", "remove": "removing"}
-
 
 def carry_out(
     plan: Plan,
@@ -54,13 +50,14 @@ def carry_out(
     force: bool = False,
     policy: Policy | None = None,
     approval: Approval | None = None,
-    note: Callable[[str], object] = ignore,
+    note: Callable[[str, str], object] = lambda *_: None,
 ) -> bool:
     """Do all steps and roll calls. Returns False if a check has failed under `force`.
 
     Each step may take `target.patience` seconds, or longer if nodes that were asked in time take longer to answer. The
     listener hears about each step.
-    `note` gets each step as it was really done, because another node than the planned one may take the leadership.
+    `note` gets each step as it was really done, because another node than the planned one may take the leadership. It
+    gets it in the words of a plan, and in the past tense.
 
     The `approval` "lapses" if the cluster is no longer as the plan assumes. That raises Refused before the first step,
     and PartlyDone before a later one. Also raises OperationalError if the leader rejected a request, TimedOut,
@@ -70,7 +67,7 @@ def carry_out(
     policy = policy or Policy()
     approval = approval or Approval(plan, force=force)
     runner = _StepRunner(everyone, listener, policy, approval, force)
-    texts = [in_prose(step) for step in plan.steps]
+    done: list[str] = []
     for number in range(len(plan.steps) + 1):
         step = plan.steps[number] if number < len(plan.steps) else None
         begun = clock.monotonic()
@@ -80,30 +77,30 @@ def carry_out(
                     runner.call_roll(plan.roll_calls[number])
                 if step is None:
                     break
-                _log.info("step %d of %d: %s", number + 1, len(texts), step)
-                result = runner.run(step, is_first=number == 0)
+                _log.info("step %d of %d: %s", number + 1, len(plan.steps), step)
+                instead = runner.run(step, is_first=number == 0)
         except (Error, Cancelled) as error:
             _log.info("step %d has failed: %s", number + 1, type(error).__name__)
-            raise _after_steps(error, plan.steps[:number], texts) from None
+            raise _after_steps(error, plan, done) from None
+        result = instead or str(step)
         _log.info("step %d is done: %s", number + 1, result)
-        if result != str(step):
-            texts[number] = result  # a later error lists `texts` as done, so they must say what really happened
+        done.append(instead or step.words.done)
         approval.advance_to(number + 1)
-        note(result)
+        note(result, done[-1])
         listener.detail(f"done after {clock.monotonic() - begun:.2f} s: {result}")
     return runner.is_proven
 
 
-def _after_steps(error: Error | Cancelled, done: Sequence[object], texts: Sequence[str]) -> Error | Cancelled:
-    """The error of a plan whose first steps are `done`. `texts` describe all its steps.
+def _after_steps(error: Error | Cancelled, plan: Plan, done: Sequence[str]) -> Error | Cancelled:
+    """The error of a plan whose first steps are `done`.
 
     A check that fails after mere handovers stays a refusal, because nothing is left to undo.
     """
     if not done:
         return error
-    if isinstance(error, NotProven) and all(isinstance(step, TransferStep) for step in done):
+    if isinstance(error, NotProven) and all(isinstance(step, TransferStep) for step in plan.steps[: len(done)]):
         return error.amended(detail="the leadership has moved, but the members are as they were")
-    return with_progress(error, texts[: len(done)], texts[len(done) :])
+    return with_progress(error, done, [step.words.left for step in plan.steps[len(done) :]])
 
 
 def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[str] = ()) -> Error:
@@ -111,8 +108,6 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
 
     The error belongs to the first step of `left`, and may itself say that a part of that step was done.
     """
-    done = [_with_verb_form(text, _PAST) for text in done]
-    left = [_with_verb_form(text.partition(": ")[0], _GERUND) for text in left]  # without the details of a check
     inner = Partial("")
     if isinstance(error, Error) and error.partial is not None:
         inner = error.partial
@@ -122,12 +117,6 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
     return partly_done(
         error, Partial(done=joined(*done, inner.done), unknown=inner.unknown, left=joined(inner.left, *left))
     )
-
-
-def _with_verb_form(step: str, forms: Mapping[str, str]) -> str:
-    """The text of a step, with its verb in a form that cannot be read as an order."""
-    verb, _, rest = step.partition(" ")
-    return f"{forms[verb]} {rest}" if verb in forms else step
 
 
 class _StepRunner:
@@ -141,8 +130,8 @@ class _StepRunner:
         self._force = force
         self.is_proven = True
 
-    def run(self, step: AssignStep | AddStep | TransferStep, is_first: bool = True) -> str:
-        """Carry out one step, and return what was done.
+    def run(self, step: AssignStep | AddStep | TransferStep, is_first: bool) -> str:
+        """Carry out one step, and return what has happened if that is not what the step says; otherwise "".
 
         A node that this command has restarted has its own time limit for catching up, in `policy.restarted`.
         """
@@ -151,7 +140,7 @@ class _StepRunner:
         if isinstance(step, TransferStep):
             leader = self._move_leadership(step)
             if leader == step.address:
-                return str(step)
+                return ""
             self._listener.notice(f"{leader} leads, not {step.address} as planned; dqshell goes on with that leader")
             return f"{leader} leads"
         if isinstance(step, AssignStep) and step.role != VOTER:
@@ -163,7 +152,7 @@ class _StepRunner:
         if isinstance(step, AssignStep) and step.role == VOTER:  # a promotion ends only when the node has caught up
             target.wait = self._policy.restarted.get(step.address, target.wait)
         MemberChange(step, target, self._listener, check, is_first=is_first).carry_out()
-        return str(step)
+        return ""
 
     def _check_before_request(self, step: AssignStep | AddStep, view: View) -> None:
         """Raise ApprovalLapsed if the approval has lapsed, or, without --force, if the step takes the leader's vote."""
@@ -171,7 +160,7 @@ class _StepRunner:
         assert view.leader is not None
         if isinstance(step, AssignStep) and step.role != VOTER and view.leader.id == step.id and not self._force:
             raise ApprovalLapsed(
-                f"not done: the plan to {step} was cancelled, because {joined(*step.dangers(view.members()))}",
+                f"the plan to {step} was cancelled, because {joined(*step.dangers(view.members()))}",
                 advice=TRY_AGAIN,
             )
 
@@ -184,7 +173,7 @@ class _StepRunner:
         except NotProven as error:
             if not self._force:
                 raise
-            self._listener.caveat(f"--force overrides a safety check: {error.reason.removeprefix('not done: ')}")
+            self._listener.caveat(f"--force overrides a safety check: {error.why}")
             self.is_proven = False
 
     def _free_from_leadership(self, step: AssignStep) -> None:

@@ -50,7 +50,7 @@ class ClusterAdmin:
     dry_run    change nothing
     view       the result of the latest probe
     taken      the steps that were really done, in words
-    done       those of them that belong to finished plans. The error of a failed plan names that plan's steps itself
+    done       those of finished plans, in the past tense. The error of a failed plan names that plan's steps itself
     approval   the latest plan, with the state of the cluster for which it was approved; None before the first plan
     is_proven  False once a plan has taken a node away, and no quorum check has shown that the others can commit
     """
@@ -204,18 +204,17 @@ class ClusterAdmin:
     def perform(self, plan: Plan) -> None:
         """Carry out a plan. Raises as `change.carry_out` does."""
         approval = self.approval_of(plan)
-        first = len(self.taken)
+        done = []
+
+        def note(step: str, in_past_tense: str) -> None:
+            self.taken.append(step)
+            done.append(in_past_tense)
+
         if not carry_out(
-            plan,
-            self.target,
-            self.listener,
-            force=self.force,
-            policy=self.policy,
-            approval=approval,
-            note=self.taken.append,
+            plan, self.target, self.listener, force=self.force, policy=self.policy, approval=approval, note=note
         ):
             self.is_proven = False
-        self.done += self.taken[first:]
+        self.done += done
 
     def set_weight(self, node: Member, weight: int) -> None:
         """Set a node's weight, or its drain marker. A node that does not answer needs none: it counts as down."""

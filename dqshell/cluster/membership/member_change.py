@@ -24,13 +24,13 @@ from ...errors import (
     NoLeader,
     OperationalError,
     OutcomeUnknown,
-    Refused,
     TimedOut,
 )
 from ...errors.classes import AdministrationFailed, Cancelled, MembershipChanging, NoAnswer
 from ...shell_command import shell_command
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
+from ..planning.approval import NotDone
 from ..planning.plan import AddStep, AssignStep
 from ..status.node import Node, View
 from ..status.poller import ClusterPoller
@@ -64,7 +64,7 @@ _REFUSALS = frozenset(
 class MemberChange:
     """One step in progress.
 
-    `check` gets the view before each request, and raises Refused if that must not be sent.
+    `check` gets the view before each request, and raises NotDone if that must not be sent.
     `is_first` means that no step came before. The error for the timeout of a later step does not name that step,
     because the caller adds a list of all steps.
 
@@ -157,10 +157,10 @@ class MemberChange:
             return
         try:
             self._check(view)
-        except Refused as error:
+        except NotDone as error:
             if not self._may_happen:
                 raise
-            why = f"The request was not retried, because {error.reason.removeprefix('not done: ')}"
+            why = f"The request was not retried, because {error.why}"
             raise self._unknown(why, error.advice) from None
 
     def _request(self, view: View) -> None:

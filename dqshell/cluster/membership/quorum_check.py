@@ -17,6 +17,7 @@ from ...driver.routing.advice.absent import run_health_on
 from ...errors import Refused
 from ...wording import joined, listed
 from ..leadership import elections
+from ..planning.approval import NotDone
 from ..planning.plan import AssignStep, ElectionsStep, Members, Plan, RollCallCheck, TransferStep
 from ..planning.policy import Policy
 from ..readiness import roll_call
@@ -25,7 +26,7 @@ from ..status.quorum import Member, QuorumState
 from ..status.target import Target
 
 
-class NotProven(Refused):
+class NotProven(NotDone):
     """A quorum check has failed, or could not be made."""
 
 
@@ -113,9 +114,7 @@ def check_by_elections(step: ElectionsStep, target: Target, listener: Listener, 
         advice = next((problem.step for problem in found.problems if problem.step), CHECK_THE_NETWORK)
         error = _not_proven(step.node, joined(*(problem.text for problem in found.problems)), advice)
     elif found.withheld is not None:
-        error = NotProven(
-            f"not done: --strict needs elections, but {found.withheld.reason}", advice=found.withheld.advice
-        )
+        error = NotProven(f"--strict needs elections, but {found.withheld.reason}", advice=found.withheld.advice)
     else:
         return f"made {listed(list(found.heard))} the leader in turn; {found.leader} leads"
     if found.leader != found.leaders[0]:
@@ -124,6 +123,4 @@ def check_by_elections(step: ElectionsStep, target: Target, listener: Listener, 
 
 
 def _not_proven(node: Member, why: str, advice: str) -> NotProven:
-    return NotProven(
-        f"not done: the other voters may be unable to commit without {node.address}, because {why}", advice=advice
-    )
+    return NotProven(f"the other voters may be unable to commit without {node.address}, because {why}", advice=advice)

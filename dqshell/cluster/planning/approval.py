@@ -42,17 +42,24 @@ from .differences import (
     differences,
     signs_of_another_cluster,
 )
-from .plan import AssignStep, Members, Plan, TransferStep, in_prose
+from .plan import AssignStep, Members, Plan, TransferStep
 
 _CHANGED = "The cluster has changed while this command was running"
 TRY_AGAIN = f"{_CHANGED}. Check the nodes, and try again if that is still needed."
-RUN_AGAIN = "If you still want the change, run the command again."
 
 # The changes after which a member cannot be relied on.
 _UNFIT = (DifferenceKind.DOWN, DifferenceKind.CUT_OFF, DifferenceKind.DRAINED)
 
 
-class ApprovalLapsed(Refused):
+class NotDone(Refused):
+    """A change of the cluster is refused. A caller that goes on, or fails in another way, can quote `why`."""
+
+    def __init__(self, why: str, advice: str | None = None) -> None:
+        super().__init__(f"not done: {why}", advice=advice)
+        self.why = why
+
+
+class ApprovalLapsed(NotDone):
     """The cluster is no longer as the plan has assumed."""
 
 
@@ -126,12 +133,12 @@ class Approval:
         if mattering:
             self.lapsed_by = mattering
             message = (
-                f"not done: the cluster has changed while this command was running, so dqshell will not {self._task}. "
+                f"the cluster has changed while this command was running, so dqshell will not {self._task}. "
                 f"{_sentences(mattering)}"
             )
             if dangers:
                 message += f". Going on would be dangerous: {joined(*dangers)}"
-            raise ApprovalLapsed(message, advice=f"{_check_the_nodes()}. {_when_to_try_again(mattering)}")
+            raise ApprovalLapsed(message, advice=_when_to_try_again(mattering))
 
     def meets_another_drain(self, view: View) -> bool:
         """Whether this is a drain, and another node has got a drain marker since it was planned."""
@@ -178,7 +185,7 @@ class Approval:
     def _task(self) -> str:
         if self._leaving is not None:
             return f"drain {self._leaving.address}"
-        changes = [in_prose(step) for step in self._steps_left.steps if not isinstance(step, TransferStep)]
+        changes = [step.words.planned for step in self._steps_left.steps if not isinstance(step, TransferStep)]
         return " or ".join(changes) or "go on"
 
     @property
@@ -348,7 +355,7 @@ def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
     """Raise ApprovalLapsed if so many members are gone that these belong to another cluster."""
     if signs := signs_of_another_cluster(then, now):
         raise ApprovalLapsed(
-            "not done: most members were replaced or removed while this command was running, so the cluster may have "
+            "most members were replaced or removed while this command was running, so the cluster may have "
             f"been rebuilt. {_sentences(signs)}",
             advice=f"{_check_the_nodes()}. Go on only if they are the members of the right cluster.",
         )
@@ -368,11 +375,12 @@ def _advice_after_failure(error: Error, found: Sequence[MemberDifference], view:
 
 
 def _when_to_try_again(found: Sequence[MemberDifference]) -> str:
+    check = _check_the_nodes()
     if drained := [one.address for one in found if one.change is DifferenceKind.DRAINED]:
-        return f"Try again when {listed(drained)} {plural(len(drained), 'is', 'are')} back and undrained."
+        return f"{check}. Try again when {listed(drained)} {plural(len(drained), 'is', 'are')} back and undrained."
     if stopped := [one.address for one in found if _has_stopped(one)]:
-        return f"Try again when {listed(stopped)} {plural(len(stopped), 'is', 'are')} back."
-    return RUN_AGAIN
+        return f"{check}. Try again when {listed(stopped)} {plural(len(stopped), 'is', 'are')} back."
+    return f"{check} before you try again."
 
 
 def _has_stopped(difference: MemberDifference) -> bool:

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from ...driver.routing.advice.absent import Presence
 from ...wire.messages import ROLE_NAMES, SPARE, VOTER
@@ -33,6 +33,18 @@ from .choice import best_leader, leader_class, substitute
 Members = Sequence[Member]
 
 
+class StepWords(NamedTuple):
+    """A step as a plan shows it, and in the forms for an error, which must not read as orders."""
+
+    planned: str
+    done: str
+    left: str
+
+
+def _words(verbs: tuple[str, str, str], rest: str) -> StepWords:
+    return StepWords(*(f"{verb} {rest}" for verb in verbs))
+
+
 @dataclass(eq=False)
 class AssignStep:
     """Give the member `id` another role, or remove it (None)."""
@@ -42,9 +54,13 @@ class AssignStep:
     role: int | None
 
     def __str__(self) -> str:
+        return self.words.planned
+
+    @property
+    def words(self) -> StepWords:
         if self.role is None:
-            return f"remove {self.address} from the cluster"
-        return f"make {self.address} a {ROLE_NAMES[self.role]}"
+            return _words(("remove", "removed", "removing"), f"{self.address} from the cluster")
+        return _words(("make", "made", "making"), f"{self.address} a {ROLE_NAMES[self.role]}")
 
     def is_done(self, roles: Mapping[int, int]) -> bool:
         """Whether a list of members (roles by id) shows that the step was done."""
@@ -105,6 +121,12 @@ class AddStep:
     def __str__(self) -> str:
         return f"add {self.address} as a spare, with the id {id_text(self.id)}"
 
+    @property
+    def words(self) -> StepWords:
+        """They say that the id is hexadecimal, because the user may have typed it in decimal."""
+        base = " (hexadecimal)" if self.id > 9 else ""
+        return _words(("add", "added", "adding"), f"{self.address} as a spare, with the id {id_text(self.id)}{base}")
+
     def is_done(self, roles: Mapping[int, int]) -> bool:
         return self.id in roles
 
@@ -133,7 +155,11 @@ class TransferStep:
     is_check: ClassVar[bool] = False  # True in the subclass ElectionsStep, which moves the leadership as a test
 
     def __str__(self) -> str:
-        return f"move the leadership to {self.address}"
+        return self.words.planned
+
+    @property
+    def words(self) -> StepWords:
+        return _words(("move", "moved", "moving"), f"the leadership to {self.address}")
 
     @property
     def next_leaders(self) -> list[str]:
@@ -164,9 +190,12 @@ class ElectionsStep(TransferStep):
         self._turns = [one.address for one in turns]
 
     def __str__(self) -> str:
-        return (
-            f"check that the voters can elect each other without {self.node.address}: move the leadership to "
-            f"{', then to '.join(self._turns)}"
+        return f"{self.words.planned}: move the leadership to {', then to '.join(self._turns)}"
+
+    @property
+    def words(self) -> StepWords:
+        return _words(
+            ("check", "checked", "checking"), f"that the voters can elect each other without {self.node.address}"
         )
 
     @property
@@ -478,11 +507,6 @@ def _relies_on_replaced(members: Members) -> bool:
 
 def about_roll_call(what: str) -> str:
     return f"a roll call checks {what}: dqshell adds a temporary spare, and removes it again"
-
-
-def in_prose(step: Step) -> str:
-    """The step for a message. It says that an id is hexadecimal, because the user may have typed it in decimal."""
-    return f"{step} (hexadecimal)" if isinstance(step, AddStep) and step.id > 9 else str(step)
 
 
 def _why_no_quorum(members: Members, leaves: int | None = None) -> str:

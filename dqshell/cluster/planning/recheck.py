@@ -62,7 +62,7 @@ def _probe_with_leader(target: Target, listener: Listener, policy: Policy) -> Vi
     except NoLeader:
         view = poller.probe()
         if view.authority is None and any(node.is_stranger for node in view.nodes):
-            message = f"not done: the cluster may have been rebuilt, because {view.no_members}"
+            message = f"the cluster may have been rebuilt, because {view.no_members}"
             raise ApprovalLapsed(message, advice=TRY_AGAIN) from None
         raise
 
@@ -102,7 +102,7 @@ def noticing_a_rebuild(view: View, network: Network) -> Iterator[None]:
         yield
         if witnesses and not any(connection.is_valid() for connection in witnesses):
             raise ApprovalLapsed(
-                "not done: every voter has closed its connection while dqshell waited for your answer, so the "
+                "every voter has closed its connection while dqshell waited for your answer, so the "
                 "cluster may have been stopped, restarted or rebuilt",
                 advice="Check the nodes, then try again.",
             )

@@ -13,7 +13,6 @@ steps, and `plan.again(members)` makes the same plan for other members.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations
 from typing import NamedTuple
@@ -26,10 +25,18 @@ from .plan import AddStep, Members, Plan
 
 
 class _Action(NamedTuple):
-    """Something that the user can do. `effect` returns the members afterwards."""
+    """Something that the user can do. `text` has {} for the `addresses`. See _Cure for the rest."""
 
     text: str
     effect: Callable[[Members], Members]
+    addresses: Sequence[str] = ()
+    takes_down: bool = False
+
+    def in_words(self, before: _Action | None) -> str:
+        if len(self.addresses) == 1 and before is not None and before.addresses == self.addresses:
+            return self.text.format("it")
+        in_turn = " (one at a time)" if self.takes_down and len(self.addresses) > 1 else ""
+        return self.text.format(listed(self.addresses) + in_turn) if self.addresses else self.text
 
 
 class _Cure(NamedTuple):
@@ -86,8 +93,7 @@ def remedy(plan: Plan) -> str:
     chosen = _fewest_actions(plan)
     if not chosen:
         return ""
-    text = " and ".join(action.text for action in chosen)
-    text = re.sub(r"start (\S+) and undrain \1$", r"start \1 and undrain it", text)
+    text = " and ".join(map(_Action.in_words, chosen, [None, *chosen]))
     voters = _voters_that_matter(plan)
     if any(one.drained_by_others for one in voters):
         text = f"wait, and {text}"
@@ -110,14 +116,11 @@ def lacks_voters(plan: Plan) -> bool:
 
 def _fewest_actions(plan: Plan) -> Sequence[_Action]:
     voters = _voters_that_matter(plan)
-    actions = []
-    for cure in _CURES:
-        concerned = [one.address for one in voters if cure.concerns(one)]
-        if concerned:
-            names = listed(concerned)
-            if cure.takes_down and len(concerned) > 1:
-                names += " (one at a time)"
-            actions.append(_Action(cure.text.format(names), cure.effect))
+    actions = [
+        _Action(cure.text, cure.effect, concerned, cure.takes_down)
+        for cure in _CURES
+        if (concerned := [one.address for one in voters if cure.concerns(one)])
+    ]
     # A new voter takes a new machine, so all else is tried before.
     tries = [*_subsets(actions), *_subsets([*actions, _ANOTHER_VOTER])]
     return next((subset for subset in tries if _makes_safe(subset, plan)), ())

@@ -11,7 +11,7 @@ from __future__ import annotations
 from ...driver import VOTER
 from ...wording import counted, listed, plural
 from ..status.quorum import QuorumState
-from .plan import AssignStep, Plan, TransferStep, in_prose
+from .plan import AssignStep, Plan, TransferStep
 
 _BY_ROLL_CALL = "that the other voters can commit, by adding and removing a temporary spare."
 
@@ -30,7 +30,7 @@ def about_steps(plan: Plan, subject: str = "") -> list[str]:
             sentences += [[f"move the leadership to {leaders}, to check that the voters can elect each other"], []]
         else:
             is_removal = isinstance(step, AssignStep) and step.role is None
-            clause = f"remove {step.address} permanently" if is_removal else in_prose(step)
+            clause = f"remove {step.address} permanently" if is_removal else step.words.planned
             sentences[-1].append(clause.replace(subject, "it") if step.address == subject else clause)
         subject = step.address
     texts = [", then ".join(clauses) for clauses in sentences if clauses]

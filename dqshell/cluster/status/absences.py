@@ -100,13 +100,14 @@ def about_lone_first_node(view: View) -> Iterator[Finding]:
             "A single member is normal if the cluster has only ever had one node, or was shrunk or recovered to one. "
             f"If the cluster should have more members, {leader.address} has probably lost its data, so stop it before "
             "you start the other nodes.",
+            is_caveat=True,
         )
 
 
-def how_a_vote_returns(view: View) -> str:
+def how_a_vote_returns(view: View) -> Finding | None:
     """Advice for a cluster with too few voters: bring back a stand-by or spare that is down or evacuated.
 
-    Such a member may have lost its vote because it went away. Returns "" if there is none.
+    Such a member may have lost its vote because it went away. Returns None if there is none.
 
     A member `is_evacuated` from when its application begins to move its workloads away, as for a reboot, until they are
     back. The command that brings them back is advised only in the phase EVACUATED, when no move is under way.
@@ -118,29 +119,29 @@ def how_a_vote_returns(view: View) -> str:
             continue
         name = view.names().get(node.address, node.address)
         if application is None:
-            return (
-                f"Start {name}, which does not answer. Then make it a voter, unless your application assigns the "
-                "roles itself"
-            )
+            step = "Then make it a voter, unless your application assigns the roles itself"
+            return Finding("", f"Start {name}, which does not answer. {step}")
         if not node.is_evacuated:
             # An application with only two members keeps a single voter, so it would not promote this one.
             aim = f", so that {application.title} can make it a voter" if len(view.nodes) > 2 else ""
-            return f"Start {name}, which does not answer{aim}"
+            return Finding("", f"Start {name}, which does not answer{aim}")
         step = f"{application.title} gives {name} no vote until its evacuation has ended"
         if node.application_state and node.application_state.phase is MemberPhase.EVACUATED:
             start = "" if node.is_online else "First start it. "
-            step += f". {start}{how_to_end_evacuation(application, name)}"
-        return step
-    return ""
+            end = how_to_end_evacuation(application, name)
+            return Finding("", f"{step}. {start}{end}", quoted_step=end)
+        return Finding("", step)
+    return None
 
 
-def how_to_wait_for_a_vote(view: View) -> str:
-    """Advice for too few voters, if the application has a member that it could promote; otherwise ""."""
+def how_to_wait_for_a_vote(view: View) -> Finding | None:
+    """Advice for too few voters, if the application has a member that it could promote; otherwise None."""
     candidates = [one.address for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is None or len(view.nodes) < 3:
-        return ""
+        return None
     name = view.names().get(candidates[0], candidates[0])
-    return f"{view.application.title} chooses the voters. If {name} has just come back, check again in a minute"
+    step = f"{view.application.title} chooses the voters. If {name} has just come back, check again in a minute"
+    return Finding("", step)
 
 
 def how_to_end_evacuation(application: Application, name: str) -> str:

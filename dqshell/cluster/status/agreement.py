@@ -33,7 +33,7 @@ _OUTDATED_FILE = "The file may be outdated, so dqshell goes by the cluster's own
 
 def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
     """The finding whose text begins with the node's address, and goes on with `predicate`."""
-    return Finding(f"{node.address} {predicate}", step, node.address, fact)
+    return Finding(f"{node.address} {predicate}", step, node.address, fact, begins_with_node=True)
 
 
 def leaders(view: View) -> list[Node]:
@@ -84,7 +84,7 @@ def contradictions(view: View) -> Iterator[Finding]:
     """Contradictions between the nodes that answer. A change in progress may cause some for less than a second."""
     claims = [node.address for node in view.nodes if node.claims_to_lead]
     if len(claims) > 1 and not several_clusters(view):
-        yield Finding(f"{' and '.join(claims)} claim to lead", node=claims[0])
+        yield Finding(f"{' and '.join(claims)} claim to lead", node=claims[0], begins_with_node=True)
     for node in view.nodes:
         if old := node.listed_as:
             step = _how_to_list_anew(node, old, view)

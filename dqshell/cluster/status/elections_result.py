@@ -70,7 +70,7 @@ class ElectionsResult:
     @property
     def problems(self) -> list[Finding]:
         """A finding for each node that has failed, with advice, and for each connection that does not work."""
-        failures = [Finding(self.failure(address), self.advice(address), address) for address in self.failed]
+        failures = [Finding(self.failure(one), self.advice(one), one, begins_with_node=True) for one in self.failed]
         return [*failures, *map(Finding, self.unheard())]
 
     def failure(self, address: str) -> str:

@@ -22,7 +22,6 @@ JOINED, LEFT, ROLE = "node_joined", "node_left", "role_changed"
 LOST, BACK = "node_lost", "node_back"
 LEADER = "leader_changed"
 
-_CUT_OFF = "answers, but "  # begins the reason for a voter that does not follow the leader, also in a stored state
 _LEARN_LEADER_SECONDS = 2.0  # seconds for a voter to hear of a new leader
 
 _TEXTS = {
@@ -102,7 +101,8 @@ class ClusterWatch:
     def state(self) -> dict[str, object]:
         """What is known now, for `restore` in another process."""
         errors = {address: loss.reason for address, loss in self._lost.items()}
-        return {"version": 1, "roles": self.roles, "leader": self.leader, "errors": errors}
+        cut_off = [address for address, loss in self._lost.items() if loss.is_cut_off]
+        return {"version": 1, "roles": self.roles, "leader": self.leader, "errors": errors, "cut_off": cut_off}
 
     def restore(self, state: Mapping[str, Any]) -> None:
         """Continue from an earlier `state`, or from nothing if it is empty. Raises KeyError, TypeError, ValueError."""
@@ -114,9 +114,10 @@ class ClusterWatch:
         roles = dict(state["roles"])
         leader = state["leader"]
         errors = dict(state["errors"])
+        cut_off = list(state.get("cut_off", ()))  # the files of earlier dqshell versions lack this key
         self.roles = roles
         self.leader = leader
-        self._lost = {address: _Loss(text, str(text).startswith(_CUT_OFF)) for address, text in errors.items()}
+        self._lost = {address: _Loss(text, address in cut_off) for address, text in errors.items()}
 
     def see(self, view: View, now: float) -> list[ClusterEvent]:
         """The differences from the last view, in the order in which to report them.
@@ -185,7 +186,7 @@ class ClusterWatch:
             if earlier is not None and (earlier.is_cut_off or view.leader):
                 found[node.address] = earlier
             elif now - self._cut_off.get(node.address, now) >= _LEARN_LEADER_SECONDS:
-                found[node.address] = _Loss(f"{_CUT_OFF}{node.said}", is_cut_off=True)
+                found[node.address] = _Loss(f"answers, but {node.said}", is_cut_off=True)
         return found
 
     def _leadership(self, view: View, now: float) -> list[ClusterEvent]:

@@ -90,9 +90,6 @@ class Health:
         self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
         self._lone_voters = [node.address for node in view.nodes if node.would_lead_alone]
         self._drains = list(_about_drained_members(view))
-        # These findings contradict a summary that says "works", so `line` never leaves them out.
-        caveats = [write_problem, *(finding.text for finding in about_lone_first_node(view))]
-        self._caveats = caveats if self.is_confirmed else []
 
         found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
         for node in view.nodes:
@@ -100,7 +97,7 @@ class Health:
                 what = f"the certificate of {node.address}"
                 found.note_expiry(what, node.certificate_days, HOW_TO_RENEW, subject=node.address)
         if write_problem:
-            found.problems.append(Finding(write_problem))
+            found.problems.append(Finding(write_problem, is_caveat=True))
         if proof is not None:
             found.problems += proof.problems
         if gathered is not None:
@@ -119,9 +116,9 @@ class Health:
         # Show only one conflict, and put it first, because `health -q` shows only one problem. The last conflict is
         # kept, because that is the one which was found in the files of this machine.
         conflicts = [problem for problem in found.problems if problem.fact is Fact.CONFLICT]
-        problems = conflicts[-1:] + [problem for problem in found.problems if problem not in conflicts]
+        problems = conflicts[-1:] + [problem for problem in found.problems if problem.fact is not Fact.CONFLICT]
         chosen = choose([*problems, *found.warnings, *how_to_stop(view, problems)], outage)
-        chosen = [self._with_name(_without_repeated_step(finding, chosen)) for finding in chosen]
+        chosen = [self._with_name(finding) for finding in chosen]
         self._problems = [problem for problem in chosen[: len(problems)] if problem.text]
         self._warnings = [warning for warning in chosen[len(problems) :] if warning.text]
         self._hints = [finding for finding in chosen if finding.step and not finding.text]
@@ -213,7 +210,7 @@ class Health:
 
     def _with_name(self, finding: Finding) -> Finding:
         name = self._names.get(finding.node)
-        if name and finding.node and finding.text.startswith(finding.node):
+        if name and finding.begins_with_node:
             return replace(finding, text=f"{name}: {finding.text}")
         return finding
 
@@ -231,16 +228,17 @@ class Health:
         It also names the drained nodes, because the numbers still count them, and the nodes that must be restarted.
         If the line `may_wrap`, its commands are in backticks.
         """
-        drains = [self._with_name(drain).text for drain in self._drains]
-        parts = [self.summary, *drains]
-        warnings = [warning for warning in self._warnings if not warning.is_minor and warning.text not in drains]
+        drains = list(map(self._with_name, self._drains))
+        parts = [self.summary, *(drain.text for drain in drains)]
+        warnings = [warning for warning in self._warnings if not warning.is_minor and warning not in drains]
         if self._problems:
             problems = [one.text if one.fact is Fact.ABSENT else str(one) for one in self._problems]
             parts.append(first_of(problems, may_wrap, "more problem"))
-            parts += [first_of([one.text], may_wrap) for one in self._problems[1:] if one.text in self._caveats]
+            caveats = [one for one in self._problems[1:] if one.is_caveat and self.is_confirmed]
+            parts += [first_of([one.text], may_wrap) for one in caveats]
             if len(problems) > 1:  # if a needed restart is the only problem, it is in the line already
                 parts += [f"{address} must be restarted" for address in self._to_restart]
-            warnings = [warning for warning in warnings if warning.text in self._caveats]
+            warnings = [warning for warning in warnings if warning.is_caveat and self.is_confirmed]
         if warnings:
             parts.append(f"warning: {first_of(list(map(str, warnings)), may_wrap)}")
         return "; ".join(parts)
@@ -251,12 +249,6 @@ def first_of(texts: Sequence[str], may_wrap: bool, noun: str = "") -> str:
     first = " ".join(on_one_line(texts[0], may_wrap).split())
     others = counted(len(texts) - 1, noun) if noun else f"{len(texts) - 1} more"
     return f"{first} (and {others})" if len(texts) > 1 else first
-
-
-def _without_repeated_step(finding: Finding, findings: Sequence[Finding]) -> Finding:
-    """Drop a node's step if the step for the whole cluster ends with it, as when an evacuated member must vote."""
-    is_said = any(other.step.endswith(finding.step) for other in findings if not other.node)
-    return replace(finding, step="") if finding.node and is_said else finding
 
 
 def _labelled(label: str, finding: Finding, on_terminal: bool) -> list[tuple[str, str]]:
@@ -365,7 +357,7 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> Itera
     several = about_several_clusters(view)
     yield from several
     if not several and leadership is None and len(view.voters) == 2:
-        yield Finding("there are 2 voters, and if one of them fails, nobody can write", _how_to_get_a_third(view))
+        yield replace(_how_to_get_a_third(view), text="there are 2 voters, and if one of them fails, nobody can write")
     for node in view.nodes:
         has_own_cluster = several and node.claims_to_lead and not node.is_leader  # which is reported above
         if not has_own_cluster and (problem := _node_problem(node, view, max_latency)):
@@ -412,12 +404,13 @@ def _why_nobody_leads(view: View, seconds: float) -> str:
     return f"there has been no leader for {seconds:.0f} s or longer, though {voters} answer"
 
 
-def _how_to_get_a_third(view: View) -> str:
+def _how_to_get_a_third(view: View) -> Finding:
     candidates = [one for one in view.members() if one.role != VOTER and one.online and not one.drained]
     if not candidates or view.application is not None:  # an application assigns the roles itself
-        return how_a_vote_returns(view) or how_to_wait_for_a_vote(view) or "add a third voter, or remove one of the two"
+        way_back = how_a_vote_returns(view) or how_to_wait_for_a_vote(view)
+        return way_back or Finding("", "add a third voter, or remove one of the two")
     best = min(candidates, key=lambda one: (one.role != STANDBY, one.weight or 0))  # a stand-by has the data already
-    return f"To get a third, run this here:\n  {shell_command('dqshell', 'assign', best.address, 'voter')}"
+    return Finding("", f"To get a third, run this here:\n  {shell_command('dqshell', 'assign', best.address, 'voter')}")
 
 
 def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding | None:
@@ -493,7 +486,7 @@ def _how_to_restart(node: Node, view: View) -> str:
     command = application.service(application.home).restart_advice(
         "The machine needs no reboot. To restart the node, run this on its machine"
     )
-    return f"{advice.removesuffix('.')}. {command}".rstrip()
+    return f"{advice}. {command}".rstrip()
 
 
 # Warnings.
@@ -532,10 +525,10 @@ def _about_the_number_of_voters(members: Sequence[Member], view: View) -> Iterat
     if len(voters) == 1 and len(members) > 1:  # as after a recovery
         others = [member.address for member in members if member.role != VOTER and member.online]
         # Two voters are no better than one.
-        advice = f"Make voters of {' and '.join(others[:2])}" if len(others) > 1 else "Add another node"
+        advice = Finding("", f"Make voters of {' and '.join(others[:2])}" if len(others) > 1 else "Add another node")
         if len(others) < 2 and len(members) >= 3:  # there are enough members, but some are away
             advice = how_a_vote_returns(view) or advice
-        yield Finding(f"if {voters[0].address} fails, nobody can write: it is the only voter", advice)
+        yield replace(advice, text=f"if {voters[0].address} fails, nobody can write: it is the only voter")
 
 
 def _about_failure_domains(view: View) -> Iterator[Finding]:

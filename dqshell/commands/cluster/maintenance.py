@@ -39,7 +39,7 @@ from ...cluster.membership.cluster_admin import still_present
 from ...cluster.membership.quorum_check import with_elections
 from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
-from ...cluster.planning.approval import Assumptions
+from ...cluster.planning.approval import Assumptions, NotDone
 from ...cluster.planning.drain_records import DrainRecord
 from ...cluster.planning.plan import AssignStep, Members, Plan, about_roll_call
 from ...cluster.readiness import roll_call
@@ -220,10 +220,10 @@ def _check_certain(admin: InteractiveAdmin, plan: Plan, is_waived: bool) -> None
     """Refuse if the drain relies on voters that may be shutting down. If the check `is_waived`, only warn."""
     try:
         draining.check_certain(plan, draining.perhaps_shutting_down(plan.before))
-    except Refused as error:
+    except NotDone as error:
         if not is_waived:
             raise
-        admin.console.warning(error.reason.removeprefix("not done: "))
+        admin.console.warning(error.why)
         admin.is_proven = False
 
 

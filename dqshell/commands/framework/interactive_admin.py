@@ -193,8 +193,8 @@ class InteractiveAdmin(ClusterAdmin):
         if self.view.application is not None and lacks_voters(plan):  # LXD 6 demotes a member that is away
             way_back = how_a_vote_returns(self.view) or how_to_wait_for_a_vote(self.view)
             if way_back:
-                end = "\n" if "\n" in way_back else ". "  # a command has a line of its own
-                return f"{way_back}{end}{forcing}"
+                end = "\n" if way_back.quoted_step else ". "  # a command has a line of its own
+                return f"{way_back.step}{end}{forcing}"
         advice = remedy(plan)
         if advice and any(member.presence is Presence.CUT_OFF for member in plan.before):
             advice += f" {UNLESS_RESTARTED}"

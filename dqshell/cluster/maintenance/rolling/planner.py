@@ -117,7 +117,7 @@ class Planner:
         except Refused as error:
             lacks_a_voter = sum(one.role == VOTER for one in members) < 3  # LXD 6 demotes an evacuated member
             if lacks_a_voter and (way_back := how_a_vote_returns(self._admin.view)):
-                raise error.amended(advice=way_back) from None
+                raise error.amended(advice=way_back.step) from None
             raise
         for address, plan in schedule.drains.items():
             self._doubts.pop(address, None)  # its restart ends the doubt

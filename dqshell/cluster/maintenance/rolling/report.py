@@ -18,7 +18,6 @@ from ....errors import Error
 from ....errors.classes import Cancelled, partly_done
 from ....errors.facts import Partial
 from ....wording import joined, listed
-from ...planning.approval import RUN_AGAIN
 from ...planning.plan import Members
 from ...status.quorum import Member
 from .state import RunState, Turn, TurnPhase
@@ -117,6 +116,6 @@ def stopped_by(error: Error | Cancelled, state: RunState) -> Error | Cancelled:
             done.append(f"restarted {turn.address}, which is still drained")
     advice = "To continue where the rolling restart has stopped, run it again on this machine."
     if isinstance(error, Error) and error.advice:
-        advice = f"{error.advice.removesuffix(RUN_AGAIN).rstrip()}\n{advice}"
+        advice = f"{error.advice}\n{advice}"
     not_done = f"restarting {listed(left)}" if left else ""
     return partly_done(error, Partial(joined(*done), unknown, not_done), advice)

@@ -43,11 +43,13 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
         if not member.answers and (record := drain_records.readable(member, members)):
             age = time() - record.when
             step = f"When it is back, run this here:\n  {_undrain(member.address)}" if age < _MAX_REBOOT_SECONDS else ""
-            yield Finding(f"{drained} {ago(age)}, and is not back", step, member.address, Fact.DRAINED)
+            yield Finding(
+                f"{drained} {ago(age)}, and is not back", step, member.address, Fact.DRAINED, begins_with_node=True
+            )
         elif member.drained and member.online and member.weight != DRAINED_WEIGHT:
             # It is drained by this machine's record, but has lost its drain marker, as it does in a restart.
             step = f"If its maintenance is over, then on this machine run:\n  {_undrain(member.address)}"
-            yield Finding(f"{drained}, and is back", step, member.address, Fact.IN_MAINTENANCE)
+            yield Finding(f"{drained}, and is back", step, member.address, Fact.IN_MAINTENANCE, begins_with_node=True)
 
 
 def _undrain(address: str) -> str:

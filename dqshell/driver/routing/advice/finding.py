@@ -32,7 +32,8 @@ class Finding:
     node  its address; "" for the cluster
     fact  its kind, which decides whose step is shown if a node has several findings
 
-    A short report may leave out a finding that `is_minor`, such as the lack of a stand-by.
+    A short report may leave out a finding that `is_minor`, such as the lack of a stand-by. It never leaves out
+    one that `is_caveat`, because that contradicts a summary which says "works".
     """
 
     text: str
@@ -42,6 +43,9 @@ class Finding:
     is_minor: bool = False
     # The node's address, given in place of `node` if this step must be shown even when the node has a more urgent one.
     subject: str = ""
+    is_caveat: bool = False
+    begins_with_node: bool = False  # the text begins with the address, so the node's name can be put before it
+    quoted_step: str = ""  # the step of another finding, which is a part of this step
 
     def __str__(self) -> str:
         if not (self.text and self.step):

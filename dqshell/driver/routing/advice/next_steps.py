@@ -41,7 +41,8 @@ def choose(findings: Sequence[Finding], outage: Outage | None = None) -> list[Fi
         rivals = [other for other in findings if other.node == finding.node and other.step]
         must_wait = bool(finding.node) and any(other.fact < finding.fact for other in rivals)
         is_said = any((other.node, other.step) == (finding.node, finding.step) for other in chosen)
-        chosen.append(replace(finding, step="") if must_wait or is_said else finding)
+        is_quoted = any(other.step and other.quoted_step == finding.step for other in findings)
+        chosen.append(replace(finding, step="") if must_wait or is_said or is_quoted else finding)
     return chosen
 
 
