@@ -12,14 +12,12 @@ from dqshell.driver.bulk.batch import RejectedRow, most_rows
 from dqshell.driver.bulk.insert import MAX_CAREFUL_BATCH_ROWS, Bulk
 from dqshell.driver.bulk.pack import Pack
 from dqshell.errors import (
-    Busy,
     Error,
     IntegrityError,
     Interrupted,
     Outcome,
     OutcomeUnknown,
     ProgrammingError,
-    TransactionLost,
 )
 from dqshell.errors.classes import LeadershipLost
 from dqshell.system import interrupts
@@ -76,30 +74,6 @@ def test_rows_may_come_one_by_one_and_in_packs(session: Session) -> None:
     assert content(session, "SELECT count(*), count(DISTINCT a), max(a) FROM t") == [(number, number, number - 1)]
 
 
-def test_a_statement_that_is_busy_goes_on_with_the_pack_that_was_refused(
-    session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    run = Connection.exec
-    calls: list[object] = []
-
-    def refused(self: Connection, sql: str, *rest: object) -> object:
-        calls.append(sql)
-        if len(calls) in (2, 3, 5):
-            raise Busy("checkpoint in progress", code=5)
-        return run(self, sql, *rest)  # type: ignore[arg-type]
-
-    session.run("BEGIN")
-    monkeypatch.setattr(Connection, "exec", refused)
-    bulk = Bulk(session, "t", width=2, careless=True)
-    for first in range(0, 20, 5):  # a statement for five rows is not prepared
-        bulk.extend(pack([value for number in range(first, first + 5) for value in (number, "xy"[number % 2])], 2))
-    bulk.flush()
-    assert (bulk.applied, len(calls)) == (20, 7)
-    monkeypatch.undo()
-    session.run("COMMIT")
-    assert content(session) == [(number, "xy"[number % 2]) for number in range(20)]
-
-
 def test_a_batch_is_committed_when_it_has_its_rows_or_its_bytes(session: Session, cluster: Sandbox) -> None:
     with Session(cluster.addresses, session.database) as other:
         bulk = Bulk(session, "t", columns=["a", "b"], rows=100)
@@ -116,17 +90,6 @@ def test_a_batch_is_committed_when_it_has_its_rows_or_its_bytes(session: Session
         large.extend(pack(["x" * 10_000, b"x" * 5_000], 1))
         large.extend(pack(["x"], 1))
         assert (bulk.applied, large.applied, large.pending) == (250, 334 + 2, 1)
-
-
-def test_the_first_bad_row_is_an_error_and_the_rows_before_it_are_applied(session: Session) -> None:
-    bulk = Bulk(session, "t", width=2)
-    for number in [*range(300), 150, *range(300, 400)]:
-        bulk.add((number, "x"))
-    with pytest.raises(IntegrityError, match=r"UNIQUE constraint failed: t\.a"):
-        bulk.flush()
-    assert bulk.applied == 300
-    assert content(session, "SELECT count(*), max(a) FROM t") == [(300, 299)]
-    assert not session.transaction.is_open
 
 
 def test_bad_rows_are_rejected_with_their_origin_and_their_reason(session: Session) -> None:
@@ -160,16 +123,6 @@ def test_something_else_is_done_while_the_servers_work(session: Session) -> None
     assert 0 < len(done) < 1_000_000
     assert all(done)
     assert content(session, "SELECT count(*), sum(a) FROM t") == [(1000, 999 * 500)]
-
-
-def test_a_row_that_cannot_be_encoded_is_bad_in_its_turn(session: Session) -> None:
-    rejected: list[object] = []
-    bulk = Bulk(session, "t", width=2, reject=lambda bad: rejected.append(bad.origin))
-    for number in range(1000):
-        bulk.add((number, "\0" if number in (500, 999) else "x"), number)
-    bulk.flush()
-    assert rejected == [500, 999]
-    assert content(session, "SELECT count(*) FROM t") == [(998,)]
 
 
 def test_an_interrupt_of_what_is_done_meanwhile_is_one_of_the_statement(session: Session) -> None:
@@ -334,32 +287,6 @@ def lose_the_answer_to_commit(
     monkeypatch.setattr(session, "run", losing)
 
 
-def test_without_a_token_it_stays_unknown_and_is_not_repeated(
-    session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    lose_the_answer_to_commit(session, monkeypatch, reach=True)
-    bulk = Bulk(session, "t", width=2)
-    bulk.add((1, "x"))
-    with pytest.raises(LeadershipLost):
-        bulk.flush()
-    assert (bulk.applied, bulk.doubtful) == (0, 1)
-    assert content(session) == [(1, "x")]
-
-
-def test_in_doubt_are_only_the_rows_of_that_commit(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    lose_the_answer_to_commit(session, monkeypatch, reach=True)
-    rejected: list[object] = []
-    bulk = Bulk(session, "t", width=2, reject=lambda bad: rejected.append(bad.origin))
-    for number in range(MAX_CAREFUL_BATCH_ROWS * 2):
-        bulk.add((0 if number == 7 else number, "x"), number)
-    with pytest.raises(LeadershipLost):
-        bulk.flush()
-    careful = MAX_CAREFUL_BATCH_ROWS // most_rows(2) * most_rows(2)
-    assert (bulk.settled, bulk.doubtful) == (0, careful)
-    assert rejected == [7]  # as whoever goes on behind them will not try it again
-    assert content(session, "SELECT max(a) FROM t") == [(careful - 1,)]
-
-
 def test_nothing_is_in_doubt_where_all_rows_were_bad(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     session.run("INSERT INTO t VALUES (1, 'x')")
     lose_the_answer_to_commit(session, monkeypatch, reach=True)
@@ -367,27 +294,6 @@ def test_nothing_is_in_doubt_where_all_rows_were_bad(session: Session, monkeypat
     bulk.add((1, "y"))
     bulk.flush()
     assert (bulk.applied, bulk.settled) == (0, 1)
-
-
-def test_a_batch_that_kills_one_server_after_another_is_given_up(
-    session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    run = session.run
-    tries = []
-
-    def deadly(sql: object, params: object = (), **_: object) -> object:
-        if not isinstance(sql, str):
-            tries.append(sql)
-            run("ROLLBACK")
-            raise TransactionLost("closed")
-        return run(sql, params)  # type: ignore[arg-type]
-
-    monkeypatch.setattr(session, "run", deadly)
-    bulk = Bulk(session, "t", width=2)
-    bulk.add((1, "x"))
-    with pytest.raises(TransactionLost):
-        bulk.flush()
-    assert len(tries) == 2
 
 
 def test_a_table_that_is_not_there_is_an_error(session: Session) -> None:

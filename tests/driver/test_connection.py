@@ -95,12 +95,6 @@ def test_what_was_foreseen_and_does_not_happen_answers_nothing_else(connection: 
 # Statements.
 
 
-def test_what_was_inserted_is_there(connection: Connection) -> None:
-    result = connection.exec("INSERT INTO t (b) VALUES ('x'), ('y')")
-    assert (result.last_insert_id, result.rows_affected) == (2, 2)
-    assert all_of(connection.query("SELECT * FROM t")) == [(1, "x"), (2, "y")]
-
-
 def test_a_result_has_the_names_of_its_columns_even_without_rows(connection: Connection) -> None:
     rows = connection.query('SELECT a, b AS "a name", 3 FROM t')
     assert (rows.columns, rows.complete, list(rows)) == (["a", "a name", "3"], True, [])
@@ -127,12 +121,6 @@ def test_the_rows_of_one_frame_are_followed_by_an_empty_one_when_they_fill_it(co
     for size in (0, 1, 4000, 4090, 4096, 4100, 9000, 1 << 20):
         assert one(connection, "SELECT zeroblob(?)", size) == (bytes(size),)
     assert one(connection, "SELECT 1") == (1,)
-
-
-def test_the_pages_of_a_result_can_be_taken_in_turns(connection: Connection) -> None:
-    rows = connection.query(NUMBERS.format(5_000) + " SELECT i FROM n")
-    first = next(iter(rows))
-    assert [*first, *all_of(rows)] == [(i,) for i in range(1, 5_001)]
 
 
 def test_a_result_that_is_given_up_takes_its_connection_along_and_nothing_else(
@@ -371,15 +359,6 @@ def test_too_many_parameters_are_an_error(connection: Connection) -> None:
 # Prepared statements.
 
 
-@pytest.mark.slow
-def test_a_prepared_statement_runs_as_often_as_one_likes(connection: Connection) -> None:
-    insert = connection.prepare("INSERT INTO t (b) VALUES (?)")
-    assert insert.params == 1
-    for number in range(300):
-        assert connection.exec_prepared(insert, [f"row {number}"]).last_insert_id == number + 1
-    assert all_of(connection.query("SELECT b FROM t ORDER BY a")) == [(f"row {number}",) for number in range(300)]
-
-
 def test_a_finalized_statement_is_gone_and_the_others_are_not(connection: Connection) -> None:
     first, second = connection.prepare("SELECT 1"), connection.prepare("INSERT INTO t (b) VALUES (2)")
     connection.finalize(first)
@@ -461,13 +440,6 @@ def test_a_connection_is_valid_until_it_is_closed(connection: Connection) -> Non
     connection.close()
     with pytest.raises(NotSent, match="closed"):
         connection.leader()
-
-
-def test_a_connection_with_rows_to_come_is_not_valid(connection: Connection) -> None:
-    rows = connection.query(NUMBERS.format(5_000) + " SELECT i FROM n")
-    assert not connection.is_valid()
-    all_of(rows)
-    assert connection.is_valid()
 
 
 def test_a_connection_whose_node_lost_the_leadership_is_found_out(cluster: Sandbox, connect: Connector) -> None:

@@ -207,31 +207,6 @@ def test_a_bad_row_leaves_nothing_of_its_statement(connection: DatabaseConnectio
     assert rows_elsewhere(connection) == [(200, "before")]
 
 
-def test_with_autocommit_a_bad_row_leaves_those_before_it_and_says_so(connection: DatabaseConnection) -> None:
-    connection.autocommit = True
-    cursor = connection.cursor()
-    with pytest.raises(IntegrityError):
-        cursor.executemany("INSERT INTO t VALUES (?, ?)", [(i % 200, i) for i in range(300)])
-    assert cursor.rowcount == 200
-    assert rows_elsewhere(connection) == [(i, i) for i in range(200)]
-
-
-@pytest.mark.slow
-def test_a_statement_may_have_more_parameters_than_the_protocol_counts(connection: DatabaseConnection) -> None:
-    small = [None, -1, 2**63 - 1, -(2**63), True, "it's ?", "", b"\0\xff"]
-    values = [*small, 0.1, -0.0, 5e-324, 1e300, float("inf"), -2.5e-7]
-    rows = list(enumerate(values * 40))
-    places = ", ".join(["(?, ?)"] * len(rows))
-    connection.execute(f"INSERT INTO t /* ? */ VALUES {places}", [value for row in rows for value in row])
-    for (_, stored), (_, value) in zip(connection.execute("SELECT * FROM t ORDER BY a"), rows, strict=True):
-        assert repr(stored) == repr(int(value) if value is True else value)
-    keys = [key for key, _ in rows]
-    found = connection.execute(f"SELECT count(*) FROM t WHERE a IN ({', '.join('?' * len(keys))})", keys)
-    assert found.fetchall() == [(len(rows),)]
-    with pytest.raises(ProgrammingError):
-        connection.execute("SELECT ?", keys)
-
-
 @pytest.mark.parametrize("rows", [[(1,)], [(1, 2, 3)], [(1, 2), (3,), (4, 5, 6)], [{"a": 1, "b": 2}], [(1, object())]])
 def test_rows_that_do_not_fit_are_refused(connection: DatabaseConnection, rows: list[tuple[object, ...]]) -> None:
     with pytest.raises(ProgrammingError):

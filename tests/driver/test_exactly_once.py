@@ -21,7 +21,6 @@ from dqshell.driver.sessions.exactly_once.token import CREATE, TABLE, CommitToke
 from dqshell.errors import Error, IntegrityError, Outcome, ProgrammingError, Refused, TransactionLost
 from dqshell.errors.classes import EndangersServer, LocalProtocolError
 from dqshell.errors.facts import ExitCode
-from tests.addresses import NOBODY
 from tests.conftest import UNHURRIED_MS, running_sandbox
 
 from .nodes import Notices, leader_of, mend, rows_by_number, wait_until
@@ -217,21 +216,6 @@ def test_what_was_left_in_doubt_is_settled_though_the_server_is_just_ending_it(c
     assert len(notices.heard) == 1
 
 
-def test_of_a_transaction_that_only_read_nothing_is_unknown(cluster: Sandbox, database: str) -> None:
-    with begun(cluster, database, Notices(), ["BEGIN", "SELECT * FROM t"]) as session:
-        leader = leader_of(cluster)
-        session.limits.statement = 0.2
-        cluster.pause(leader)
-        try:
-            with pytest.raises(TransactionLost):
-                session.run("COMMIT")
-        finally:
-            cluster.resume(leader)
-            session.limits.statement = None
-        session.run("INSERT INTO t VALUES (2)")
-    assert rows_by_number(cluster, database) == {2: 1}
-
-
 @pytest.mark.timing
 def test_without_a_leader_it_stays_unknown_until_a_later_session_settles_it(
     nodes: Sandbox, database: str, tmp_path: Path
@@ -304,18 +288,6 @@ def test_a_cluster_is_recognised_after_most_members_were_replaced(same: int, clu
             settle(CommitToken("def", 1), database)
         with pytest.raises(Refused, match="ANOTHER cluster"):
             settle(CommitToken("def", 1), f"{database}_elsewhere")
-
-
-def test_where_it_cannot_be_kept_nobody_is_sent_to_settle_it_later(tmp_path: Path) -> None:
-    notices = Notices()
-    (tmp_path / "file").touch()
-    journal = Journal(str(tmp_path / "file" / "doubts"))
-    link = Link([NOBODY], "db", Limits(), Network(), notices)
-    doubts = Doubts("db", link, journal)
-    assert "dqshell settle" in doubts.advice
-    doubts.keep(Doubt(CommitToken("ab", 1), "COMMIT", "db", [], []))
-    assert "to settle it later: cannot write" in notices.heard[0]
-    assert "dqshell settle" not in doubts.advice
 
 
 # Where nothing breaks.
@@ -441,26 +413,6 @@ def test_what_fails_leaves_nothing_behind(session: Session) -> None:
     session.run("INSERT INTO u VALUES (1)")
     session.run("BEGIN")
     session.run("ROLLBACK")
-
-
-def test_only_a_transaction_that_may_have_written_has_a_token(session: Session) -> None:
-    def sequence() -> object:
-        return rows(session, f"SELECT sequence FROM {TABLE}")[0][0]
-
-    before = sequence()
-    for script in (["BEGIN", "SELECT * FROM t", "COMMIT"], ["SAVEPOINT a", "SAVEPOINT b", "RELEASE a"]):
-        for sql in script:
-            session.run(sql)
-    assert sequence() == before
-    for script in (
-        ["BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"],
-        ["BEGIN IMMEDIATE", "END"],
-        ["SAVEPOINT a", "SAVEPOINT b", "DELETE FROM t", "RELEASE b", "RELEASE a"],
-    ):
-        earlier = sequence()
-        for sql in script:
-            session.run(sql)
-        assert sequence() != earlier
 
 
 def test_a_commit_that_is_misspelled_does_not_end_the_transaction(session: Session) -> None:

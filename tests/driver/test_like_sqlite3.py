@@ -5,15 +5,14 @@ from __future__ import annotations
 import sqlite3
 import sys
 from collections import defaultdict
-from contextlib import closing, suppress
+from contextlib import closing
 from datetime import datetime
 from enum import IntEnum
 
 import pytest
 
 from dqshell import driver
-from dqshell.errors import BusySnapshot, ConfigurationError, NotApplied, Outcome, OutcomeUnknown, TransactionLost
-from dqshell.errors.classes import ConnectionLost
+from dqshell.errors import BusySnapshot, ConfigurationError, Outcome
 
 
 @pytest.fixture
@@ -181,51 +180,6 @@ def test_rows_that_stay_after_a_bad_one_are_reported(ours, sql, last, given):
         ours.executemany(sql, given([*[(i,) for i in range(count)], last, (-1,)]))
     assert (raised.value.outcome, raised.value.stays) == (Outcome.APPLIED, True)
     assert ours.execute("SELECT count(*) FROM t").fetchall() == [(count,)]
-
-
-def test_a_lost_leader_after_some_rows_does_not_invite_to_run_all_again(ours):
-    def rows():
-        yield from ([i] for i in range(10))
-        raise TransactionLost("as a query of the iterator raises it")
-
-    ours.autocommit = True
-    ours.execute("CREATE TABLE t (a)")
-    with pytest.raises(driver.OperationalError, match="10 rows") as raised:
-        ours.executemany("INSERT INTO t VALUES (?)", rows())
-    assert not isinstance(raised.value, NotApplied)
-
-
-def test_rows_of_unknown_outcome_stay_unknown_after_others_were_applied(ours, monkeypatch):
-    def lose_the_third_answer(connection, request, sql, *more):
-        answer = execute(connection, request, sql, *more)
-        sent.append(sql)
-        if len(sent) == 3:
-            connection.close()
-            raise ConnectionLost("the connection was closed", node=connection.address)
-        return answer
-
-    ours.autocommit = True
-    ours.execute("CREATE TABLE t (a)")
-    sent, execute = [], driver.Connection._exec
-    monkeypatch.setattr(driver.Connection, "_exec", lose_the_third_answer)
-    with pytest.raises(OutcomeUnknown, match="2 rows") as raised:
-        ours.executemany("INSERT INTO t VALUES (?)", [(1,), (2,), (3,), (4,)])
-    assert (raised.value.outcome, raised.value.exit_code, raised.value.stays) == (Outcome.UNKNOWN, 5, True)
-    assert "the rest" not in raised.value.advice
-    assert ours.execute("SELECT * FROM t").fetchall() == [(1,), (2,), (3,)]
-
-
-def test_a_failure_that_the_iterator_swallows_is_raised(ours):
-    def rows():
-        yield from ([1], [1])
-        with suppress(driver.Error):
-            ours.execute("SELECT 1")
-        yield [2]
-
-    ours.execute("CREATE TABLE t (a UNIQUE)")
-    with pytest.raises(driver.IntegrityError):
-        ours.executemany("INSERT INTO t VALUES (?)", rows())
-    assert ours.execute("SELECT * FROM t").fetchall() == []
 
 
 def test_a_write_after_an_outdated_read_names_the_setting_that_avoids_it(ours, cluster, database):

@@ -89,35 +89,31 @@ def test_the_list_by_hand_is_what_the_machine_says() -> None:
 
 
 @pytest.mark.slow
-def test_unknown_is_said_exactly_where_something_may_have_been_made_permanent() -> None:
-    for kind, sql, state in ALL:
-        verdict = judge(met(kind), Statement(sql), after(*state))
-        unknown = (may_have_run(kind) and commits(sql, state)) or runs_away(kind, sql)
-        assert (verdict.outcome is Outcome.UNKNOWN) == unknown, (kind, sql, state)
+def test_each_verdict_says_what_may_have_happened_and_keeps_the_facts() -> None:
+    for case in ALL:
+        kind, sql, state = case
+        error = met(kind)
+        verdict = judge(error, Statement(sql), after(*state))
+        may_have_committed = may_have_run(kind) and commits(sql, state)
+        unknown = may_have_committed or runs_away(kind, sql)
+        assert (verdict.outcome is Outcome.UNKNOWN) == (verdict.exit_code is ExitCode.UNKNOWN) == unknown, case
         assert verdict.outcome is not Outcome.APPLIED
-        assert (verdict.exit_code is ExitCode.UNKNOWN) == unknown
+        assert (verdict.code, verdict.node) == (77, "n.invalid:1")
+        assert verdict.message.startswith("words")
+        assert verdict.advice or verdict.exit_code in (ExitCode.FAILED, ExitCode.TIMED_OUT)
+        if state and (not error.survives or isinstance(error, TimedOut)):
+            assert isinstance(verdict, TransactionLost) != may_have_committed, case
+            assert "transaction" in verdict.message or "whether" in verdict.message
+        if error.survives and not isinstance(error, (TimedOut, RowsYielded)):
+            assert verdict is error, case
 
 
 @pytest.mark.slow
-def test_what_may_have_been_applied_is_never_run_again() -> None:
+def test_only_a_lone_statement_that_was_lost_and_not_applied_is_run_again() -> None:
     for kind, sql, state in ALL:
         if may_run_again(met(kind), Statement(sql), after(*state)):
             assert not (may_have_run(kind) and commits(sql, state)), (kind, sql, state)
-            assert not runs_away(kind, sql)
-
-
-@pytest.mark.slow
-def test_nothing_of_a_transaction_is_run_again() -> None:
-    for kind, sql, state in ALL:
-        if state:
-            assert not may_run_again(met(kind), Statement(sql), after(*state))
-
-
-@pytest.mark.slow
-def test_only_lost_leadership_and_lost_connections_are_a_reason_to_run_it_again() -> None:
-    for kind, sql, state in ALL:
-        if may_run_again(met(kind), Statement(sql), after(*state)):
-            assert not met(kind).survives
+            assert not (state or runs_away(kind, sql) or met(kind).survives), (kind, sql, state)
             assert kind not in ("TimedOut", "ServerFailed", "RemoteProtocolError")
 
 
@@ -136,34 +132,6 @@ def test_a_write_is_run_again_where_it_certainly_was_not_applied() -> None:
     for kind in CLASSES.values():
         if issubclass(kind, NotApplied) and kind.__name__ in KINDS:
             assert may_run_again(kind("words"), Statement("DELETE FROM t"), after())
-
-
-@pytest.mark.slow
-def test_an_open_transaction_is_lost_with_its_connection_unless_its_commit_is_unknown() -> None:
-    for kind, sql, state in ALL:
-        error = met(kind)
-        if state and (not error.survives or isinstance(error, TimedOut)):
-            verdict = judge(error, Statement(sql), after(*state))
-            unknown = may_have_run(kind) and commits(sql, state)
-            assert isinstance(verdict, TransactionLost) != unknown, (kind, sql, state)
-            assert "transaction" in verdict.message or "whether" in verdict.message
-
-
-@pytest.mark.slow
-def test_an_error_that_the_connection_survives_is_reported_as_it_is() -> None:
-    for kind, sql, state in ALL:
-        error = met(kind)
-        if error.survives and not isinstance(error, (TimedOut, RowsYielded)):
-            assert judge(error, Statement(sql), after(*state)) is error
-
-
-@pytest.mark.slow
-def test_a_verdict_keeps_the_facts() -> None:
-    for kind, sql, state in ALL:
-        verdict = judge(met(kind), Statement(sql), after(*state))
-        assert (verdict.code, verdict.node) == (77, "n.invalid:1")
-        assert verdict.message.startswith("words")
-        assert verdict.advice or verdict.exit_code in (ExitCode.FAILED, ExitCode.TIMED_OUT)
 
 
 @pytest.mark.parametrize(

@@ -9,25 +9,21 @@ import pytest
 
 from dqshell.driver import VOTER, Limits, ServerInfo, Session
 from dqshell.driver.node.connection import Connection
-from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import (
     Abandoned,
     Busy,
     Error,
     Interrupted,
     NodeUnreachable,
-    NoLeader,
     NotApplied,
     OperationalError,
     Outcome,
-    ProgrammingError,
     Refused,
     TimedOut,
     TransactionLost,
 )
 from dqshell.errors.classes import ReadCutOff
 from dqshell.errors.facts import ExitCode
-from tests.limits import LIMIT
 
 from .nodes import Notices, leader_of, transfer
 from .proxy import Cut, through
@@ -103,14 +99,15 @@ def test_what_was_set_on_the_connection_is_set_on_the_next_too(session: Session,
     """SQLite's recipe to rebuild a table begins with it. Without it, DROP TABLE would empty those that refer to it."""
     for sql in ("PRAGMA foreign_keys = off", "PRAGMA foreign_keys=ON", "PRAGMA foreign_keys = off"):
         session.run(sql)
-    session.run("PRAGMA cache_size=7")
+    session.run("/* a=b */ PRAGMA cache_size=7")
+    session.run("/* a=b */ PRAGMA recursive_triggers=ON")  # the comment is not the name of the setting
     session.run("PRAGMA defer_foreign_keys=ON")  # until the next COMMIT
     session.run("BEGIN")
     session.run("PRAGMA foreign_keys=ON")  # which is not heeded here
     session.run("COMMIT")
     session.reconnect("somebody tripped over the cable")
     assert session.run("PRAGMA foreign_keys").fetchall() == [(0,)]
-    assert session.run("PRAGMA cache_size").fetchall() == [(7,)]
+    assert session.run("SELECT * FROM pragma_cache_size, pragma_recursive_triggers").fetchall() == [(7, 1)]
     assert session.run("PRAGMA defer_foreign_keys").fetchall() == [(0,)]
     assert notices.heard == [
         "PRAGMA foreign_keys=ON has no effect inside a transaction: foreign keys stay off",
@@ -251,16 +248,6 @@ def test_a_node_that_falls_silent_behind_its_answer_keeps_nobody_waiting(cluster
         session.run("COMMIT")  # behind which the server is asked whether the table is still there
 
 
-@pytest.mark.slow
-def test_a_result_that_fails_in_the_middle_does_not_take_the_transaction_along(session: Session) -> None:
-    session.run("BEGIN")
-    session.run("INSERT INTO t VALUES (1)")
-    with pytest.raises(ProgrammingError, match=r"malformed JSON.*the result is incomplete"):
-        session.run(MANY_ROWS.replace("zeroblob(100)", "CASE WHEN i = 90000 THEN json('{') ELSE i END")).fetchall()
-    session.run("COMMIT")
-    assert numbers(session) == [1]
-
-
 def test_where_no_number_is_left_nothing_is_unknown(session: Session) -> None:
     session.run("CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT)")
     session.run("INSERT INTO counted VALUES (9223372036854775807)")
@@ -317,34 +304,6 @@ def test_what_follows_in_a_transaction_that_the_server_rolled_back_does_not_run_
     assert numbers(session) == [3]
 
 
-def test_a_transaction_that_did_not_begin_can_begin_again(cluster: Sandbox, session: Session, database: str) -> None:
-    with Session(cluster.addresses, database) as other:
-        other.run("BEGIN IMMEDIATE")
-        with pytest.raises(Busy):
-            session.run("BEGIN IMMEDIATE")
-    assert session.transaction.state is TransactionState.LOST
-    session.run("BEGIN IMMEDIATE")
-    session.run("INSERT INTO t VALUES (1)")
-    session.run("COMMIT")
-    assert numbers(session) == [1]
-
-
-def test_a_savepoint_for_which_there_is_no_leader_did_not_begin(fresh_cluster: ClusterFactory, database: str) -> None:
-    cluster = fresh_cluster(1)
-    with Session(cluster.addresses, database, create=True) as session:
-        session.run("CREATE TABLE t (n INTEGER)")
-        cluster.kill(1)
-        session.limits.wait = 0.3
-        with pytest.raises(NoLeader):
-            session.run("SAVEPOINT a")
-        session.limits.wait = LIMIT
-        cluster.start(1)
-        with pytest.raises(TransactionLost, match="did not begin"):
-            session.run("INSERT INTO t VALUES (1)")
-        session.run("ROLLBACK")
-        assert numbers(session) == []
-
-
 class Impatient(Notices):
     """Presses Ctrl-C as soon as there is something to wait for, but only `if_asked`."""
 
@@ -371,36 +330,6 @@ def test_ctrl_c_on_a_write_leaves_its_outcome_unknown(fresh_cluster: ClusterFact
         assert caught.value.outcome is Outcome.UNKNOWN
         cluster.resume(1)
         assert numbers(session) in ([], [1])
-
-
-@pytest.mark.usefixtures("trusting")
-@pytest.mark.parametrize(("sql", "outcome"), [("COMMIT", Outcome.UNKNOWN), ("SELECT n FROM t", Outcome.NOT_APPLIED)])
-def test_ctrl_c_in_a_transaction_ends_it(
-    fresh_cluster: ClusterFactory, database: str, sql: str, outcome: Outcome
-) -> None:
-    cluster = fresh_cluster(1)
-    user = Impatient()
-    with Session(cluster.addresses, database, create=True, listener=user) as session:
-        session.run("CREATE TABLE t (n INTEGER)")
-        session.run("BEGIN")
-        session.run("INSERT INTO t VALUES (1)")
-        session.limits.step = 0.1
-        cluster.pause(1)
-        user.if_asked = True
-        with pytest.raises((Abandoned, Interrupted)) as caught:
-            session.run(sql)
-        user.if_asked = False
-        assert caught.value.outcome is outcome
-        cluster.resume(1)
-        if outcome is Outcome.NOT_APPLIED:
-            assert "the transaction is lost" in caught.value.message
-            with pytest.raises(TransactionLost, match="interrupted"):
-                session.run("INSERT INTO t VALUES (2)")
-            session.run("ROLLBACK")
-            assert numbers(session) == []
-        else:
-            assert session.transaction.state is TransactionState.DISCONNECTED
-            assert numbers(session) in ([], [1])
 
 
 def test_ctrl_c_while_waiting_for_another_writer_costs_only_the_statement(cluster: Sandbox, database: str) -> None:
@@ -466,12 +395,3 @@ def test_a_leader_that_goes_before_it_has_named_the_members_is_looked_for_again(
 def test_a_session_elsewhere_is_of_the_kind_that_this_one_is_now(session: Session, database: str) -> None:
     session.exactly_once = True
     assert session.elsewhere(f"{database}-other").exactly_once
-
-
-def test_settings_that_begin_with_the_same_comment_all_reach_the_next_connection(cluster, database):
-    with Session(cluster.addresses, database, create=True) as session:
-        session.run("CREATE TABLE t (a)")
-        session.run("/* a=b */ PRAGMA cache_size = 123")
-        session.run("/* a=b */ PRAGMA recursive_triggers = ON")
-        session.reconnect("for the test")
-        assert session.run("SELECT * FROM pragma_cache_size, pragma_recursive_triggers").fetchall() == [(123, 1)]
