@@ -22,6 +22,8 @@ from dqshell.errors import Refused
 from tests.applications.test_health import Tables
 from tests.facts import Facts
 
+pytestmark = pytest.mark.slow
+
 AGO = "strftime('%Y-%m-%d %H:%M:%f000000+00:00', 'now', '-{} seconds')"
 
 

@@ -41,6 +41,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
 
+pytestmark = pytest.mark.slow
+
 STEP = 2.0  # seconds for a step with one node
 
 

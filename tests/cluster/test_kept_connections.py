@@ -68,6 +68,7 @@ def die_unnoticed(wires, way="rst"):
         wire.arm(Cut("client", 0, way))
 
 
+@pytest.mark.slow
 def test_a_drain_of_the_leader_takes_few_connections_and_closes_them(
     cluster, leader, database, wires, monkeypatch, tmp_path
 ):
@@ -86,6 +87,7 @@ def test_a_drain_of_the_leader_takes_few_connections_and_closes_them(
     assert all(wire.is_closed.wait(AT_ONCE) for wire in wires)
 
 
+@pytest.mark.slow
 def test_a_drain_does_not_count_on_a_voter_that_takes_no_new_connections(
     cluster, leader, proxies, free_port, monkeypatch, tmp_path
 ):
