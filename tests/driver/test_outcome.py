@@ -113,7 +113,7 @@ def test_only_a_lone_statement_that_was_lost_and_not_applied_is_run_again() -> N
     for kind, sql, state in ALL:
         if may_run_again(met(kind), Statement(sql), after(*state)):
             assert not (may_have_run(kind) and commits(sql, state)), (kind, sql, state)
-            assert not (state or runs_away(kind, sql) or met(kind).survives), (kind, sql, state)
+            assert (state, runs_away(kind, sql), met(kind).survives) == ((), False, False), (kind, sql, state)
             assert kind not in ("TimedOut", "ServerFailed", "RemoteProtocolError")
 
 
