@@ -179,7 +179,7 @@ class SessionKeeper:
             reason = session.reads.take_lost()  # why earlier reads can never be confirmed, or ""
             try:
                 if not reason:
-                    check = session.look_back()  # a ReadCheck; None if there is nothing to check
+                    check = session.start_read_check()  # None if there is nothing to check
             except DatabaseError as error:
                 reason = error.message
         if check is not None:

@@ -85,7 +85,7 @@ def test_a_transaction_that_may_hide_rows_leaves_them_in_doubt(session: Session,
 def test_what_a_transaction_reads_is_confirmed_after_its_end(session: Session) -> None:
     session.run("BEGIN")
     session.run("SELECT n FROM t").fetchall()
-    assert session.look_back() is None
+    assert session.start_read_check() is None
     assert "before the transaction ends" in session.doubt()
     session.run("COMMIT")
     assert session.doubt() == ""

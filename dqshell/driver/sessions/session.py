@@ -307,7 +307,7 @@ class Session:
             if connection is None or not connection.has_sent(sql):
                 self._state.check()
 
-    def look_back(self) -> ReadCheck | None:
+    def start_read_check(self) -> ReadCheck | None:
         """Start a check whether the rows read on this connection were current. Raises DatabaseError.
 
         Returns None if there is nothing to check, or if the check must wait for the end of the open transaction. In the
@@ -355,15 +355,15 @@ class Session:
         if lost := self.reads.take_lost():
             return lost
         try:
-            look = self.look_back()
-            if look is None and self.reads.unconfirmed:
+            check = self.start_read_check()
+            if check is None and self.reads.unconfirmed:
                 return "dqlite 1.18.2 cannot confirm them before the transaction ends"
-            if look is None:
+            if check is None:
                 return ""
-            look.ask(seconds)
+            check.ask(seconds)
             with self.keeper:
-                if not (refutation := look.refutation()):
-                    return look.doubt()
+                if not (refutation := check.refutation()):
+                    return check.doubt()
                 self._state.drop(refutation)
         except DatabaseError as error:
             cause = f"{error.node or 'the leader'}: {error.message}"
