@@ -265,14 +265,19 @@ class Interpreter:
             goes_on = self._fail_or_hold(self._executor.after_bug(error, sql), place, behind)
         finally:
             goes_on = self._end_item(place) and goes_on
-        # An interrupt that came too late for this item stops the next one.
         is_interrupted = forget() or self.console.environment.is_ending  # `forget` takes a waiting interrupt
-        if is_interrupted and goes_on and self.ending.held_interrupt is None:
-            known_place = None if self.position.place is None else place
-            goes_on = self._fail_or_hold(self.ending.interrupt_error(), known_place, behind)
+        if is_interrupted and goes_on:
+            goes_on = self._after_late_interrupt(place, behind)
         if goes_on and times_interrupted() != interrupts:
             return self.ending.stop_behind(item, may_be_cut_off)
         return goes_on
+
+    def _after_late_interrupt(self, place: InputPlace, behind: Sequence[Item]) -> bool:
+        """Let an interrupt that came too late for the item at `place` stop the next one. Returns whether to go on."""
+        if self.ending.held_interrupt is not None:
+            return True
+        known_place = None if self.position.place is None else place
+        return self._fail_or_hold(self.ending.interrupt_error(), known_place, behind)
 
     def _quits(self, item: Item) -> bool:
         """Whether the item ends the input, so that an interrupt before it leaves nothing undone."""
