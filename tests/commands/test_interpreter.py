@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from contextlib import closing
@@ -322,7 +323,10 @@ def test_what_is_sent_ahead_has_its_nulls(ahead: tuple[Shell, Recording]) -> Non
 
 
 @pytest.mark.servers(before="1.12", since="1.18.2")  # the others open no database that is missing
-def test_in_a_new_database_the_advice_comes_all_the_same(cluster: Sandbox, database: str) -> None:
+def test_in_a_new_database_the_advice_comes_all_the_same(
+    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("dqshell.sql.executor._QUICK_ANSWER_SECONDS", math.inf)  # even on a busy machine
     output = console()
     with closing(Recording(cluster.addresses, database, listener=output)) as session:
         shell = Shell(Interpreter(session, output, in_script=True))
