@@ -62,10 +62,8 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
         Facts("1. move the leadership to"),
         f"2. make {cluster.addresses[3]} a voter",
         f"3. make {node} a spare",
-        f"before: {THREE}",
-        f"after:  {THREE}",
-        f"while it is down: {THREE}",
-        Facts(f"transactions that are open on {node}"),
+        f"while {node} is down: {THREE}",
+        Facts("transactions"),  # what becomes of them depends on the release
     ]
     assert list(state.rglob("*.json")) == []
 
@@ -154,8 +152,8 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     node = cluster.addresses[leader_of(cluster) % 3]
     done = run(cluster, "drain", "-v", "--yes", node)
     assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
-    assert f"detail: while it is down: {TWO_OF_THREE}\n" in done.stderr
-    assert done.stderr == Facts("no other node can become a voter", node, "0 failures instead of 1")
+    assert f"detail: while {node} is down: {TWO_OF_THREE}\n" in done.stderr
+    assert done.stderr == Facts(f"No other node can become a voter in place of {node}")
     leader = cluster.addresses[leader_of(cluster) - 1]
     both = run(cluster, "drain", "--yes", leader)
     assert both.code == 7

@@ -250,9 +250,7 @@ def test_a_plan_is_told_step_by_step_with_the_arithmetic() -> None:
         "1. move the leadership to n2.invalid:1",
         "2. make n4.invalid:1 a voter",
         "3. make n1.invalid:1 a spare",
-        "before: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
-        "after:  3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
-        "while it is down: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
+        "while n1.invalid:1 is down: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure",
     ]
 
 

@@ -317,21 +317,20 @@ class Plan:
     def takes_vote_of(self, node: Member) -> bool:
         return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)
 
-    def lines(self, on_terminal: bool = False) -> list[str]:
+    def lines(self) -> list[str]:
         """The plan as text: each step, and then the state of the quorum.
 
-        That state is given before the steps, after them, and while the leaving and the drained nodes are down. On a
-        terminal, a line that would only repeat the numbers of its neighbour is left out.
+        That state is given before the steps, after them, and while the leaving and the drained nodes are down. A line
+        that would only repeat the numbers of its neighbour is left out.
         """
         lines = [f"{number}. {step}" for number, step in enumerate(self.steps, 1)]
         if self.roll_calls:
             lines.insert(0, f"first, {about_roll_call('that the other voters can commit')}")
         before, after, meanwhile = (str(QuorumState(members)) for members in (self.before, self.after, self.meanwhile))
-        leaving = next((one.address for one in self.before if one.id == self.leaves), "")
-        when = _while_down(self.after, self.leaves, leaving if on_terminal else "it")
-        if before != after or not on_terminal:
+        when = _while_down(self.after, self.leaves)
+        if before != after:
             lines.append(f"before: {before}")
-            if not (on_terminal and when and after == meanwhile):
+            if not (when and after == meanwhile):
                 lines.append(f"after:  {after}")
         elif not when:
             lines.append(f"unchanged: {after}")
@@ -519,18 +518,13 @@ def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
     return ", and ".join(reasons) or f"the cluster has only {counted(QuorumState(members).voters, 'voter')}"
 
 
-def _while_down(members: Members, leaves: int | None = None, called: str = "it") -> str:
-    """Words such as "while it is down", for the time in which the node `leaves` and the drained voters are down.
-
-    `called` is the word for the node `leaves`. Returns "" if there is no such node, and no drained voter.
-    """
+def _while_down(members: Members, leaves: int | None) -> str:
+    """Words for the time in which the node `leaves` and the drained voters are down; "" if there are no such nodes."""
+    leaving = next((one.address for one in members if one.id == leaves), "")
     drained = [one.address for one in members if one.role == VOTER and one.drained and one.id != leaves]
-    verb = plural(len(drained), "is", "are")
+    if not drained:
+        return f"while {leaving} is down" if leaving else ""
     names = f"{listed(drained)}, which {plural(len(drained), 'was', 'were')} drained"
-    if drained and leaves is None:
-        return f"while {names}, {verb} down"
-    if drained and called != "it":
-        return f"if {called} went down together with {names}"
-    if drained:
-        return f"while {called} is down together with {names}"
-    return "" if leaves is None else f"while {called} is down"
+    if leaving:
+        return f"if {leaving} went down together with {names}"
+    return f"while {names}, {plural(len(drained), 'is', 'are')} down"

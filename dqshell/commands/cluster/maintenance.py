@@ -188,23 +188,14 @@ def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) ->
     has_substitute = any(isinstance(step, AssignStep) and step.role == VOTER for step in plan.steps)
     if node.role != VOTER or meanwhile.tolerates >= before.tolerates or has_substitute:
         return
-    text = f"no other node can become a voter in place of {node.address}"
+    text = f"No other node can become a voter in place of {node.address}"
     skipped = [one.address for one in plan.before if one.role != VOTER and one.online and one.drained]
     application = admin.target.network.application
     if application is not None and any(one.role != VOTER and one.online for one in plan.before):
         text = f"{node.address} keeps its vote until {application.title} gives it to another member"
     elif skipped:
         text += f" ({listed(skipped)}, which was drained, is skipped)"
-    if admin.console.on_terminal:  # the plan has the numbers
-        admin.explain(f"{text}." if text.startswith(node.address) else f"{text[0].upper()}{text[1:]}.")
-        return
-    if meanwhile.works:
-        failures = f"{counted(meanwhile.tolerates, 'failure')} instead of {before.tolerates}"
-        text += f". While {node.address} is down, the cluster tolerates {failures}"
-    else:
-        text += f". While {node.address} is down, the cluster does not work"
-    tell = admin.console.notice if admin.dry_run else admin.console.detail
-    tell(text)
+    admin.explain(f"{text}.")
 
 
 def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
@@ -333,8 +324,8 @@ def _decide_undrain(
         node = still_present(members, node.id, node.address)
     elif not node.online:
         admin.conditions.append(f"{node.address} comes back with its data")
-        if admin.console.on_terminal:  # said now, because the plan may be refused for the node's absence
-            admin.tell(f"{node.absence}, so a real run would first wait for it")
+        # This is said now, because the plan may be refused for the node's absence.
+        admin.tell(f"{node.absence}, so a real run would first wait for it")
     has_restarted = stopped is not None and stopped.turn is not None and stopped.turn.phase is TurnPhase.RETURNING
     return Undrain(members, node, record, has_restarted=has_restarted)
 

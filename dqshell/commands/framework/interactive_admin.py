@@ -34,7 +34,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ...cluster.leadership.old_leader import OWN_TRANSACTION, no_database
-from ...cluster.leadership.transfer import consequence, consequences, needing_lock, risk_to_quorum, without_database
+from ...cluster.leadership.transfer import consequences, needing_lock, risk_to_quorum, without_database
 from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
 from ...cluster.membership.quorum_check import with_roll_calls
 from ...cluster.planning.approval import Approval, Assumptions
@@ -158,12 +158,9 @@ class InteractiveAdmin(ClusterAdmin):
             )
 
     def _explain_plan(self, plan: Plan) -> None:
-        for line in plan.lines(self.console.on_terminal):
+        for line in plan.lines():
             self.explain(line)
-        if not self.console.on_terminal:
-            for leader in plan.former_leaders:
-                self.explain(consequence(leader, self.target.network, self.dry_run))
-        elif plan.former_leaders:
+        if plan.former_leaders:
             self.explain(consequences(plan.former_leaders, self.target.network))
         if self.dry_run:  # a real run shows these two lines in the summary instead
             for line in filter(None, [risk_to_quorum(plan, self.target.network), self._about_two_members(plan)]):
