@@ -80,10 +80,7 @@ def test_an_address_that_cluster_yaml_has_otherwise_is_a_warning(cluster: Sandbo
     path.write_text("".join(f"- {{ID: {id}, Address: '{address}', Role: 0}}\n" for id, address in nodes))
     done = within("-s", f"file://{path}", "--timeout", "2", "health")
     here = cluster.nodes[0]
-    assert (
-        f"warning: cluster.yaml says that node {here.id:x} is at gone.invalid:1, but the cluster lists that node at "
-        f"{here.address}. The file may be outdated, so dqshell goes by the cluster's own list" in done.stdout
-    )
+    assert done.stdout == Facts(f"warning: cluster.yaml lists node {here.id:x} at gone.invalid:1", "may be outdated")
     assert done.code == 0
 
 

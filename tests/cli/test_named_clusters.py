@@ -103,9 +103,6 @@ def test_what_is_wrong_in_a_cluster_yaml_does_not_hide_the_rest(
     done = within("-s", f"file://{store}", database, "SELECT 1")
     assert (done.code, done.stdout) == (0, "1\n")
     assert f"notice: {store}: '@abstract' is an abstract unix socket" in done.stderr
-    assert (
-        f"notice: cluster.yaml says that {node.address} has the id 8, but the cluster lists that node with the id "
-        f"{node.id}" in done.stderr
-    )
+    assert f"notice: cluster.yaml lists node 8 at {node.address}, but the cluster has no member" in done.stderr
     store.write_text("- {ID: 7, Address: '@abstract', Role: 0}\n")
     assert within("-s", f"file://{store}", database, "SELECT 1").code == 2

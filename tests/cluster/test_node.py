@@ -139,8 +139,8 @@ def test_add_finds_the_id_of_a_member_with_a_new_address(
     ("listed", "why"),
     [
         ([], "the node is new"),
-        ([7, 8], "neither this address nor a member"),
-        ([1, 2], "answer elsewhere"),
+        ([7, 8], "does not show which"),
+        ([1, 2], "does not show which"),
         ([1, 7, 8], "(id 7) or n8.invalid:9001 (id 8)"),
     ],
 )

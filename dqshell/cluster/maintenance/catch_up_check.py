@@ -10,14 +10,13 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from ...driver.routing.advice.absent import health_elsewhere, run_health_on
-from ...errors import TimedOut
+from ...driver.routing.advice.absent import health_elsewhere
 from ...errors.classes import reason_of
 from ...wording import listed, plural
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning.known_databases import known_databases
 from ..readiness import roll_call
-from ..readiness.catch_up import NoTestWrite, has_stored_test_write
+from ..readiness.catch_up import NoTestWrite, has_stored_test_write, not_caught_up
 
 
 def check_caught_up(admin: ClusterAdmin, address: str) -> bool:
@@ -30,7 +29,7 @@ def check_caught_up(admin: ClusterAdmin, address: str) -> bool:
         target.awaited.add(address)
         roll = roll_call.call_roll([address], 1, target, listener, target.patience)
         if roll.absent:
-            raise _lags(address, target.patience, roll.absent[address])
+            raise not_caught_up(address, target.patience, f"it {roll.absent[address]}")
         return bool(roll.present)
     directory = admin.running_directory(address)
     databases = known_databases(admin.view, target.network, admin.policy) if directory and admin.policy.database else []
@@ -45,15 +44,7 @@ def check_caught_up(admin: ClusterAdmin, address: str) -> bool:
     except OSError as error:
         listener.warning(f"dqshell cannot read {directory}: {reason_of(error)}")
         return False
-    raise _lags(address, target.patience, "has not stored a test write")
-
-
-def _lags(address: str, seconds: float, why: str) -> TimedOut:
-    return TimedOut(
-        f"{address} has not caught up after {seconds:g} s: it {why}",
-        advice="Take no other node down. If the node has just restarted, run the command again with a longer --wait. "
-        f"Otherwise, {run_health_on([address])}.",
-    )
+    raise not_caught_up(address, target.patience, "it has not stored a test write")
 
 
 def not_checked(addresses: Sequence[str], database: str) -> str:

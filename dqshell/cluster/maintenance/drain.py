@@ -31,7 +31,7 @@ from ..planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ..planning.drain_records import DrainRecord
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
-from ..status.quorum import Member, QuorumState, absences, without
+from ..status.quorum import Member, QuorumState, without
 
 _log = logging.getLogger(__name__)
 
@@ -160,10 +160,8 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
     dangers = Plan([one.changed(drained=one.id in drained_before) for one in members], [], node.id).dangers
     dangers += _changes_since_last_step(admin, plan)
     if dangers and not admin.force:
-        were_online = {one.id for one in plan.before if one.online and one.id != node.id}
-        dangers[:0] = absences(one for one in members if one.id in were_online and not one.online)
         raise kind(
-            f"{node.address} must not go down. The cluster has changed during the drain: {_each_once(dangers)}",
+            f"{node.address} must not go down. The cluster has changed during the drain: {'; '.join(dangers)}",
             advice=_keep_running(node),
         )
     return DrainResult(admin.is_proven and not dangers, without(members, admin.policy.lagging))
@@ -172,11 +170,6 @@ def _judge(admin: ClusterAdmin, plan: Plan, node: Member) -> DrainResult:
 def _keep_running(node: Member) -> str:
     health = shell_command("dqshell", "health")
     return f"Keep {node.address} running. When `{health}` shows that the other nodes are healthy, repeat the drain."
-
-
-def _each_once(dangers: list[str]) -> str:
-    """Join the dangers, without those that another one gives as its cause."""
-    return "; ".join(one for one in dangers if not any(other.endswith(f"because {one}") for other in dangers))
 
 
 def _changes_since_last_step(admin: ClusterAdmin, plan: Plan) -> list[str]:

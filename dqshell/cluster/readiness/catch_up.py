@@ -24,6 +24,7 @@ from ...data_directory.tail import LogTail
 from ...driver import Listener, Session
 from ...driver.node.crashes import may_ask_another, suspected
 from ...driver.quirks.shrinking import SHAPE, next_version
+from ...driver.routing.advice.absent import run_health_on
 from ...driver.routing.countdown import Countdown
 from ...errors import (
     Abandoned,
@@ -78,7 +79,7 @@ def wait_until_caught_up(
             said = error.message
         took = clock.monotonic() - begun
         if not countdown.keep_waiting(f"waiting for {address} to catch up"):
-            raise not_caught_up(address, target, said)
+            raise not_caught_up(address, target.patience, said)
         countdown.pause(_PAUSE_TO_COPY_RATIO * took)
 
 
@@ -108,10 +109,11 @@ def has_stored_test_write(address: str, database: str, directory: str, target: T
     return True
 
 
-def not_caught_up(address: str, target: Target, why: str) -> TimedOut:
+def not_caught_up(address: str, seconds: float, why: str) -> TimedOut:
     return TimedOut(
-        f"{address} has not caught up after {target.patience:g} s: {why}",
-        advice="The node keeps catching up by itself. Run the command again later, or with a longer --wait.",
+        f"{address} has not caught up after {seconds:g} s: {why}",
+        advice="Take no other node down. If the node has just restarted, run the command again with a longer --wait. "
+        f"Otherwise, {run_health_on([address])}.",
     )
 
 

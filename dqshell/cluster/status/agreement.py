@@ -28,8 +28,6 @@ from ...wire.messages import SPARE, VOTER, ServerInfo, role_name
 from .naming import id_text
 from .node import Node, View, has_own_majority
 
-_OUTDATED_FILE = "The file may be outdated, so dqshell goes by the cluster's own list"
-
 
 def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
     """The finding whose text begins with the node's address, and goes on with `predicate`."""
@@ -102,30 +100,13 @@ def contradictions(view: View) -> Iterator[Finding]:
 
 
 def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[str]:
-    """Differences between `listed`, the addresses by id in a cluster.yaml, and the members, as sentences."""
-    if not members:
-        return []
-    addresses = {member.id: member.address for member in members}
-    ids = {member.address: member.id for member in members}
-    found = []
-    for id, address in listed.items():
-        if id in addresses:
-            if addresses[id] != address:
-                found.append(
-                    f"cluster.yaml says that node {id_text(id)} is at {address}, but the cluster lists that node at "
-                    f"{addresses[id]}. {_OUTDATED_FILE}"
-                )
-        elif address in ids:
-            found.append(
-                f"cluster.yaml says that {address} has the id {id_text(id)}, but the cluster lists that node with the "
-                f"id {id_text(ids[address])}. {_OUTDATED_FILE}"
-            )
-        else:
-            found.append(
-                f"cluster.yaml lists node {id_text(id)} at {address}, which is not a member of the cluster. "
-                f"{_OUTDATED_FILE}"
-            )
-    return found
+    """A sentence for each entry of `listed`, the addresses by id in a cluster.yaml, that is none of the members."""
+    return [
+        f"cluster.yaml lists node {id_text(id)} at {address}, but the cluster has no member with both that id and that "
+        "address. The file may be outdated, so dqshell goes by the cluster's own list"
+        for id, address in listed.items()
+        if members and (id, address) not in keys(members)
+    ]
 
 
 def _how_to_list_anew(node: Node, old: str, view: View) -> str:

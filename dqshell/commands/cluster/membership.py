@@ -210,11 +210,9 @@ def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
     used only if there is exactly one candidate, and that candidate is no longer a member.
     """
     members = keys(admin.view.members())
-    if members.isdisjoint(keys(newcomer.members)):
-        raise _unknown_id(newcomer, "it lists neither this address nor a member of this cluster")
     candidates = possible_former_selves(newcomer, admin.view)
-    if not candidates:
-        raise _unknown_id(newcomer, "it has data of this cluster, but all members that it lists answer elsewhere")
+    if not candidates or members.isdisjoint(keys(newcomer.members)):
+        raise _unknown_id(newcomer, "its own list of members does not show which one it is")
     if len(candidates) > 1:
         which = " or ".join(f"{one.address} (id {one.id})" for one in candidates)
         raise _unknown_id(newcomer, f"the node may be {which} with a new address")

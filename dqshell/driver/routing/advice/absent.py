@@ -139,18 +139,14 @@ class Absent:
     def __len__(self) -> int:
         return len(self.down) + len(self.silent) + len(self.unusable)
 
-    def about_silence(self, is_one_cause: bool = False) -> str:
-        """What the silent nodes are, and what helps, in whole sentences; "" if there is none.
-
-        `is_one_cause`: the caller names the silence as one of several possible causes, after "If your settings are
-        right,". The text then says "is busy or frozen" instead of "accepts connections, but is busy or frozen".
-        """
+    def about_silence(self) -> str:
+        """What the silent nodes are, and what helps, in whole sentences; "" if there is none."""
         if not self.silent:
             return ""
         count, names = len(self.silent), _some(self.silent)
         if self.busy == self.silent:
             verbs = plural(count, "accepts connections, but is", "accept connections, but are")
-            state = f"{names} {plural(count, 'is', 'are') if is_one_cause else verbs} busy or frozen."
+            state = f"{names} {verbs} busy or frozen."
             condition = "If you cannot wait"
         else:
             state = f"{names} may be busy, frozen or out of reach.{self._about_tunnels(self.silent)}"

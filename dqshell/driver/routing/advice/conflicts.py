@@ -45,7 +45,7 @@ def conflicts_in(lists: Lists) -> list[Finding]:
     current = sorted(address for address in lists if _may_be_current(address, lists))
     for one, other in permutations(current, 2):
         if _contradicts(one, lists[one], lists[other]):
-            sides = _difference(one, voters_in(lists[one]), other, voters_in(lists[other]))
+            sides = f"{one} lists {_described(lists[one])}, but {other} lists {_described(lists[other])}"
             return [conflict(f"the lists of members conflict, so there may be two clusters: {sides}")]
     return []
 
@@ -73,23 +73,6 @@ def _contradicts(address: str, own: Sequence[ServerInfo], other: Sequence[Server
     return not keys(member for member in own if member.role == VOTER) <= keys(other)
 
 
-def _difference(one: str, ours: Sequence[str], other: str, theirs: Sequence[str]) -> str:
-    """How the voters of two nodes differ. Of lists that look alike, the shared voters are named only once."""
-    shared = [voter for voter in ours if voter in theirs]
-    only_ours = [voter for voter in ours if voter not in shared]
-    only_theirs = [voter for voter in theirs if voter not in shared]
-    if len(shared) < 2 or not only_ours:
-        return f"{one} lists {_described(ours)}, but {other} lists {_described(theirs)}"
-    both = f"Both list the voters {listed(shared)}"
-    if (only_ours, only_theirs) == ([one], [other]):
-        return f"{one} and {other} each claim to be a voter, but neither lists the other as one. {both}"
-    sentences = [
-        f"{node} lists {listed(extra)} as {plural(len(extra), 'a voter', 'voters')}, but {rival} does not"
-        for node, extra, rival in ((one, only_ours, other), (other, only_theirs, one))
-        if extra
-    ]
-    return ". ".join([*sentences, both])
-
-
-def _described(voters: Sequence[str]) -> str:
+def _described(members: Sequence[ServerInfo]) -> str:
+    voters = voters_in(members)
     return f"{plural(len(voters), 'only the voter', 'the voters')} {listed(voters)}"

@@ -209,7 +209,7 @@ class Outage:
                 if absent.rejecting:
                     advice += f"\n{absent.about_answers()}"
                 if absent.silent:  # a server of another kind is silent, too
-                    advice += f" If your settings are right, {absent.about_silence(is_one_cause=True)}"
+                    advice += f" If your settings are right, {absent.about_silence()}"
                 return advice
         if absent.silent or absent.unusable or not self.voters:
             return absent.about_those_not_down()
