@@ -13,7 +13,6 @@ from dqshell.cluster.status.lookup import why_no_leader
 from dqshell.cluster.status.node import View
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.routing.advice.finding import Fact, Finding
-from dqshell.driver.routing.advice.next_steps import no_leader_error
 from dqshell.errors import NodeUnreachable
 from dqshell.monitoring import health_check, node_table
 from dqshell.output.report import explain
@@ -99,7 +98,7 @@ def test_scripts_and_v_get_each_node_and_a_long_screen_ends_with_the_verdict() -
 
 def test_the_error_without_a_leader_has_a_line_for_each_role_and_answer() -> None:
     view = fifty(*range(3, 51)).view
-    error = no_leader_error(why_no_leader(view), view.answers(), view.outage())
+    error = view.no_leader(why_no_leader(view))
     _, up, down, stand_by, spare, spares, _ = explain(error, in_short=True)
     assert (up, down) == (Facts(LEADER, "knows no leader"), Facts(f"the voters {VOTER_49} and {VOTER_50}", "refused"))
     assert (stand_by, spare) == (Facts("the stand-by n48", "refused"), Facts("the spare n2", "knows no leader"))

@@ -291,13 +291,8 @@ def _quorum_state(view: View, failed: Collection[str]) -> QuorumState:
     no quorum, or too few voters can be asked.
     """
     if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
-        return answering(view)
+        return view.votes
     return QuorumState(without(view.members(), failed))
-
-
-def answering(view: View) -> QuorumState:
-    """The votes for an election. Every voter that answers counts, because none names a leader before the election."""
-    return QuorumState(one.changed(presence=Presence.ONLINE) if one.answers else one for one in view.members())
 
 
 def _quorum_is_unknown(view: View) -> bool:
@@ -391,7 +386,7 @@ def _leadership_problem(view: View, leaderless: float) -> Finding | None:
 
 
 def _why_nobody_leads(view: View, seconds: float) -> str:
-    quorum_state = answering(view)
+    quorum_state = view.votes
     if _cannot_ask_enough(view):
         return "no leader was found, because too few voters can be asked"
     if not quorum_state.voters:
@@ -451,7 +446,7 @@ def _before_a_restart(node: Node, view: View) -> Iterator[str]:
 
     A leader on dqlite 1.18.2 (KEEPS_TRANSACTIONS) may crash after a handover, so none is advised for it.
     """
-    quorum_state = answering(view)
+    quorum_state = view.votes
     crashes_in_handover = node.is_leader and node.release is not None and node.release.may(KEEPS_TRANSACTIONS)
     if node.role == VOTER and quorum_state.voters == quorum_state.online == 2:
         if crashes_in_handover:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...driver import Connection, Listener
-from ...driver.routing.advice.absent import Presence
 from ...driver.routing.leader import find_leader
 from ...driver.routing.remembered_members import remembered_cluster
 from ...errors import InterfaceError
@@ -44,14 +43,10 @@ def why_no_leader(view: View) -> str:
     """Say whether a majority of the voters is missing, or only has not elected a leader yet."""
     if view.authority is None:
         return view.no_members
-    voters = len(view.voters)
-    answering = sum(node.is_online for node in view.voters)
-    if answering < view.quorum:
-        some_answer = any(node.presence in (Presence.REPLACED, Presence.UNUSABLE) for node in view.voters)
-        state = "not online" if some_answer else "unreachable"
-        return f"no leader: {voters - answering} of {voters} voters {state}, no majority"
-    health = shell_command("dqshell", "health")
-    return f"no leader now, though {answering} of {voters} voters answer. To wait for an election, run `{health}`"
+    if not view.majority_answers:
+        return f"no leader: {view.outage().missing_voters}, no majority"
+    answering = f"{view.votes.online} of {view.votes.voters} voters answer"
+    return f"no leader now, though {answering}. To wait for an election, run `{shell_command('dqshell', 'health')}`"
 
 
 def unconfirmed(leader: Node) -> str:

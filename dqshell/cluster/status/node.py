@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 from ...driver.node.restart_marker import KEEPS_A_QUERY, RestartMark
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
 from ...driver.routing.advice.absent import Absent, Presence, Replaced, answer_in, presence_after
+from ...driver.routing.advice.next_steps import no_leader_error
 from ...driver.routing.advice.outage import Outage
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.probe import NodeReply
@@ -33,7 +34,7 @@ from ...errors.short_form import NodeAnswer
 from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...wording import listed
 from .naming import SELF, id_text, is_ip_address, named_by
-from .quorum import DRAINED_WEIGHT, Member, majority
+from .quorum import DRAINED_WEIGHT, Member, QuorumState, majority
 from .this_machine import configured_address, is_on_this_machine
 
 if TYPE_CHECKING:
@@ -276,6 +277,15 @@ class View:
     def out_of_reach(self) -> NoLeader | None:
         """The error to raise if there is an `unreached_leader`; otherwise None."""
         return None if self.leader else self.outage().out_of_reach(self.answers())
+
+    def no_leader(self, message: str, lead: str = "") -> NoLeader:
+        """The error if no leader is confirmed, with each node's answer. `lead`: the first words of its advice."""
+        return self.out_of_reach() or no_leader_error(message, self.answers(), self.outage(), lead)
+
+    @property
+    def votes(self) -> QuorumState:
+        """The votes for an election. Every voter that answers counts, because none names a leader before it."""
+        return QuorumState(one.changed(presence=Presence.ONLINE) if one.answers else one for one in self.members())
 
     @property
     def no_members(self) -> str:

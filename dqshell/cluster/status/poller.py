@@ -19,7 +19,6 @@ from copy import copy
 from functools import partial
 
 from ...driver import VOTER, Listener
-from ...driver.routing.advice.next_steps import no_leader_error
 from ...driver.routing.countdown import Countdown
 from ...driver.routing.kept_connections import forget_connections
 from ...system.deadline import Deadline
@@ -97,8 +96,7 @@ class ClusterPoller(Countdown):
         """The cluster, as soon as a majority of the voters names a leader. Raises NoLeader."""
         view = self.until(self.probe_settled, lambda view: "" if view.leader_is_confirmed else "waiting for a leader")
         if not view.leader_is_confirmed:
-            message = f"no leader was confirmed by a majority of the voters within {self.seconds:g} s"
-            raise view.out_of_reach() or no_leader_error(message, view.answers(), view.outage())
+            raise view.no_leader(f"no leader was confirmed by a majority of the voters within {self.seconds:g} s")
         return view
 
 

@@ -15,12 +15,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ...driver import SPARE, VOTER, Listener, ServerInfo
-from ...driver.routing.advice.next_steps import no_leader_error
 from ...errors import Refused, TimedOut
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
 from .agreement import leaders, several_clusters
-from .health import answering
 from .node import Node, View
 from .poller import ClusterPoller
 from .probe import all_heard, probe
@@ -49,12 +47,11 @@ def wait_for_confirmed_leader(target: Target, listener: Listener, patient: bool 
         raise error
     if _lacks_majority(view) and not patient:
         if not view.voters:
-            raise no_leader_error(view.no_members, view.answers(), view.outage())
+            raise view.no_leader(view.no_members)
         lead = "Nothing can be changed without a majority of the voters"
-        outage, quorum = view.outage(), answering(view)
         # If there may be two clusters, no node must be started. So the headline does not ask for one to come back.
-        headline = f"{quorum.counts}: NO QUORUM" if outage.conflicts() else str(quorum)
-        raise no_leader_error(headline, view.answers(), outage, lead)
+        headline = f"{view.votes.counts}: NO QUORUM" if view.outage().conflicts() else str(view.votes)
+        raise view.no_leader(headline, lead)
     if not view.leader_is_confirmed:
         view = poller.probe_with_leader()
     _check_that_one_is_meant(view, target)

@@ -11,7 +11,6 @@ import click
 from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
 from ...cluster.status.node import Node, View
 from ...config.schema import MILLISECONDS, number
-from ...driver.routing.advice.next_steps import no_leader_error
 from ...errors import ConfigurationError, Error, InterfaceError, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import ExitCode
@@ -155,7 +154,7 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
         assert found is not None
         return _leader_result(found.address, found.id, is_confirmed=None, shows_id=id)
     if view.leader is None:
-        raise view.out_of_reach() or no_leader_error(why_no_leader(view), view.answers(), view.outage())
+        raise view.no_leader(why_no_leader(view))
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
     return _leader_result(view.leader.address, view.leader.id, view.leader_is_confirmed, shows_id=id)

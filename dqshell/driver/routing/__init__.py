@@ -2,7 +2,7 @@
 
 A session uses a `Link` (link.py), which is its connection to whichever node leads. The other files serve that:
 
-    finding the leader    leader.py, remembered_members.py; no_leader.py and advice/ explain a failure
+    finding the leader    leader.py, remembered_members.py; advice/ explains a failure
     the right cluster     cluster_identity.py, known_cluster.py, named_servers.py, witness.py
     reaching nodes        network.py, from_settings.py, kept_connections.py
     asking many nodes     probe.py; countdown.py repeats that until something has happened

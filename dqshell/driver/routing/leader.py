@@ -8,7 +8,7 @@ Many clients may wait at once, and a handshake of TLS costs a node far more than
 connections, and asks often only where an election can be won: at the voters that answer.
 
 For example, A says that B leads. B is asked at once, names itself, and its connection is returned. If B is dead, the
-search keeps asking until a new leader answers, or the time is over. no_leader.py then makes the error from the
+search keeps asking until a new leader answers, or the time is over. advice/ then makes the error from the
 last reply of each node.
 
 The `census` sorts the nodes that answer by their lists of members: into our `own`, and "strangers", whose list is that
@@ -252,10 +252,11 @@ class Search:
         census = self.census
         if census.in_other_clusters and census.members and not census.answering:
             return census.refusal(census.in_other_clusters[0])
-        from .no_leader import failed_search, outage_of  # most searches succeed
+        from .advice.next_steps import failed_search  # most searches succeed
+        from .advice.outage import Outage
 
         replies = {address: self.probe.replies.get(address) for address in self._candidates}
-        outage = outage_of(replies, census, self.members, seconds, self._network.via)
+        outage = Outage.of_search(replies, census, self.members, seconds, self._network.via)
         roles = {member.address: role_name(member.role) for member in outage.members}
         return failed_search(headline, outage, [self._answer_of(address, roles.get(address)) for address in replies])
 

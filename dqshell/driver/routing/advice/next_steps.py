@@ -82,3 +82,20 @@ def no_leader_error(message: str, answers: Sequence[NodeAnswer], outage: Outage,
     if mismatch := outage.mismatch():
         return with_mismatch(NoLeader(mismatch.among(len(outage.errors)), answers, advice), mismatch)
     return NoLeader(message, answers, advice)
+
+
+def failed_search(headline: str, outage: Outage, report: Sequence[NodeAnswer]) -> NoLeader:
+    """The error for a search. `headline` says how it has ended, and `report` has a line for each known node.
+
+    For example, the message is "no leader within 15 s: 2 of 3 voters unreachable: no majority".
+    """
+    if error := outage.out_of_reach(report):
+        return error
+    voters, present = len(outage.voters), len(outage.present)
+    if not voters:
+        tally = f"{len(report) - len(outage.errors)} of {len(report)} known nodes answered"
+    elif outage.is_majority(present):
+        tally = f"{present} of {voters} voters answered: a majority, which has not elected a leader yet"
+    else:
+        tally = f"{outage.missing_voters}: no majority"
+    return no_leader_error(f"{headline}: {tally}", report, outage)

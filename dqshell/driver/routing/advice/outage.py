@@ -22,11 +22,12 @@ from ....errors import Error, NoLeader
 from ....errors.classes import Unavailable
 from ....errors.short_form import Mismatch, NodeAnswer, mismatch_of
 from ....shell_command import remote_command, shell_command
-from ....wire.messages import SPARE, ServerInfo, voters_in
+from ....wire.messages import SPARE, VOTER, ServerInfo, voters_in
 from ....wording import listed, plural
 from ...transport.via import Via
 from ..cluster_identity import keys
-from ..known_cluster import go_to
+from ..known_cluster import Census, believed, go_to
+from ..probe import NodeReply
 from .absent import Absent, run_health_on
 from .conflicts import Lists, conflicts_in
 from .finding import Fact, Finding
@@ -36,7 +37,7 @@ ELECTION_SECONDS = 12.0  # with default settings, every election has ended by th
 
 @dataclass
 class Outage:
-    """What the nodes have answered, to the search for the leader or to a probe of all nodes.
+    """What the nodes have answered, to the search for the leader (`of_search`) or to a probe of all nodes.
 
     members    the most credible list of members; empty if none is known
     lists      the list of each node that answers, by its address; empty for a node without data
@@ -56,6 +57,32 @@ class Outage:
     led: Collection[str] = ()
     seconds: float = 0.0
     via: Via = field(default_factory=Via)
+
+    @classmethod
+    def of_search(
+        cls,
+        replies: Mapping[str, NodeReply | None],
+        census: Census,
+        known: Sequence[ServerInfo],
+        seconds: float,
+        via: Via,
+    ) -> Outage:
+        """What a search has found, in which nobody has led for `seconds`.
+
+        `replies`: the last one of each known node; None if it has not answered so far. `known`: the members from before.
+        `census.own` has the lists of members that this cluster's nodes gave, and `census.strangers` those of other nodes.
+        """
+        source = believed(census.own)
+        members = known if source is None else census.own[source]
+        answers = {address: reply for address, reply in replies.items() if reply and reply.is_online}
+        errors = {address: one.error if one else None for address, one in replies.items() if address not in answers}
+        # A real voter knows the members. So a node that gave no such list at a voter's address is not that voter.
+        blank = {member.address for member in members if member.role == VOTER}.difference(census.own)
+        lists = {
+            address: census.own.get(address, []) for address in answers if address not in {*blank, *census.strangers}
+        }
+        leaders = {address: reply.named_leader for address, reply in answers.items() if address not in census.strangers}
+        return cls(members, lists, errors, leaders, census.strangers, census.in_other_clusters, seconds, via)
 
     @property
     def voters(self) -> list[str]:
@@ -77,6 +104,13 @@ class Outage:
 
     def is_majority(self, count: int) -> bool:
         return 2 * count > len(self.voters)
+
+    @property
+    def missing_voters(self) -> str:
+        """How many voters are not `present`. They are not called unreachable if something answers in their place."""
+        others = {*self.leaders, *self.strangers}.intersection(self.voters).difference(self.lists)
+        state = "not online" if others or self.absent(self.voters).unusable else "unreachable"
+        return f"{len(self.voters) - len(self.present)} of {len(self.voters)} voters {state}"
 
     def absent(self, addresses: Iterable[str]) -> Absent:
         return Absent({address: self.errors[address] for address in addresses if address in self.errors}, self.via)
