@@ -1,7 +1,7 @@
 """Tell people and programs how a running cluster is doing. Nothing here knows the command line.
 
-    examination   the one place where the findings are gathered, within a `scope`. Its checks are in:
-                      database_content    the application's tables, and an unfinished restore
+    examination   the one place where the findings are gathered. Its checks are in:
+                      database_content    the application's tables, an unfinished restore, and the sizes of databases
                       local_certificates  the certificates on this machine
                       local_node          what is cheap to know about this machine's node
                       local_causes        why that node does not answer
@@ -10,7 +10,6 @@
     metrics       the same for Prometheus
     report        the page for a ticket; `anonymous` takes addresses and paths out of it
     watch         follows the cluster; `screen` takes over the terminal, and `on_event` runs commands
-    sizes         measures databases, within a short time
     context       what all of them need of the command that calls them
 
 The judgements themselves are in cluster/status/: health.py, application_health.py and events.py.

@@ -1,4 +1,4 @@
-"""Describe what this package needs of the command that calls it.
+"""Describe what this package needs of the command that calls it, and how much an examination is to read.
 
 Commands pass their `Call` (see commands/framework/call.py), which has the settings, the console and the cluster. This
 package must not import from commands/, so it names the parts that it uses in a protocol.
@@ -6,6 +6,7 @@ package must not import from commands/, so it names the parts that it uses in a 
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
 from ..cluster.status.target import Target
@@ -59,3 +60,21 @@ class CommandContext(Protocol):
     def policy(self) -> Policy: ...
 
     def leadership_moved(self) -> None: ...
+
+
+@dataclass(frozen=True)
+class CheckScope:
+    """What one examination reads, and how long it waits. The defaults suit a check that runs every few seconds.
+
+    database            the database that the user has named; if None, the application's or the configured one is read
+    write_to            the database in which the caller makes a test write
+    directory           the data directory of this machine's node; if None, the application's is used
+    reads_stopped_node  read all of that data if the node does not answer. This adds causes, and changes no verdict
+    timeout             the seconds for each step with the leader; without it, --timeout
+    """
+
+    database: str | None = None
+    write_to: str | None = None
+    directory: str | None = None
+    reads_stopped_node: bool = False
+    timeout: float | None = None

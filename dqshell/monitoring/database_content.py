@@ -5,6 +5,8 @@ offline. examination.py calls `read_database` to find them for `health`.
 
 Monitoring runs `health` often, so this takes no lock, and no query reads a large table in full. Opening a database that
 does not exist would create it, so `why_not_open` is asked first. What cannot be read is reported as not checked.
+
+`report` and the metrics measure databases with `open_database` and `pages_of`, and do not wait long for a busy leader.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ from __future__ import annotations
 import os
 from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from .. import applications
 from ..cluster.planning.known_databases import is_there, needs_copy
@@ -19,16 +22,20 @@ from ..cluster.status import application_members
 from ..cluster.status.application_members import Membership
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
+from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
 from ..config import settings
-from ..driver import Connection, Network
+from ..driver import Connection, Limits, Listener, Network
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.database_names import names_at, which_databases
 from ..driver.routing.kept_connections import borrow
+from ..errors import Refused
 from ..errors.classes import ConfigurationError, DatabaseError, EndangersServer, Interrupted
 from ..shell_command import shell_command
 from ..tools.backups import unfinished
-from .context import CommandContext
-from .scope import CheckScope
+from .context import CheckScope, CommandContext
+
+if TYPE_CHECKING:
+    from ..driver import Session
 
 
 def read_database(
@@ -167,3 +174,28 @@ def _about_the_lock_of_a_restore(database: str, is_readonly: bool) -> str:
         f"whether the restore blocks all writes to {database}. If the machine that ran the restore has failed, its "
         f"transaction may still be open. To find out, run:\n  {command}"
     )
+
+
+def open_database(context: CommandContext, view: View, name: str) -> Session:
+    """Open a session that only reads, and gives up after a short time.
+
+    It never creates the database, but raises Refused, now or at the first statement. Raises DatabaseError.
+    """
+    assert view.leader is not None
+    if reason := why_not_open(name, context, view):
+        raise Refused(reason)
+    seconds = context.target.network.brief(STEP_TIMEOUT_SECONDS)
+    return context.target.reached_through([view.leader.address]).session(
+        name,
+        Listener(),
+        limits=Limits(step=seconds, wait=seconds, busy=0.0, statement=seconds),
+        readonly=True,
+        create=False,
+    )
+
+
+def pages_of(session: Session) -> tuple[int, int]:
+    """The number of pages of a session's database, and their size in bytes. Raises Error."""
+    sql = "SELECT page_count, page_size FROM pragma_page_count, pragma_page_size"
+    [(pages, page_size)] = session.run(sql).fetchall()
+    return int(pages or 0), int(page_size or 0)

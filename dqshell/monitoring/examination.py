@@ -26,10 +26,9 @@ from ..cluster.status.node import View
 from ..driver import Network
 from ..driver.routing.advice.finding import Finding
 from ..wording import on_one_line
-from .context import CommandContext
+from .context import CheckScope, CommandContext
 from .local_causes import add_local_causes
 from .local_node import add_local_faults
-from .scope import CheckScope
 
 _NOT_PROVEN = "whether the voters reach each other and keep up (--prove)"
 _NOT_WRITTEN = "whether a database accepts writes (--write)"

@@ -27,9 +27,8 @@ from ..output.console import Console
 from ..output.wrapping import rows_needed
 from ..system import clock
 from ..wording import listed, plural
-from .context import CommandContext
+from .context import CheckScope, CommandContext
 from .examination import Examination, gather
-from .scope import CheckScope
 
 if TYPE_CHECKING:
     from .local_write import LocalWrite

@@ -32,8 +32,7 @@ from ..tools.recovery.local_directories import (
     owner_at,
     why_left_behind_at,
 )
-from .context import CommandContext
-from .scope import CheckScope
+from .context import CheckScope, CommandContext
 
 _MAX_JOIN_SECONDS = 60.0
 

@@ -23,8 +23,8 @@ from ..errors import Error, Interrupted, Refused
 from ..tools.history.log import elections
 from ..tools.recovery.data_places import find_data
 from .context import CommandContext
+from .database_content import open_database, pages_of
 from .health_check import HealthResult
-from .sizes import open_database, pages_of
 
 Labels = dict[str, str]
 Samples = Sequence[tuple[Labels, float]]

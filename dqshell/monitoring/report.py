@@ -37,10 +37,9 @@ from ..version import commit
 from ..wire.messages import role_name
 from ..wording import readable_size
 from .anonymous import anonymized
-from .context import CommandContext
+from .context import CheckScope, CommandContext
+from .database_content import open_database, pages_of
 from .examination import Examination, gather
-from .scope import CheckScope
-from .sizes import open_database, pages_of
 
 Lines = Iterator[str]
 

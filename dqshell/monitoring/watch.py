@@ -35,10 +35,9 @@ from ..output.wrapping import wrapped
 from ..system import clock
 from ..system.deadline import Deadline
 from ..wording import counted
-from .context import CommandContext
+from .context import CheckScope, CommandContext
 from .examination import Examination, ExtraFindings, gather
 from .on_event import OnEvent
-from .scope import CheckScope
 from .screen import Screen, sparkline
 
 _Item = TypeVar("_Item")

@@ -17,7 +17,7 @@ from dqshell.errors import Error
 from dqshell.tools.backups.dump import dump
 from tests.cli.program import Running, within
 from tests.cluster.known import allowing_checks
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, server_version
 from tests.driver.nodes import leader_of, rows_by_number
 from tests.driver.workload import DATABASE, Report, SessionWriter
 from tests.facts import Facts
@@ -63,7 +63,7 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
         f"2. make {cluster.addresses[3]} a voter",
         f"3. make {node} a spare",
         f"while {node} is down: {THREE}",
-        Facts("transactions"),  # what becomes of them depends on the release
+        Facts("stay open" if server_version() == (1, 18, 2) else "rolled back"),
     ]
     assert list(state.rglob("*.json")) == []
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from dqshell import applications
-from dqshell.cluster.maintenance.rolling import returning
+from dqshell.cluster.maintenance.rolling import run as rolling_run
 from dqshell.cluster.maintenance.rolling.run import RollingRestart
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.readiness.application import wait_until_online
@@ -188,21 +188,21 @@ def test_a_node_that_misses_the_removal_of_its_marker_is_not_left_drained_silent
 def test_a_node_that_only_misses_a_request_is_not_said_to_have_gone_down(fresh_cluster, tmp_path, monkeypatch):
     cluster = fresh_cluster(1, spares=1)
     site, spare = Site(cluster, tmp_path), cluster.addresses[1]
-    why_unsteady = returning.why_unsteady
+    why_unsteady = rolling_run.why_unsteady
 
     def machine():
         wait_until(lambda: bool(site.asked), "the command does not run")
         restart(cluster, spare)
 
     def while_frozen(*arguments):
-        monkeypatch.setattr(returning, "why_unsteady", why_unsteady)
+        monkeypatch.setattr(rolling_run, "why_unsteady", why_unsteady)
         cluster.pause(2)
         try:
             return why_unsteady(*arguments)
         finally:
             cluster.resume(2)
 
-    monkeypatch.setattr(returning, "why_unsteady", while_frozen)
+    monkeypatch.setattr(rolling_run, "why_unsteady", while_frozen)
     with ThreadPoolExecutor(1) as pool:
         pool.submit(machine)
         done = site.run("rolling-restart", "--yes", "--stable", "2", "--timeout", "2", "--exec", site.command, spare)

@@ -10,8 +10,8 @@ from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.driver import Connection, Network, Session
 from dqshell.driver.routing.advice.finding import Finding
 from dqshell.monitoring import watch
+from dqshell.monitoring.context import CheckScope
 from dqshell.monitoring.examination import ExtraFindings
-from dqshell.monitoring.scope import CheckScope
 from dqshell.render.values import markdown_cell
 from tests.cli.program import command, surroundings
 from tests.cli.test_metrics import samples

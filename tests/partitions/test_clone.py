@@ -4,7 +4,7 @@ import socket
 
 import pytest
 
-from dqshell.cluster.status.clone import is_clone
+from dqshell.cluster.status.this_machine import is_clone
 from tests.certificates import Pair
 from tests.cli.program import within
 from tests.config.machines import lxd_member

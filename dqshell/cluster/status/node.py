@@ -35,7 +35,7 @@ from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role
 from ...wording import listed
 from .naming import SELF, id_text, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, QuorumState, majority
-from .this_machine import configured_address, is_on_this_machine
+from .this_machine import configured_address, is_clone, is_on_this_machine
 
 if TYPE_CHECKING:
     from ...applications import Application
@@ -365,8 +365,6 @@ class View:
 
     def runs_elsewhere(self, node: Node, directory: str) -> bool:
         """Whether `directory` is only a copy of this node's. That cannot be told if it is down, or behind a tunnel."""
-        from .clone import is_clone  # few commands need it
-
         return node.is_online and not self.via.routes and is_clone(directory, node.address, self.application)
 
     def _own_node(self) -> Node:

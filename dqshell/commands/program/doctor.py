@@ -20,8 +20,8 @@ from ...data_directory import lz4
 from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, Interrupted
 from ...errors.facts import ExitCode
+from ...monitoring.context import CheckScope
 from ...monitoring.examination import Examination, gather
-from ...monitoring.scope import CheckScope
 from ...output.fitting import aligned
 from ...sandbox.forming import HOST
 from ...sandbox.local import Sandbox

@@ -4,8 +4,8 @@ run.py        the turn of each node; begin to read here
 options.py    what the user wants
 planner.py    whose turn it is, and whether the cluster allows it
 schedule.py   the order of the nodes, and the plan for each
-restart.py    asks for the restart of a node (command.py), and waits until it has happened (watch.py)
-returning.py  waits until the node and its application are back, and the user's check succeeds (ready.py)
+restart.py    asks for the restart of a node, and waits until it has happened
+command.py    runs the user's commands
 state.py      the file that lets a run go on where the last one has stopped
 resume.py     decides from that file whether a new run resumes the last one, or starts over
 unfinished.py lets `health` warn of a run that has stopped

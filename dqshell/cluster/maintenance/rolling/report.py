@@ -20,8 +20,8 @@ from ....errors.facts import Partial
 from ....wording import joined, listed
 from ...planning.plan import Members
 from ...status.quorum import Member
+from .restart import Sighting
 from .state import RunState, Turn, TurnPhase
-from .watch import Sighting
 
 
 class NodeState(Enum):

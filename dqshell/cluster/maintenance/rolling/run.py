@@ -5,7 +5,7 @@
 
     1. drain    mark the node as about to go down, and move the leadership and perhaps its vote away (planner.py)
     2. restart  run the command, or ask the user, and wait until the node has really restarted (restart.py)
-    3. return   wait until it stays up, and its application is back (returning.py)
+    3. return   wait until it stays up, and its application is back
     4. undrain  restore the roles, and check that it has caught up
 
 The progress is saved in a file (state.py), so the next run goes on where this one has stopped. In that state, `order`
@@ -20,10 +20,11 @@ import logging
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 
-from ....errors import Error, Refused
+from ....errors import Error, Refused, TimedOut
 from ....errors.classes import Cancelled
 from ....errors.facts import ExitCode
 from ....system import clock
+from ....system.deadline import Deadline
 from ....wording import counted, joined
 from ...membership.cluster_admin import ClusterAdmin, still_present
 from ...planning import drain_records
@@ -31,18 +32,19 @@ from ...planning.approval import Assumptions
 from ...planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ...planning.plan import Members, Plan
 from ...readiness import roll_call
+from ...readiness.application import wait_for_heartbeat
 from ...readiness.upgrade import MemberVersions
+from ...status import application_members
 from ...status.drain_marker import DrainMarker
 from ...status.quorum import Member
 from ..drain import drain
 from ..undrain import Undrain, has_lent_vote, wait_until_back
-from .command import may_have_worked
+from .command import may_have_worked, variables_for, wait_until_ready
 from .options import RollingOptions
 from .planner import Planner, await_restarted
 from .report import AFTER_SIGHTING, NodeReport, NodeState, first_reports, stopped_by
-from .restart import Restart
+from .restart import Restart, why_unsteady
 from .resume import resume
-from .returning import wait_for_application, wait_until_reliable
 from .schedule import transfer_to_best
 from .state import Turn, TurnPhase
 
@@ -208,12 +210,10 @@ class RollingRestart:
         self._admin.policy.restarted[report.node.address] = self.options.wait
         roles_first = has_lent_vote(report.node, self._admin.view.members())
         with self._patiently():
-            wait_until_reliable(
-                self._admin, restart, report, self.options, self.versions, with_application=not roles_first
-            )
+            self._wait_until_reliable(restart, report, with_application=not roles_first)
             back = self._put_back(report.node, turn)
             if roles_first:
-                wait_for_application(self._admin, report, self.options, self.versions)
+                self._wait_for_application(report)
         self._replans = 0
         self._roles_before = {}
         if back.plan.next_leaders:
@@ -223,6 +223,43 @@ class RollingRestart:
             self._announce(report, "is back")  # the end of the run says how to check it
         else:
             self._announce(report, "is back in service")
+
+    def _wait_until_reliable(self, restart: Restart, report: NodeReport, with_application: bool) -> None:
+        """Wait until a node that has restarted can be relied on. Raises TimedOut, NoLeader, Refused.
+
+        A node may answer right after its start, and crash a moment later. So it must follow the leader, keep one
+        connection open for `options.stable` seconds, be online in its application, and pass the command of --ready. If
+        it has lost its drain marker by then, it may have restarted again, and the wait begins anew.
+
+        `restart.keep_drained` sets the marker again if it is gone. Like `why_unsteady`, it returns why the node may
+        have gone down, or "". Without `with_application`, the caller must call `_wait_for_application` later.
+        """
+        admin, options, address = self._admin, self.options, report.node.address
+        deadline = Deadline(options.wait)
+        while True:
+            wait_until_back(admin, report.node)
+            restart.keep_drained()
+            problem = why_unsteady(address, options.stable, admin.target.network, admin.listener)
+            if not problem:
+                if with_application:
+                    self._wait_for_application(report)
+                problem = restart.keep_drained()
+            if not problem:
+                return
+            if deadline.has_passed:
+                message = f"after {options.wait:g} s {address} has not answered steadily for {options.stable:g} s"
+                raise TimedOut(f"{message}: {problem}", advice="Look for the cause in that node's system log.")
+            admin.listener.notice(f"waiting for {address} again: {problem}")
+
+    def _wait_for_application(self, report: NodeReport) -> None:
+        """Wait for what the application's tables say, and then for the user's check. Raises TimedOut, NoLeader."""
+        admin, options, address = self._admin, self.options, report.node.address
+        self.versions.wait_until_upgraded(address)
+        wait_for_heartbeat(address, admin.target, admin.listener)
+        if options.ready:
+            variables = variables_for(address, report.name, options.variables)
+            wait_until_ready(options.ready, address, variables, options.wait, admin.listener)
+            application_members.read_anew(admin.target)  # the command may have ended an evacuation
 
     def _end_turn(self, turn: Turn, report: NodeReport) -> None:
         """End the turn. If the user stops the run because the command has failed, the node is not done.

@@ -69,8 +69,8 @@ class Outage:
     ) -> Outage:
         """What a search has found, in which nobody has led for `seconds`.
 
-        `replies`: the last one of each known node; None if it has not answered so far. `known`: the members from before.
-        `census.own` has the lists of members that this cluster's nodes gave, and `census.strangers` those of other nodes.
+        `replies`: the last one of each known node; None if it has not answered so far. `known`: the members from
+        before. `census.own` has the lists that this cluster's nodes gave, and `census.strangers` those of other nodes.
         """
         source = believed(census.own)
         members = known if source is None else census.own[source]
