@@ -117,7 +117,7 @@ def test_a_node_that_is_removed_is_drained_no_more(fresh_cluster: ClusterFactory
     node = cluster.addresses[3]
     assert run(cluster, "drain", node).code == 0
     refused = run(cluster, "plan", "drain", cluster.addresses[leader_of(cluster, [1, 2, 3]) % 3])
-    assert refused.stderr == Facts(node, "drained", "skipped")
+    assert refused.stdout == Facts(node, "drained", "skipped")
     assert run(cluster, "remove", "--yes", node).code == 0
     assert list(state.rglob("*.json")) == []
 

@@ -31,7 +31,7 @@ def plans(members: list[Member]) -> Iterator[tuple[str, Member, Plan]]:
     newcomer = Member(99, "n99.invalid:9001", SPARE)
     for role in ROLES:
         for online in (True, False):
-            yield "add", newcomer, add(members, newcomer.id, newcomer.address, role, online)
+            yield "add", newcomer, add(members, newcomer.id, newcomer.address, role, up_if(online))
 
 
 def works(members: list[Member]) -> bool:
