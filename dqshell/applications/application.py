@@ -64,7 +64,7 @@ class Application:
     compresses: ClassVar[bool] = True  # its dqlite compresses snapshots
     files: ClassVar[MemberFiles] = MemberFiles(
         public=app_files(),
-        secret=("*.key",),
+        secret=("*.key", "*.crt"),
         lasting=lasting_app_files(),
         elsewhere="its settings, any files that it keeps besides dqlite's, and certificates outside its data directory",
         is_tested=True,

@@ -81,7 +81,8 @@ class _MicroK8s(Kubernetes):
     files = MemberFiles(
         data=_BACKEND,
         public=(*app_files(_BACKEND), "certs/*.crt", "certs/*.template", "var/lock/no-*"),
-        secret=(f"{_BACKEND}/*.key", "certs/*.key", "credentials/*", "args/**"),  # arguments may have passwords
+        # Arguments may have passwords.
+        secret=(f"{_BACKEND}/*.key", f"{_BACKEND}/*.crt", "certs/*.key", "credentials/*", "args/**"),
         needed=(f"{_BACKEND}/cluster.crt", f"{_BACKEND}/cluster.key", "certs/ca.crt", "certs/ca.key"),
         lasting=(
             *lasting_app_files(_BACKEND),
@@ -111,7 +112,7 @@ class _Canonical(Kubernetes):
     control_plane = ("k8s.k8s-dqlite", "k8s.kube-apiserver")
     files = MemberFiles(
         public=app_files(),
-        secret=("*.key",),
+        secret=("*.key", "*.crt"),
         needed=("cluster.crt", "cluster.key"),
         lasting=lasting_app_files(),
         elsewhere="the data of the service k8sd (a separate dqlite cluster), /etc/kubernetes, the services' "

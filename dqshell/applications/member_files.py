@@ -6,7 +6,9 @@ on the new machine. In part, LXD's description is:
 
     MemberFiles("database/global", public=("server.crt",), secret=("server.key",), needed=("server.crt", "server.key"))
 
-`public` and `secret` select the files. The other patterns say how much it matters if one of them is missing.
+`public` and `secret` select the files. A file counts as secret unless `public` lists it, so a pattern there may have a
+wildcard only in a folder that the application fills itself. The other patterns say how much it matters if a file is
+missing.
 """
 
 from __future__ import annotations
@@ -25,8 +27,8 @@ class MemberFiles:
     """The files of a member. All paths are relative to one directory, its root. Patterns are those of the shell."""
 
     data: str = ""  # dqlite's directory
-    public: tuple[str, ...] = ()  # patterns
-    secret: tuple[str, ...] = ()  # patterns of private keys, and of files that contain secrets
+    public: tuple[str, ...] = ()  # patterns of the files that are known to have no secrets
+    secret: tuple[str, ...] = ()  # patterns of its other files, such as private keys
     databases: tuple[str, ...] = ()  # the files among them that are SQLite databases, and may be in use
     needed: tuple[str, ...] = ()  # patterns of the files without which the member cannot be brought back
     needed_in_cluster: tuple[str, ...] = ()  # more such patterns, which apply only to a member of a cluster
@@ -36,8 +38,8 @@ class MemberFiles:
     is_tested: bool = False  # a test brings the real application back from these files
 
     def is_secret(self, path: str) -> bool:
-        """Whether a file of the member is secret by its name."""
-        return any(fnmatchcase(path, pattern) for pattern in self.secret)
+        """Whether a file of the member is secret, which it is unless it is listed as public."""
+        return not any(fnmatchcase(path, pattern) for pattern in self.public)
 
     def is_edited_by_users(self, path: str) -> bool:
         """Whether a path is in a folder that is saved with all its content, such as args/ of MicroK8s."""
@@ -72,7 +74,7 @@ class MemberFiles:
 
 def app_files(data: str = "") -> tuple[str, ...]:
     """The patterns of the public files that programs of go-dqlite's `app` have in their data directory."""
-    names = ("info.yaml", "cluster.yaml", "localnode.yaml", "tuning.yaml", "failure-domain", "*.crt")
+    names = ("info.yaml", "cluster.yaml", "localnode.yaml", "tuning.yaml", "failure-domain", "cluster.crt")
     return tuple(os.path.join(data, name) for name in names)
 
 

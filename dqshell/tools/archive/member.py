@@ -6,7 +6,7 @@ So each run of `dqshell archive` copies them to member.tar.gz in the archive. On
     the file on the member                 the archive
     has changed, and is sound              gets the new version
     is damaged, such as an empty key       keeps the earlier version, and the run fails (see setbacks.py)
-    is secret, such as a private key       gets it only with --with-keys; otherwise it is listed as *withheld*
+    is not listed as public, like a key    gets it only with --with-keys; otherwise it is listed as *withheld*
 
 The application says which files it has, by patterns below its *root* folder (applications/member_files.py). A *free*
 folder is one in which users may put anything, so unreadable or very large files in it are left out.
@@ -32,10 +32,9 @@ from ...system import small_files
 from ...system.atomic_file import AtomicFile, explained
 from ...wording import listed, readable_size
 from ..recovery.data_owner import APP, owner_of
-from ..recovery.member_database import copy_database, is_sound_database, values_in
+from ..recovery.member_database import copy_database
 from ..recovery.member_flaws import Flaw, Grade
 from ..recovery.placing import is_inside
-from ..recovery.private_keys import has_private_key
 from ..recovery.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from .setbacks import setbacks, staying
 
@@ -100,7 +99,7 @@ class LiveMember:
         path = os.path.join(archive, MEMBER)
         with explained("check", self._root):
             flaws = _compare(old, present, path) if old else {}
-            new = present if with_keys else _without_new_keys(present, old)
+            new = present if with_keys else _without_new_secrets(present, old)
             if old and flaws:
                 new = _with_earlier_files(new, old, staying(old, flaws))
             if old and (loss := _loss(old, new)):
@@ -201,11 +200,10 @@ class LiveMember:
                 f"{new.application.title} cannot be brought back from the archive alone, because the archive lacks "
                 f"{listed(new.withheld)}. Use --with-keys, or keep a copy elsewhere"
             )
-        if not with_keys and _was_given_keys(new):
-            secrets = "some of the secrets" if new.withheld else "secrets"
+        if not with_keys and (secrets := _secrets(new)):
             notes.reminders.append(
-                f"the archive still has {secrets} from an earlier run with --with-keys. If you want an archive "
-                f"without secrets, move {path} to a safe place"
+                f"the archive still has files from an earlier run that count as secret: {listed(secrets)}. If you want "
+                f"an archive without secrets, move {path} to a safe place"
             )
         return notes
 
@@ -276,33 +274,18 @@ def _compare(old: SavedMember, present: SavedMember, path: str) -> dict[str, Fla
     raise _would_lack(f"a usable {listed(list(flaws))}", path)
 
 
-def _without_new_keys(present: SavedMember, old: SavedMember | None) -> SavedMember:
-    """Withhold the secret files. One that --with-keys has saved earlier stays as long as it is unchanged."""
-    asked_for = old.contents if old and _was_given_keys(old) else {}
-    files = {
-        path: file
-        for path, file in present.files.items()
-        if asked_for.get(path) == file.content or not _is_secret(present, path)
-    }
+def _without_new_secrets(present: SavedMember, old: SavedMember | None) -> SavedMember:
+    """Withhold the secret files. One that an earlier run has saved stays as long as it is unchanged."""
+    earlier = old.contents if old else {}
+    new = [path for path in _secrets(present) if present.files[path].content != earlier.get(path)]
+    files = {path: file for path, file in present.files.items() if path not in new}
     return replace(present, files=files, withheld=[path for path in present.paths if path not in files])
 
 
-def _was_given_keys(saved: SavedMember) -> bool:
-    """Whether --with-keys has saved these files.
-
-    Only a secret name or a key in PEM shows that. Older releases of dqshell overlooked keys in other encodings, and
-    saved them without that option.
-    """
-    is_secret = saved.application.files.is_secret
-    return any(is_secret(path) or _PEM_KEY in content for path, content in saved.contents.items())
-
-
-def _is_secret(member: SavedMember, path: str) -> bool:
-    """Whether a file is secret by its name, or has a private key in it."""
-    files, content = member.application.files, member.files[path].content
-    if files.is_secret(path) or has_private_key(content):
-        return True
-    return path in files.databases and is_sound_database(content) and any(map(has_private_key, values_in(content)))
+def _secrets(member: SavedMember) -> list[str]:
+    """The files that are not listed as public, and those that plainly have a key, as a certificate's file may."""
+    is_secret = member.application.files.is_secret
+    return [path for path, content in member.contents.items() if is_secret(path) or _PEM_KEY in content]
 
 
 def _with_earlier_files(new: SavedMember, old: SavedMember, paths: list[str]) -> SavedMember:

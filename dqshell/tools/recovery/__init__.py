@@ -23,6 +23,5 @@ after a majority is lost. Both read the files through the package data_directory
 
     Reading what `dqshell archive` has written
     packed, packed_file, file_times        its log
-    saved_member                           the member's other files; member_flaws, member_database and private_keys
-                                           examine them
+    saved_member                           the member's other files; member_flaws and member_database examine them
 """

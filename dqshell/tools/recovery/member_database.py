@@ -2,7 +2,7 @@
 
 Beside dqlite's data, an application may keep an ordinary SQLite file on each member. `dqshell archive` saves it while
 the application may be writing to it, so the copy is made by SQLite, between two transactions. The archive also checks
-the copy, and searches its values for private keys.
+the copy.
 
 The file may have secrets, so every copy is in memory, or in a temporary file that is unlinked at once.
 """
@@ -11,17 +11,15 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 
-from ...sqltext.quoting import quoted
-from ...system.atomic_file import scratch_error, scratch_space
-from .page_file import open_database, scratch_database
+from ...system.atomic_file import scratch_error
+from .page_file import PageFile, open_database, scratch_database
 from .soundness import check
 
 _BUSY_SECONDS = 5.0  # to wait while the application writes to the database
 _WITH_WAL, _WITHOUT_WAL = b"\2\2", b"\1\1"  # the bytes 18 and 19 of the header
-_TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
+_COUNT_TABLES = "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
 
 
 def copy_database(path: str) -> bytes:
@@ -51,29 +49,17 @@ def copy_database(path: str) -> bytes:
 
 def is_sound_database(content: bytes) -> bool:
     """Whether this is an SQLite file that has tables, and passes SQLite's check. Raises MachineError."""
-    with _opened(content) as database:
+    if content[18:20] == _WITH_WAL:  # in WAL mode, SQLite would create a WAL file that is not unlinked
+        content = content[:18] + _WITHOUT_WAL + content[20:]
+    file, database = scratch_database()
+    with file, closing(database):
+        PageFile(file).put(content, 0)
         return _is_sound(database)
-
-
-def values_in(content: bytes) -> Iterator[bytes]:
-    """Yield the texts and blobs of a sound SQLite file. Raises OSError, MachineError.
-
-    A search of the file's bytes would not do, because a long value is split over several pages there.
-    """
-    with _opened(content) as database:
-        try:
-            tables = [name for (name,) in database.execute(_TABLES)]
-            database.text_factory = bytes
-            for table in tables:
-                for row in database.execute(f"SELECT * FROM {quoted(table)}"):
-                    yield from (value for value in row if isinstance(value, bytes))
-        except (sqlite3.Error, UnicodeError) as error:
-            raise OSError(str(error)) from None
 
 
 def _is_sound(database: sqlite3.Connection) -> bool:
     integrity = check(database, "a database of the member", lambda _: None)
-    return not integrity.flaws and database.execute(f"SELECT count(*) FROM ({_TABLES})").fetchone()[0] > 0
+    return not integrity.flaws and database.execute(_COUNT_TABLES).fetchone()[0] > 0
 
 
 def _content_of(database: sqlite3.Connection) -> bytes:
@@ -85,15 +71,3 @@ def _content_of(database: sqlite3.Connection) -> bytes:
         except sqlite3.Error as error:
             raise scratch_error(error) from None
         return file.read()
-
-
-@contextmanager
-def _opened(content: bytes) -> Iterator[sqlite3.Connection]:
-    if content[18:20] == _WITH_WAL:  # in WAL mode, SQLite would create a WAL file that is not unlinked
-        content = content[:18] + _WITHOUT_WAL + content[20:]
-    file, database = scratch_database()
-    with file, closing(database):
-        with scratch_space():
-            while content:  # the file has no buffer, so a write may take only a part
-                content = content[file.write(content) :]
-        yield database

@@ -27,7 +27,6 @@ from pathlib import PurePath
 from ...driver.transport.certificate import Certificate
 from ...system import small_files
 from .member_database import is_sound_database
-from .private_keys import has_der_key
 
 
 class Grade(IntEnum):
@@ -119,7 +118,7 @@ def _check_certificate(content: bytes) -> Flaw | None:
 
 
 def _check_key(content: bytes) -> Flaw | None:
-    return _check_encoded(content, b"PRIVATE KEY", has_der_key, "a private key")
+    return _check_encoded(content, b"PRIVATE KEY", lambda der: not _is_certificate(der), "a private key")
 
 
 def _check_any_pem(content: bytes) -> Flaw | None:

@@ -17,6 +17,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 from ...applications import PLAIN, Application
@@ -95,7 +96,8 @@ class NewMachine:
         """The content of MEMBER in the recovered directory; None if it needs none. Raises Error.
 
         The application corrects its files in a temporary folder, and keeps the old versions there with _OLD_SUFFIX.
-        These old versions are left out. Secret files are never written to that folder, and stay as they are.
+        These old versions are left out. The files that it lists as `secret` are never written to that folder, and stay
+        as they are. A file that an earlier recovery has added is written there, because it may be corrected again.
 
         The files are returned uncorrected in two cases: the member was in no cluster, and so has no `address`, or some
         needed files were already `absent` when the archive saved the member.
@@ -107,7 +109,7 @@ class NewMachine:
             return replace(self.saved, files=files).encode()
         with explained("correct", MEMBER), scratch_folder() as root:
             for name, file in files.items():
-                if not self.application.files.is_secret(name):
+                if not any(fnmatchcase(name, pattern) for pattern in self.application.files.secret):
                     path = Path(root, name)
                     path.parent.mkdir(parents=True, exist_ok=True)
                     path.write_bytes(file.content)

@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-import base64
-import gzip
-import json
 import os
 import shutil
 import sqlite3
-import ssl
 import subprocess
 from collections.abc import Callable
 from contextlib import closing
@@ -20,7 +16,6 @@ import yaml
 
 from dqshell import applications
 from dqshell.tools.recovery.member_flaws import flaw_of, misfits
-from dqshell.tools.recovery.private_keys import has_private_key
 from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, lacking_files, read_member
 from tests.config.machines import cluster_yaml, write
 from tests.facts import Facts
@@ -183,7 +178,7 @@ def test_a_secret_that_is_only_named_like_a_key_is_no_flaw(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("kind", ["rsa", "ed25519", "ec -pkeyopt ec_paramgen_curve:P-384"])
-def test_keys_are_recognised_in_every_encoding(tmp_path: Path, kind: str) -> None:
+def test_a_key_is_sound_in_each_of_its_forms(tmp_path: Path, kind: str) -> None:
     path = tmp_path / "key"
     certificate = openssl("req", "-x509", "-newkey", *kind.split(), "-nodes", "-subj", "/CN=x", "-keyout", str(path))
     pem = path.read_bytes()
@@ -192,46 +187,26 @@ def test_keys_are_recognised_in_every_encoding(tmp_path: Path, kind: str) -> Non
     for key in plain:
         assert (flaw_of("a.key", key), misfits({"a.key": key, "a.crt": certificate})) == (None, {})
         assert misfits({"a.key": key, "a.crt": pem_pair("first")[0].encode()})
-    encrypted = [
-        openssl("pkcs8", "-topk8", "-passout", "pass:x", "-outform", "DER", given=pem),
-        openssl("pkcs12", "-export", "-nocerts", "-inkey", str(path), "-passout", "pass:x"),
-    ]
-    encodings: list[Callable[[bytes], bytes]] = [
-        lambda data: certificate + data,
-        lambda data: b"users:\n- client-key-data: " + base64.b64encode(data) + b"\n",
-        lambda data: yaml.safe_dump({"a": data}).encode(),
-        lambda data: json.dumps({"a": base64.encodebytes(data).decode()}).encode(),
-        lambda data: base64.urlsafe_b64encode(base64.b64encode(data)),
-        lambda data: data.hex().encode(),
-        gzip.compress,
-    ]
-    for encode in encodings:
-        assert all(has_private_key(encode(key)) for key in plain + encrypted)
-        public = [certificate, ssl.PEM_cert_to_DER_cert(certificate.decode()), openssl("pkey", "-pubout", given=pem)]
-        assert not any(has_private_key(encode(data)) for data in public)
 
 
-def test_a_key_in_a_public_file_is_withheld_and_leaves_an_older_archive(tmp_path: Path) -> None:
+def test_a_file_that_is_not_listed_as_public_needs_with_keys(tmp_path: Path) -> None:
+    shop, root = sound_member(tmp_path, "shop")
+    write(root, "client.crt", pem_pair("first")[0])
+    done = shop.archive()
+    assert (done.code, done.stderr) == (0, Facts("client.crt", "--with-keys"))
+    assert sorted(shop.kept) == ["cluster.crt", "cluster.yaml", "info.yaml"]
+    shop.archive("--with-keys")
+    assert (shop.archive().stderr, "client.crt" in shop.kept) == (Facts("still has", "client.crt"), True)
+
+
+def test_a_deleted_row_of_local_db_is_not_copied(tmp_path: Path) -> None:
     lxd, root = sound_member(tmp_path, "lxd")
-    lxd.archive()
-    der = openssl("pkey", "-outform", "DER", given=pem_pair("first")[1].encode())
-    (root / "server.ca").write_bytes(der)
-    saved = read_member(str(lxd.to))
-    (lxd.to / MEMBER).write_bytes(replace(saved, files={**saved.files, "server.ca": SavedFile(der)}).encode())
-    done = lxd.archive()
-    assert (done.code, done.stderr, "server.ca" in lxd.kept) == (0, Facts("server.ca"), False)
-
-
-def test_a_key_in_local_db_is_withheld_and_a_deleted_one_is_not_copied(tmp_path: Path) -> None:
-    lxd, root = sound_member(tmp_path, "lxd")
-    key = base64.b64encode(pem_pair("first")[1].encode()).decode()
-    lxd.local(f"INSERT INTO config VALUES ('a', '{'.' * 9000}{key}')")
-    assert (lxd.archive("-q").code, "database/local.db" in lxd.kept) == (0, False)
+    lxd.local(f"INSERT INTO config VALUES ('a', '{'sesame' * 2000}')")
     with closing(sqlite3.connect(root / "database/local.db")) as local:
         local.executescript("PRAGMA secure_delete=OFF; DELETE FROM config WHERE key = 'a'")
-    assert key[40:90].encode() in (root / "database/local.db").read_bytes()
+    assert b"sesame" in (root / "database/local.db").read_bytes()
     lxd.archive()
-    assert key[40:90].encode() not in lxd.kept["database/local.db"]
+    assert b"sesame" not in lxd.kept["database/local.db"]
 
 
 @pytest.mark.parametrize("is_first", [True, False])
