@@ -20,7 +20,7 @@ from ...tools.history.changes import UPDATE, Change
 from ...tools.history.lines import masked
 from ...tools.history.log import open_newest
 from ...tools.history.selection import application_of, during, is_noise
-from ...tools.history.undo import Span, UndoneChanges, read_undone, undo, undo_with_advice
+from ...tools.history.undo import Span, UndoneChanges, partial_undo, read_undone, whole_undo
 from ...tools.kube.guards import check_undo
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.packed import PackedFolder
@@ -63,9 +63,9 @@ def print_undo(
                 advice="Send the output to a pipe or a file, or use --show-secrets.",
             )
         if partial:
-            lines = undo(log, undone, partial=True)
+            lines = partial_undo(log, undone)
         else:
-            lines = undo_with_advice(log, undone, lambda *options: _command(undone.database, spans, options))
+            lines = whole_undo(log, undone, lambda *options: _command(undone.database, spans, options))
         # `runs` splits an archive's segments at its gaps. If the last run begins after what was read, a gap follows.
         has_gap = isinstance(log.files, PackedFolder) and log.files.runs()[-1][0].first > log.last
         if log.loss or has_gap:

@@ -23,8 +23,8 @@ from ...shell_command import shell_command
 from ...system.atomic_file import scratch_file
 from ..recovery.data_owner import owner_of, why_running
 from ..recovery.data_places import DataPlace
+from ..recovery.node_directory import NodeDirectory
 from ..recovery.recover_directory import replace
-from ..recovery.recovery import NodeDirectory
 from .changes import Change, rows_at
 from .log import Log
 from .moment import Moment

@@ -13,7 +13,8 @@ import pytest
 from dqshell.errors import InterfaceError
 from dqshell.tools.history.log import open_log
 from dqshell.tools.history.opened import write_moment
-from dqshell.tools.history.undo import read_undone, undo
+from dqshell.tools.history.undo import partial_undo, read_undone
+from dqshell.tools.history.undo.script import write_script
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
 from tests.facts import Facts
@@ -56,7 +57,8 @@ def run(connection: sqlite3.Connection, lines: Sequence[str], keep_going: bool =
 
 
 def script(log: Log, *entries: int, partial: bool = False) -> Sequence[str]:
-    return undo(log, read_undone(log, [(one, one) for one in entries]), partial=partial)
+    changes = read_undone(log, [(one, one) for one in entries])
+    return partial_undo(log, changes) if partial else write_script(log, changes).lines()
 
 
 @pytest.mark.parametrize("seed", [5])

@@ -25,109 +25,12 @@ the new email stays.
     checks          the conditions under which a row cannot be undone
     plan            what the script creates, drops and changes
     script          the statements
-    result          the statements that check the result, and commit or roll back
-    findings        the statements that record failed checks
-    rehearsal       whether a script would succeed, and what to advise if it fails
+    result          the statements that check the result
+    findings        the statements that record failed checks, and commit or roll back
+    rehearsal       tries a script on a copy of the database, to know what to advise if it fails
 """
 
-from __future__ import annotations
-
-import logging
-from collections.abc import Callable, Sequence
-from contextlib import closing
-
-from ..log import Log, open_rest
-from ..selection import application_of
-from .checks import Checks
-from .current_schema import CurrentDatabase, open_copy
-from .identity import RowIdentity
-from .later import LaterEntries
-from .merges import MergeFinder
-from .parents import ParentChecks
-from .plan import make_plan
-from .rehearsal import CHECK_EACH_ROW, find_advice, succeeds, without_uncertain
-from .result import with_advice
+from .rehearsal import partial_undo, whole_undo
 from .rows import Span, UndoneChanges, read_undone
-from .script import FINDS_MERGED, UndoScript
-from .signature import Signatures
 
-__all__ = ["Span", "UndoneChanges", "read_undone", "undo", "undo_with_advice"]
-
-_log = logging.getLogger(__name__)
-
-
-def undo(log: Log, undone: UndoneChanges, *, partial: bool = False) -> Sequence[str]:
-    """Return the lines of the script. With `partial`, it undoes the rows that allow it, and lists the rest.
-
-    A whole undo is returned as it is written. So is a partial undo that has neither uncertain checks nor merged rows.
-    Any other partial undo is tried on a copy of the database, and the first case that applies decides:
-
-        what succeeds on the copy                  what is returned
-        the script                                 the script
-        a script that merges no rows               that script
-        the script without its uncertain checks    the script, with the advice to check those rows by hand
-        none of these                              the script
-
-    Raises Error.
-    """
-    lines = _write_script(log, undone, partial=partial, may_merge=partial)
-    sure = without_uncertain(lines)  # the same script without the lines of its uncertain checks
-    has_uncertain = partial and len(sure) < len(lines)
-    # FINDS_MERGED is the line of SQL that creates the table for merged rows, so only a script that merges has it.
-    if not (has_uncertain or FINDS_MERGED in lines) or _would_succeed(log, undone, lines):
-        return lines
-    # A trigger or a constraint may reject a merged row. That must not keep the other rows from being undone.
-    if FINDS_MERGED in lines:
-        plain = _write_script(log, undone, partial=True, may_merge=False)
-        if _would_succeed(log, undone, plain):
-            return plain
-    if has_uncertain and _would_succeed(log, undone, sure):
-        return with_advice(lines, CHECK_EACH_ROW)
-    return lines
-
-
-def _would_succeed(log: Log, undone: UndoneChanges, lines: Sequence[str]) -> bool:
-    """Whether a script commits on a copy of the database as it is at the end of the log."""
-    with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
-        return succeeds(copy.connection, lines)
-
-
-def _write_script(log: Log, undone: UndoneChanges, *, partial: bool, may_merge: bool) -> Sequence[str]:
-    """Write the script. `rest` is the log up to its real end, because `log` may be only a part of an archive."""
-    _log.debug(
-        "undoing %d entries, which changed %d rows and %d definitions",
-        len(undone.entries),
-        len(undone.rows),
-        len(undone.definitions),
-    )
-    with (
-        open_rest(log, undone.entries[0]) as rest,
-        open_copy(rest, undone.database, rest.last) as copy,
-        closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
-    ):
-        current = CurrentDatabase(copy.connection)
-        later = LaterEntries(rest, undone, current, signed)
-        identity = RowIdentity(later, current)
-        plan = make_plan(undone, current, later, identity, partial=partial)
-        _log.debug(
-            "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
-            plan.log_end,
-            len(plan.changed),
-            len(plan.conflicts),
-        )
-        application = application_of(undone.tables)
-        parents = ParentChecks(identity, current, application)
-        merges = MergeFinder(plan, current, later, application, is_on=may_merge)
-        checks = Checks(plan, current, identity, parents, merges, partial=partial)
-        return list(UndoScript(plan, current, checks, merges, partial=partial).lines())
-
-
-def undo_with_advice(log: Log, undone: UndoneChanges, command: Callable[..., str]) -> Sequence[str]:
-    """The script of a whole undo, which says what to do if it fails.
-
-    `command` returns the user's command line with the options that it is given, for use in that advice.
-    """
-    lines = undo(log, undone)
-    with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
-        advice = find_advice(copy.connection, lines, lambda: undo(log, undone, partial=True), command)
-    return with_advice(lines, advice)
+__all__ = ["Span", "UndoneChanges", "partial_undo", "read_undone", "whole_undo"]

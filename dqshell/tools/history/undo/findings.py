@@ -1,4 +1,4 @@
-"""Write the statements with which an undo script records its failed checks in a temporary table.
+"""Write the statements with which an undo script records its failed checks, and rolls back because of them.
 
 The script is plain SQL, which has no IF. So a *finding* is a row of three values: a condition, a subject, and a text.
 The statement stores the last two only if the condition is true:
@@ -6,7 +6,10 @@ The statement stores the last two only if the condition is true:
     INSERT OR IGNORE INTO undo_stays SELECT column2, column3 FROM (VALUES
       (/* if */ NOT EXISTS (SELECT 1 FROM users WHERE id IS 7), /* then report */ 'users 7', ': gone')) WHERE column1;
 
-At its end, the script lists what is stored, here "users 7: gone". script.py and result.py supply the findings.
+At its end, the script lists what is stored, here "users 7: gone", and gives its *verdict*. Only a trigger can roll back
+on a condition, by RAISE(ROLLBACK). So the script deletes its findings, and that fires a temporary trigger for each.
+
+The table undo_stays has the findings from before the changes, and undo_differs has those from after them.
 """
 
 from __future__ import annotations
@@ -14,9 +17,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from ....render.literals import expression
+from ....sqltext.quoting import text_literal
 
 THE_SCHEMA = "'the schema'"
 _MAX_STATEMENT_CHARACTERS = 1 << 14  # characters of checks that one statement gets
+
+_FAILED = "nothing was undone: see the obstacles listed above"
+_NOTHING_TO_UNDO = (
+    "nothing was undone: each row either has an obstacle that is listed above, or already has its old values"
+)
+_SCHEMA_DIFFERS = (
+    "nothing was undone: the tables or triggers differ from those in the data directory from which this SQL was "
+    "generated"
+)
 
 
 def make_finding(subject: str, text: str, condition: str) -> str:
@@ -44,3 +57,32 @@ def record(table: str, findings: Iterable[str]) -> Iterator[str]:
         yield f"INSERT OR IGNORE INTO {table} SELECT column2, column3 FROM (VALUES"
         yield from [f"  {finding}," for finding in leading]
         yield f"  {last}) WHERE column1;"
+
+
+def verdict(has_restored: str | None, advice: str) -> Iterator[str]:
+    """Yield the lines that list all findings, and roll back if they forbid the undo. `advice` ends that error.
+
+    A whole undo rolls back if there is any finding. For a partial undo, pass the condition that it `has_restored`
+    something. It rolls back only if that condition is false, or if there is a finding about the schema.
+    """
+    # If a whole undo was held back by its checks, every row differs, and to list them all would hide the reason.
+    only_then = "" if has_restored else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
+    yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
+    yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
+    yield "-- The next trigger holds the possible errors. Only if one applies does it roll everything back."
+    yield "CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN SELECT CASE"
+    yield _rollback(f"/* the schema has changed */ old.what = {THE_SCHEMA}", _SCHEMA_DIFFERS)
+    if has_restored:
+        condition, message = "/* no row was restored */ old.what IS NULL", _NOTHING_TO_UNDO
+    else:
+        condition, message = "/* any check has reported an obstacle */ 1", _FAILED
+    yield _rollback(condition, f"{_FAILED}. {advice}" if advice else message)
+    yield "END; END;"
+    if has_restored:
+        yield "-- The next statement makes the undo fail if not a single row was restored."
+        yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE /* no row was restored */ NOT {has_restored};"
+    yield "DELETE FROM undo_stays WHERE why NOT NULL;"
+
+
+def _rollback(condition: str, message: str) -> str:
+    return f"  WHEN {condition} THEN RAISE(ROLLBACK, {text_literal(message)})"

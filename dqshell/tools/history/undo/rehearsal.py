@@ -15,57 +15,96 @@ A check is *uncertain* if the log cannot tell whether an id still means the same
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
 
 from ....sqltext.statement import statements
 from ....system.interrupts import raise_if_interrupted
-from .script import IN_DOUBT
+from ..log import Log, open_rest
+from .current_schema import open_copy
+from .rows import UndoneChanges
+from .script import IN_DOUBT, UndoScript, write_script
 
 _OUTDATED = "If the database has changed since the SQL was generated, generate it again from the leader's directory."
 # It names no command that removes all these lines, because each row needs its own decision.
-CHECK_EACH_ROW = (
+_CHECK_EACH_ROW = (
     'Each row that is listed with "the log cannot tell" may have been replaced by a new row with the same key. '
     "Look at the current values of each such row. If you are sure that it is the original row, remove the line of the "
     f'SQL that names the row and ends with "{IN_DOUBT}". Then run the SQL again.'
 )
 
 
-def find_advice(
-    copy: sqlite3.Connection, whole: Sequence[str], partial: Callable[[], Sequence[str]], command: Callable[..., str]
-) -> str:
-    """Say what to do if the script `whole` fails. `command` adds options to the command that has printed it."""
-    if succeeds(copy, whole):
-        return _OUTDATED
-    sure = without_uncertain(whole)
-    if len(sure) < len(whole) and succeeds(copy, sure):
-        return (
-            "The listed rows may have been replaced by new rows with the same keys. If you know that they are the "
-            f'original rows, leave out the lines that end with "{IN_DOUBT}": '
-            f"run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
-        )
-    lines = partial()
-    if succeeds(copy, lines):
-        return f"To undo as much as possible, run the SQL from `{command('--partial')}`."
-    sure = without_uncertain(lines)
-    if len(sure) < len(lines) and succeeds(copy, sure):
-        return (
-            "Some rows can be undone after you have checked them by hand. To list those rows, run the SQL from "
-            f"`{command('--partial')}`."
-        )
-    return ""
+def whole_undo(log: Log, undone: UndoneChanges, command: Callable[..., str]) -> list[str]:
+    """Return the lines of a script that undoes all or nothing, and says what to do if it fails. Raises Error.
+
+    `command` returns the user's command line with the options that it is given, for use in that advice.
+    """
+    script = write_script(log, undone)
+    with _open_rehearsal(log, undone) as copy:
+        if _succeeds(copy, script):
+            return script.lines(_OUTDATED)
+        if _succeeds_without_doubts(copy, script):
+            return script.lines(
+                "The listed rows may have been replaced by new rows with the same keys. If you know that they are the "
+                f'original rows, leave out the lines that end with "{IN_DOUBT}": '
+                f"run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
+            )
+        partial = write_script(log, undone, partial=True, may_merge=True)
+        if _working_partial(copy, log, undone, partial):
+            return script.lines(f"To undo as much as possible, run the SQL from `{command('--partial')}`.")
+        if _succeeds_without_doubts(copy, partial):
+            return script.lines(
+                "Some rows can be undone after you have checked them by hand. To list those rows, run the SQL from "
+                f"`{command('--partial')}`."
+            )
+    return script.lines()
 
 
-def without_uncertain(lines: Sequence[str]) -> list[str]:
-    return [line for line in lines if not line.endswith(IN_DOUBT)]
+def partial_undo(log: Log, undone: UndoneChanges) -> list[str]:
+    """Return the lines of a script that undoes the rows that allow it, and lists the rest. Raises Error."""
+    script = write_script(log, undone, partial=True, may_merge=True)
+    if script.doubts or script.may_merge:  # otherwise there is no variant to try
+        with _open_rehearsal(log, undone) as copy:
+            if working := _working_partial(copy, log, undone, script):
+                return working.lines()
+            if _succeeds_without_doubts(copy, script):
+                return script.lines(_CHECK_EACH_ROW)
+    return script.lines()
 
 
-def succeeds(copy: sqlite3.Connection, lines: Sequence[str]) -> bool:
+@contextmanager
+def _open_rehearsal(log: Log, undone: UndoneChanges) -> Iterator[sqlite3.Connection]:
+    """Open a copy of the database as it is at the end of the log. It serves until a script has succeeded on it."""
+    with open_rest(log) as rest, open_copy(rest, undone.database, rest.last) as copy:
+        yield copy.connection
+
+
+def _working_partial(
+    copy: sqlite3.Connection, log: Log, undone: UndoneChanges, script: UndoScript
+) -> UndoScript | None:
+    """Return this partial undo if it succeeds, or else one that merges no rows if that succeeds, or else None.
+
+    A trigger or a constraint may reject a merged row. That must not keep the other rows from being undone.
+    """
+    if _succeeds(copy, script):
+        return script
+    if script.may_merge and _succeeds(copy, plain := write_script(log, undone, partial=True)):
+        return plain
+    return None
+
+
+def _succeeds_without_doubts(copy: sqlite3.Connection, script: UndoScript) -> bool:
+    return bool(script.doubts) and _succeeds(copy, replace(script, doubts=[]))
+
+
+def _succeeds(copy: sqlite3.Connection, script: UndoScript) -> bool:
     """Run a script on the copy, and return whether it has committed. If it fails, the copy stays as it was.
 
     The script must really commit, because only the COMMIT checks the foreign keys.
     """
     try:
-        for statement in statements("\n".join(lines)):
+        for statement in statements("\n".join(script.lines())):
             raise_if_interrupted()
             copy.execute(statement.sql).fetchall()
     except (sqlite3.Error, UnicodeError):

@@ -31,32 +31,19 @@ from itertools import product
 
 from ....render.literals import expression, identifier
 from ....sqltext.chains import joined
-from ....sqltext.quoting import text_literal
 from .current_schema import CurrentTable
-from .findings import THE_SCHEMA, make_finding, record, with_reason
+from .findings import make_finding, record, with_reason
 from .merges import MergedColumns, is_merged
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import equals, exists, has_key, has_values, is_back, is_row, label, label_in_trigger, only, without
 
-_FAILED = "nothing was undone: see the obstacles listed above"
-_NOTHING_TO_UNDO = (
-    "nothing was undone: each row either has an obstacle that is listed above, or already has its old values"
-)
-_SCHEMA_DIFFERS = (
-    "nothing was undone: the tables or triggers differ from those in the data directory from which this SQL was "
-    "generated"
-)
-# The conditions of the trigger in `verdict`. Their comments are for the reader of the script.
-_HAS_OTHER_SCHEMA = f"/* the schema has changed */ old.what = {THE_SCHEMA}"
-_HAS_OBSTACLE = "/* any check has reported an obstacle */ 1"
-_IS_NOTHING_RESTORED = "/* no row was restored */ old.what IS NULL"
 # For each event, the versions of a row that a trigger notes: -1 for one that went, +1 for one that came.
 _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -1), ("new", 1)]}
 
 
 class ResultCheck:
-    """Writes these parts of a script: `watch_tables` before the changes, and `check` and `verdict` after them."""
+    """Writes these parts of a script: `watch_tables` before the changes, and `check` and `clean_up` after them."""
 
     def __init__(self, plan: UndoPlan, merges: Mapping[UndoneRow, MergedColumns], *, partial: bool) -> None:
         self._merges = merges
@@ -64,7 +51,7 @@ class ResultCheck:
         self._partial = partial
         self._watched = {table.name for table in plan.watched}
         self._noted = list(plan.watched)  # the tables in undo_written
-        if partial:  # `_has_restored` must see the writes to all undone tables
+        if partial:  # `has_restored` must see the writes to all undone tables
             self._noted += [one.table for one in plan.changed if one.table.name not in self._watched]
 
     def watch_tables(self) -> Iterator[str]:
@@ -222,7 +209,7 @@ class ResultCheck:
         yield f"SELECT {notice} AS notice FROM undo_stamped GROUP BY why;"
         yield "DROP TABLE temp.undo_stamped;"
 
-    def _has_restored(self) -> str:
+    def has_restored(self) -> str:
         """The condition that a partial undo has changed more than the logs and timestamps that triggers keep."""
         plan = self._plan
         if plan.first or plan.last:  # it undoes a change of the schema, which counts even without rows
@@ -236,25 +223,8 @@ class ResultCheck:
         where = f"stamp IS NULL AND name IN ({', '.join(names)})" if names else "1"
         return f"EXISTS ({_net_versions(where)})"
 
-    def verdict(self) -> Iterator[str]:
-        """List all findings, roll back if they forbid the undo, and drop the temporary objects.
-
-        The rollback is done by a trigger, which the DELETE of the findings fires. In a partial undo, it ignores the
-        findings about rows. An extra finding whose `what` is NULL tells it that nothing was restored.
-        """
-        # If a whole undo was held back by its checks, every row differs, and to list them all would hide the reason.
-        only_then = "" if self._partial else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
-        yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
-        yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
-        yield "-- The next trigger holds the possible errors. Only if one applies does it roll everything back."
-        yield "CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN SELECT CASE"
-        yield _failure(_SCHEMA_DIFFERS, _HAS_OTHER_SCHEMA)
-        yield _failure(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED) if self._partial else _failure(_FAILED, _HAS_OBSTACLE)
-        yield "END; END;"
-        if self._partial:
-            yield "-- The next statement makes the undo fail if not a single row was restored."
-            yield f"INSERT INTO undo_stays SELECT NULL, '' WHERE /* no row was restored */ NOT {self._has_restored()};"
-        yield "DELETE FROM undo_stays WHERE why NOT NULL;"
+    def clean_up(self) -> Iterator[str]:
+        """Yield what follows the verdict: the notices, and the removal of the temporary objects."""
         yield from self._notices()
         yield from self._timestamp_notices()
         for number in range(len(self._noted)):
@@ -265,23 +235,6 @@ class ResultCheck:
             yield "DROP TABLE temp.undo_merged;"
         if self._noted or self._partial:
             yield "DROP TABLE temp.undo_written;"
-
-
-def with_advice(lines: Sequence[str], advice: str) -> list[str]:
-    """Add a sentence to the message with which an undo fails."""
-    if not advice:
-        return list(lines)
-    message = f"{_FAILED}. {advice}"
-    advising = {
-        _failure(_FAILED, _HAS_OBSTACLE): _failure(message, _HAS_OBSTACLE),
-        _failure(_NOTHING_TO_UNDO, _IS_NOTHING_RESTORED): _failure(message, _IS_NOTHING_RESTORED),
-    }
-    return [advising.get(line, line) for line in lines]
-
-
-def _failure(message: str, condition: str) -> str:
-    """A line of the verdict's trigger. RAISE is allowed only in a trigger. A DELETE runs it for each finding."""
-    return f"  WHEN {condition} THEN RAISE(ROLLBACK, {text_literal(message)})"
 
 
 def _net_versions(condition: str) -> str:

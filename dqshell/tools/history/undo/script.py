@@ -31,29 +31,85 @@ None was deleted, and comes back. A *finding* is the SQL for a row of these tabl
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import dataclass
 from itertools import product
 
 from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
+from ..log import Log, open_rest
+from ..selection import application_of
 from .checks import Checks
-from .current_schema import CurrentDatabase, CurrentTable
-from .findings import THE_SCHEMA, make_finding, record, with_reason
-from .identity import may_be_another
+from .current_schema import CurrentDatabase, CurrentTable, open_copy
+from .findings import THE_SCHEMA, make_finding, record, verdict, with_reason
+from .identity import RowIdentity, may_be_another
+from .later import LaterEntries
 from .merges import MergeFinder, is_merged
-from .parents import Check
-from .plan import TablePlan, UndoPlan
+from .parents import Check, ParentChecks
+from .plan import TablePlan, UndoPlan, make_plan
 from .result import ResultCheck
-from .rows import UndoneRow
-from .signature import signature
+from .rows import UndoneChanges, UndoneRow
+from .signature import Signatures, signature
 from .terms import equals, exists, has_key, is_back, is_row, key_of, label, without
 
-FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"  # only a script that may merge rows has it
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 
+_log = logging.getLogger(__name__)
 
+
+@dataclass(frozen=True)
 class UndoScript:
+    """The lines of a script, in parts, so that it can be put together with any advice, or without its doubts."""
+
+    checks: list[str]  # BEGIN, and the checks that are certain
+    doubts: list[str]  # the checks that are uncertain
+    changes: list[str]  # the changes, and the checks of their result
+    ending: list[str]  # what follows the verdict, up to COMMIT
+    has_restored: str | None  # in a partial undo, the SQL condition that it has restored anything
+    may_merge: bool  # whether it has rows that it may merge with later changes
+
+    def lines(self, advice: str = "") -> list[str]:
+        """Return the whole script. If it fails because of its rows, its error ends with the `advice`."""
+        return [*self.checks, *self.doubts, *self.changes, *verdict(self.has_restored, advice), *self.ending]
+
+
+def write_script(log: Log, undone: UndoneChanges, *, partial: bool = False, may_merge: bool = False) -> UndoScript:
+    """Write the script. Raises Error.
+
+    `log` may be only a part of an archive, so the later entries are read from `rest`, which goes up to its real end.
+    """
+    _log.debug(
+        "undoing %d entries, which changed %d rows and %d definitions",
+        len(undone.entries),
+        len(undone.rows),
+        len(undone.definitions),
+    )
+    with (
+        open_rest(log, undone.entries[0]) as rest,
+        open_copy(rest, undone.database, rest.last) as copy,
+        closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
+    ):
+        current = CurrentDatabase(copy.connection)
+        later = LaterEntries(rest, undone, current, signed)
+        identity = RowIdentity(later, current)
+        plan = make_plan(undone, current, later, identity, partial=partial)
+        _log.debug(
+            "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
+            plan.log_end,
+            len(plan.changed),
+            len(plan.conflicts),
+        )
+        application = application_of(undone.tables)
+        parents = ParentChecks(identity, current, application)
+        merges = MergeFinder(plan, current, later, application, is_on=may_merge)
+        checks = Checks(plan, current, identity, parents, merges, partial=partial)
+        return _ScriptWriter(plan, current, checks, merges, partial=partial).write()
+
+
+class _ScriptWriter:
     """Writes the SQL script for a plan, line by line.
 
     `current` describes the present schema, `checks` makes the conditions under which a row cannot be undone, and
@@ -76,7 +132,18 @@ class UndoScript:
         self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
         self._result = ResultCheck(plan, merges.rows, partial=partial)
 
-    def lines(self) -> Iterator[str]:
+    def write(self) -> UndoScript:
+        checks = list(self._checks_before())  # this fills `_uncertain`
+        return UndoScript(
+            checks,
+            list(self._doubts()),
+            list(self._changes()),
+            [*self._result.clean_up(), "COMMIT;"],
+            self._result.has_restored() if self._partial else None,
+            may_merge=bool(self._merges.rows),
+        )
+
+    def _checks_before(self) -> Iterator[str]:
         plan = self._plan
         entries = plan.undone.entries
         subject = f"entry {entries[0]}"
@@ -97,12 +164,17 @@ class UndoScript:
         yield from self._sign()
         yield from self._find_merged()
         yield from record("undo_stays", self._check_rows())
+
+    def _doubts(self) -> Iterator[str]:
         if self._uncertain:
             yield f'-- Each line that ends with "{IN_DOUBT}" names a row (table and key) that may have been replaced.'
             yield "-- Look at the row's current values. If you know that it is the original row, remove its line."
         for finding in self._uncertain:
             query = f"SELECT column2, column3 FROM (VALUES {finding}) WHERE column1"
             yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
+
+    def _changes(self) -> Iterator[str]:
+        plan = self._plan
         yield from self._hold_dependents()
         yield from map(_with_semicolon, plan.first)
         yield from self._result.watch_tables()
@@ -115,8 +187,6 @@ class UndoScript:
         yield "-- 3. Check that the rows have their old values, and that no other rows have changed."
         yield from self._result.check()
         yield "-- 4. List the obstacles, and commit or roll back."
-        yield from self._result.verdict()
-        yield "COMMIT;"
 
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
         """Return the finding that `subject` cannot be undone if the condition holds."""
@@ -174,7 +244,7 @@ class UndoScript:
             findings.append(make_finding(label(table, row), "", self._merges.condition(table, row)))
         if findings:
             yield "-- The table undo_merged notes the rows in which later transactions changed only other columns."
-            yield FINDS_MERGED
+            yield "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
             yield from record("undo_merged", findings)
 
     def _check_rows(self) -> Iterator[str]:
