@@ -18,7 +18,7 @@ from dqshell.driver import Connection, Session
 from dqshell.errors.classes import ConnectionLost
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
-from dqshell.tools.backups import by_sql, dump, locked_copy
+from dqshell.tools.backups import by_sql, dump
 from dqshell.tools.import_export import consistent_read
 from tests.cli.program import Finished, Running, within
 from tests.cli.test_newer_sqlite import NEWER, NEWER_TABLE
@@ -97,17 +97,17 @@ def copied(command: str, out: Path) -> tuple[int, int]:
 @contextmanager
 def commit_during_the_copy(node: Sandbox, database: str) -> Iterator[None]:
     """Somebody commits as soon as the first pages have arrived by SQL."""
-    write_pages = by_sql._write_pages
+    report_progress = dump._Copy._report_progress
 
     def commit(*arguments) -> None:
         patch.undo()
         with Connection.connect(node.addresses[0]) as writer:
             writer.open(database)
             writer.exec("PRAGMA user_version = 1")
-        write_pages(*arguments)
+        report_progress(*arguments)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(by_sql, "_write_pages", commit)
+        patch.setattr(dump._Copy, "_report_progress", commit)
         yield
 
 
@@ -203,14 +203,15 @@ def test_pages_that_cannot_be_delivered_leave_no_reader(rows, launcher, database
 def test_pages_that_are_read_in_pieces_equal_the_dump_of_the_node(encoding, node, database) -> None:
     script = f"PRAGMA encoding='{encoding}'; CREATE TABLE t AS SELECT randomblob(2500000)"
     assert run(node, database, script).code == 0
-    in_transaction, without_one = io.BytesIO(), io.BytesIO()
+    in_transaction, without_one, with_lock = io.BytesIO(), io.BytesIO(), io.BytesIO()
     with Connection.connect(node.addresses[0]) as leader:
         leader.open(database)
         dumped = b"".join(part for part in leader.dump(database) if isinstance(part, bytes))
         by_sql.copy_pages(leader, in_transaction, lambda *_: None, with_lock=False)
         assert by_sql.copy_pages_if_idle(leader, without_one, lambda *_: None)
+        by_sql.copy_pages(leader, with_lock, lambda *_: None, with_lock=True)
     assert len(dumped) > 2_500_000
-    assert (in_transaction.getvalue() == dumped, without_one.getvalue() == dumped) == (True, True)
+    assert [copy.getvalue() == dumped for copy in (in_transaction, without_one, with_lock)] == [True] * 3
 
 
 @pytest.mark.sampled(3)
@@ -302,8 +303,8 @@ def test_the_lock_is_announced_and_never_taken_if_read_only(by_pages, node, data
         done = run(node, "--readonly", *words)
     assert (done.code, done.stderr, list(tmp_path.iterdir())) == (7, Facts("write lock", "--no-readonly"), []), done
 
-    store = by_sql.store
-    monkeypatch.setattr(by_sql, "store", lambda *given: (store(*given), write_and_connect(node, database))[0])
+    store = by_sql._store
+    monkeypatch.setattr(by_sql, "_store", lambda *given: (store(*given), write_and_connect(node, database))[0])
     with commit_during_the_copy(node, database):
         done = run(node, *words)
     assert (done.code, done.stderr) == (0, Facts("warning", "auto_vacuum", "write lock")), done
@@ -313,7 +314,7 @@ def test_the_lock_is_announced_and_never_taken_if_read_only(by_pages, node, data
 @pytest.mark.servers(since="1.18.3")
 def test_a_copy_that_cannot_get_the_lock_becomes_no_long_reader(node, database, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(dump, "sends_pages", lambda _: False)
-    monkeypatch.setattr(locked_copy, "_LOCK_WAIT_SECONDS", 0.1)
+    monkeypatch.setattr(by_sql, "_LOCK_WAIT_SECONDS", 0.1)
     with Session(node.addresses, fill(node, database, "auto_vacuum")) as writer:
         writer.run("BEGIN IMMEDIATE")
         done = run(node, *words_of("backup", database, tmp_path / "out"))

@@ -5,7 +5,7 @@ dqlite has no request that loads a file, so a restore creates the tables and ins
 
     Making a copy
     backup               writes, checks and verifies a backup and its manifest
-    dump                 chooses a safe way to get a database from a node, with by_sql, locked_copy and followers
+    dump                 chooses a safe way to get a database from a node, with by_sql and followers
     scratch_copy         a temporary copy that is only queried
 
     Handling the file

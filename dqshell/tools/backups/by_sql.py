@@ -10,10 +10,13 @@ A node sends a result of less than 4 KB only after its query has ended. With a l
 the node sends. If dqshell is killed or cut off meanwhile, that query never ends, and crashes the node later
 (releases.DIES_OF_READERS). So the pages of the database are read in pieces below that size.
 
-A long read transaction is dangerous, too. The argument `with_lock` avoids it: the server first copies everything into
-temporary tables while we hold the write lock (`store` in locked_copy.py), and we then read these tables. The pages or
-rows in these tables are called "stored". `store` takes queries, each a `Subquery` with the columns c0, c1, ..., and
-returns one table's name for each.
+A long read transaction is dangerous, too: from dqlite 1.18.2 on, a leader crashes if a read stays open while others
+write a lot. The argument `with_lock` avoids it. One request then takes the write lock, and runs for each query:
+
+    CREATE TABLE temp.dqshell_stored_0 AS SELECT ...
+
+Nobody can write meanwhile, so the WAL cannot grow, and the node finishes the request without waiting for us. The pages
+or rows are then read from these temporary tables, which locks nothing. The tables end with the connection.
 """
 
 from __future__ import annotations
@@ -25,8 +28,8 @@ from typing import Any, BinaryIO
 
 from ...driver import Connection
 from ...driver.quirks.split_rows import select_split
-from ...driver.quirks.write_lock import when_unlocked
-from ...errors import Error, ProgrammingError
+from ...driver.quirks.write_lock import take_write_lock, when_unlocked
+from ...errors import Busy, DatabaseError, Error, ProgrammingError
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...sqltext.subquery import Subquery
@@ -34,26 +37,19 @@ from ...system.interrupts import raise_if_interrupted
 from ...wire.messages import QuerySql
 from ...wire.rows import Rows, join_rows
 from ...wire.values import Params
-from .locked_copy import store
 
 _PIECE_BYTES = 4000  # bytes of the file in one result
 _PIECES_PER_ROUND_TRIP = 256
-# A piece may reach into the next page. ?1 is the number of the page, and ?2 the position at which the piece begins
-# there, counted from 1. ?3 and ?4 are the numbers of bytes to take from that page and from the next one.
-_READ_PIECE = """SELECT (SELECT substr(data, ?2, ?3) FROM sqlite_dbpage WHERE pgno = ?1) AS _,
-    (SELECT substr(data, 1, ?4) FROM sqlite_dbpage WHERE pgno = ?1 + 1) AS _"""
-
-# Stored pages are sent many to a row, because a server sends each row by itself, which costs more than a page does.
-_PAGES_PER_ROW = 250
-_PAGES_PER_RESULT = 8 * _PAGES_PER_ROW  # stored pages in a result; an interrupt waits for its end
-# Each row of this query has {0} pages, beginning with page n. {1} has a _STORED_PAGE for each, and n runs from ?1 to
-# ?2.
-_PAGES = "WITH RECURSIVE s(n) AS (SELECT ?1 UNION ALL SELECT n + {0} FROM s WHERE n + {0} <= ?2) SELECT {1} FROM s"
-_STORED_PAGE = "(SELECT c0 FROM {table} WHERE rowid = n + {number}) AS _"
+# {0} is the table of pages. A piece may reach into the next page. ?1 is the number of the page, and ?2 the position at
+# which the piece begins there, counted from 1. ?3 and ?4 are the numbers of bytes to take from that page and the next.
+_READ_PIECE = """SELECT (SELECT substr(data, ?2, ?3) FROM {0} WHERE pgno = ?1) AS _,
+    (SELECT substr(data, 1, ?4) FROM {0} WHERE pgno = ?1 + 1) AS _"""
 _ALL_PAGES = Subquery("SELECT data FROM sqlite_dbpage", 1)
 _SIZE = Subquery("SELECT page_count, page_size FROM pragma_page_count, pragma_page_size", 2)
-_SIZE_AND_VERSION = """SELECT page_count, page_size, data_version
-    FROM pragma_page_count, pragma_page_size, pragma_data_version"""
+_DATA_VERSION = "SELECT data_version FROM pragma_data_version"  # it changes when another connection commits
+
+_LOCK_WAIT_SECONDS = 30.0
+_FILE_ERROR_CODES = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
 
 _SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
 _ALL_SETTINGS = select_split(_SETTINGS, ", ".join(f"pragma_{name}" for name in _SETTINGS))
@@ -92,77 +88,89 @@ def _transaction(leader: Connection) -> Iterator[None]:
     leader.exec("ROLLBACK")
 
 
+def _store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
+    """Store the result of each query in a temporary table under the write lock, and return their names. Raises Error.
+
+    Each table has the columns c0, c1, ..., and rowids from 1 on.
+    """
+    tables = [f"temp.dqshell_stored_{number}" for number in range(len(queries))]
+    # Never in memory, because a node's allocator keeps what is freed.
+    leader.exec("PRAGMA temp_store=FILE")
+    try:
+        take_write_lock(leader, _LOCK_WAIT_SECONDS, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
+    except Busy as error:
+        advice = (
+            f"No copy was made, because other clients have kept the write lock for {_LOCK_WAIT_SECONDS:g} s. Run the "
+            "command again."
+        )
+        raise error.amended(advice=advice, statement=None) from None
+    except DatabaseError as error:
+        # The lowest byte of an extended result code is SQLite's primary code.
+        if (error.code or 0) & 0xFF not in _FILE_ERROR_CODES:
+            raise
+        raise Error(
+            f"{leader.address} cannot store a copy of the database in its temporary directory: {error.reason}",
+            advice="Free some space in that directory, and try again. Or run `backup --directory DIR` on a node's "
+            "machine, which reads the node's files instead.",
+        ) from None
+    return tables
+
+
+def _statement_to_store(table: str, query: Subquery) -> str:
+    """The CREATE TABLE for one result. The plus leaves each column without a type, so no value is converted."""
+    selected = ", ".join(f"+{name} AS {name}" for name in query.columns)
+    return f"CREATE TABLE {table} AS {query.select(selected)}"
+
+
 def copy_pages(leader: Connection, file: BinaryIO, copied: Copied, *, with_lock: bool) -> None:
-    """Write all pages to the file, in a read transaction, or `with_lock` from stored pages. Raises Error, OSError."""
+    """Write all pages to the file, in a read transaction or `with_lock`. Raises Error, OSError."""
     if with_lock:
-        _copy_stored_pages(leader, file, copied)
-        return
-    with _transaction(leader):
-        [(pages, page_size)] = _fetch_all(leader, _SIZE.sql)
-        for pieces in _read_pieces(leader, pages, page_size):
-            _write_pages(file, pieces)
-            copied(file.tell(), pages * page_size)
-    _check_size(leader, file, pages, page_size)
+        size, pages = _store(leader, [_SIZE, _ALL_PAGES])
+        table = f"(SELECT rowid AS pgno, c0 AS data FROM {pages})"
+        for progress in _write_pages(leader, file, table, f"SELECT c0, c1 FROM {size}"):
+            copied(*progress)
+    else:
+        with _transaction(leader):
+            copy_pages_if_idle(leader, file, copied)  # a transaction sees no commit of others
 
 
 def copy_pages_if_idle(leader: Connection, file: BinaryIO, copied: Copied) -> bool:
     """Copy the pages without a transaction or a lock. If somebody commits, empty the file, and return False."""
-    [(pages, page_size, version)] = _fetch_all(leader, _SIZE_AND_VERSION)
-    for pieces in _read_pieces(leader, pages, page_size):
-        if _fetch_all(leader, "SELECT data_version FROM pragma_data_version") != [(version,)]:
+    version = _fetch_all(leader, _DATA_VERSION)
+    for progress in _write_pages(leader, file, "sqlite_dbpage", _SIZE.sql):
+        if _fetch_all(leader, _DATA_VERSION) != version:
             file.seek(0)
             file.truncate()
             return False
-        _write_pages(file, pieces)
-        copied(file.tell(), pages * page_size)
-    _check_size(leader, file, pages, page_size)
+        copied(*progress)
     return True
 
 
-def _read_pieces(leader: Connection, pages: int, page_size: int) -> Iterator[list[object]]:
-    """The content of the database, as the pieces that each round trip brings."""
-    length = min(_PIECE_BYTES, page_size)
+def _write_pages(leader: Connection, file: BinaryIO, table: str, size_query: str) -> Iterator[tuple[int, int]]:
+    """Write the pages in `table` to the file. After each round trip, yield the bytes so far, and their total.
+
+    `table` has the columns pgno and data. `size_query` returns the number of pages, and the size of one.
+    """
+    [(pages, page_size)] = _fetch_all(leader, size_query)
+    length, sql = min(_PIECE_BYTES, page_size), _READ_PIECE.format(table)
 
     def request_for(offset: int) -> QuerySql:
         page, place = divmod(offset, page_size)
         in_this_page = min(length, page_size - place)
         # 0 is the id of the connection's database. SQLite counts pages and bytes from 1.
-        return QuerySql(0, _READ_PIECE, (page + 1, place + 1, in_this_page, length - in_this_page))
+        return QuerySql(0, sql, (page + 1, place + 1, in_this_page, length - in_this_page))
 
     offsets = range(0, pages * page_size, length)
     for first in range(0, len(offsets), _PIECES_PER_ROUND_TRIP):
         requests = [request_for(offset) for offset in offsets[first : first + _PIECES_PER_ROUND_TRIP]]
         # `foresee` sends all requests at once, so the loop only reads the answers. 0 is the version of their format.
         leader.foresee(*[(request, 0) for request in requests])
-        pieces: list[object] = []
+        parts: list[object] = []
         for request in requests:
-            [row] = _query(leader, request.sql, request.params).fetchall()
-            pieces.extend(row)
-        yield pieces
-
-
-def _copy_stored_pages(leader: Connection, file: BinaryIO, copied: Copied) -> None:
-    """Store all pages in a temporary table under the write lock, and read them from there.
-
-    These results may be large, because a query of a temporary table is no reader of the database.
-    """
-    size_table, page_table = store(leader, [_SIZE, _ALL_PAGES])
-    [(pages, page_size)] = _fetch_all(leader, f"SELECT c0, c1 FROM {size_table}")
-    wide = min(_PAGES_PER_ROW, pages)
-    sql = _PAGES.format(wide, ",".join(_STORED_PAGE.format(table=page_table, number=number) for number in range(wide)))
-    for first in range(1, pages + 1, _PAGES_PER_RESULT):
-        for rows in _query(leader, sql, (first, min(first + _PAGES_PER_RESULT - 1, pages))):
-            for row in rows:
-                _write_pages(file, row)
-            copied(file.tell(), pages * page_size)
-    _check_size(leader, file, pages, page_size)
-
-
-def _write_pages(file: BinaryIO, parts: Sequence[object]) -> None:
-    file.write(b"".join([part for part in parts if isinstance(part, bytes)]))  # beyond the last page, they are NULL
-
-
-def _check_size(leader: Connection, file: BinaryIO, pages: int, page_size: int) -> None:
+            [row] = _query(leader, sql, request.params).fetchall()
+            parts.extend(row)
+        file.write(b"".join([part for part in parts if isinstance(part, bytes)]))  # beyond the last page, they are NULL
+        yield file.tell(), pages * page_size
     if file.tell() != pages * page_size:
         raise Error(
             f"the copy failed: {leader.address} sent {file.tell():,} bytes for {pages:,} pages, which is the wrong size"
@@ -199,7 +207,7 @@ class _RowCopy:
             return
         settings = _fetch_all(leader, _ALL_SETTINGS.sql)
         objects, columns, queries = self._plan()
-        tables = zip(queries, store(leader, queries), strict=True)
+        tables = zip(queries, _store(leader, queries), strict=True)
         stored = [f"SELECT {', '.join(query.columns)} FROM {table}" for query, table in tables]
         if _fetch_all(leader, stored[0]) != settings:  # the settings include schema_version
             raise Error(
