@@ -81,8 +81,8 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
     named = next(iter(words if leader else words[1:]), None)
     database = chosen_database(call, named, "dump", node or "--leader", "DATABASE", *typed_options(call, "output"))
     known = call.known_databases(is_asked_for=named is not None)
-    options = CopyOptions(listener=call.console, readonly=call.readonly, databases=known, cluster=call.target)
-    files = dump_files(call.console, call.target, database, node, options, directory=output, unsafe=unsafe)
+    options = CopyOptions(call.console, call.readonly, known, cluster=call.target, unsafe=unsafe)
+    files = dump_files(call.console, call.target, database, node, options, directory=output)
     rows = [{"file": path, "size": size} for path, size in files]
     return CommandResult(rows, ("file", "size"), [f"{path} {size}" for path, size in files])
 

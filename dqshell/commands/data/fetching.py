@@ -34,20 +34,13 @@ def dump_files(
     options: CopyOptions,
     directory: str = "",
     replace: bool = False,
-    unsafe: bool = False,
 ) -> list[tuple[str, int]]:
     """Copy a database's main file and WAL from `node`, or else the leader, to a directory. Returns paths and sizes.
 
     `node` is an address, which need not belong to the cluster any more. Raises as `backups.dump.dump` does.
     """
     copy = partial(
-        dump,
-        database=database,
-        directory=directory,
-        progress=console.progress,
-        replace=replace,
-        unsafe=unsafe,
-        options=options,
+        dump, database=database, directory=directory, progress=console.progress, replace=replace, options=options
     )
     if node is None:
         return from_leader(console, target, partial(copy, leader_of=target))

@@ -75,6 +75,7 @@ class CopyOptions:
     preparing  the seconds that a node may take to send its first byte; None for the default
     may_lock   False if the command needs copies of the followers too, so that the leader's alone is not worth the lock
     cluster    the cluster, if the command may copy a follower, which may need a roll call first
+    unsafe     send DUMP even if that may crash the node
     """
 
     listener: Listener = field(default_factory=Listener)
@@ -83,10 +84,12 @@ class CopyOptions:
     preparing: float | None = None
     may_lock: bool = True
     cluster: Target | None = None
+    unsafe: bool = False
 
     def __post_init__(self) -> None:
         self.followers = Followers(self.listener, None if self.readonly else self.cluster)
         self.sizes: dict[str, int] = {}  # the bytes of each database, as far as a node has told them
+        self.sent: set[tuple[str, str]] = set()  # each node with a database that it has sent, and so certainly has
 
 
 def dump(
@@ -96,23 +99,21 @@ def dump(
     progress: ReportProgress,
     leader_of: Target | None = None,
     replace: bool = False,
-    unsafe: bool = False,
     options: CopyOptions | None = None,
 ) -> list[tuple[str, int]]:
     """Copy the database's files into `directory`, as DATABASE and DATABASE-wal. Returns their paths and sizes in bytes.
 
     Creates the directory if necessary, and leaves no file unless both are complete. `leader_of`: the cluster that the
     node must lead when the copy begins, so that it contains everything committed before. `replace`: overwrite existing
-    files; otherwise they raise Refused. `unsafe`: ask also if that may crash the node; otherwise that raises
-    EndangersServer. Also raises ReadCutOff, NotLeader, ProgrammingError if the database does not exist, and Error if a
-    file cannot be written.
+    files; otherwise they raise Refused. Also raises DumpUnsafe, ReadCutOff, NotLeader, ProgrammingError if the database
+    does not exist, and Error if a file cannot be written.
     """
     check_database(database)
     path = os.path.join(directory, database.replace("/", "%2F"))
     with explained("make", directory):
         os.makedirs(directory or ".", exist_ok=True)
     with AtomicFile(path, replace) as main, AtomicFile(path + "-wal", replace) as wal:
-        sizes = fetch(connection, database, main.file, wal.file, progress, leader_of, unsafe=unsafe, options=options)
+        sizes = fetch(connection, database, main.file, wal.file, progress, leader_of, options=options)
         main.sync()
         wal.publish()  # first, because the main file alone looks complete, but lacks the latest changes
         main.publish()
@@ -128,9 +129,7 @@ def fetch(
     leader_of: Target | None = None,
     begun: Callable[[], object] = bool,
     *,
-    unsafe: bool = False,
     rows_to: str = "",
-    has_it: bool = False,
     options: CopyOptions | None = None,
 ) -> tuple[int, int]:
     """Write the node's copy of the database into two files. Returns their sizes. Raises as `dump` does.
@@ -140,16 +139,14 @@ def fetch(
         leader_of  the cluster that the node must lead when the copy begins; None if any node will do
         begun      is called as soon as the content of the copy is fixed, which may be before it has arrived. The
                    default, `bool`, does nothing
-        unsafe     send DUMP even if that may crash the node
         rows_to    the path of `main`, to allow a copy row by row if no other way is safe; "" forbids such a copy
-        has_it     the node has sent this database before, so the name need not be checked again
     """
     check_database(database)
     if leader_of is not None:
         _confirm_leader(connection, leader_of, progress)
+    options = options or CopyOptions()
     try:
-        copy = _Copy(connection, database, (main, wal), progress, begun, options or CopyOptions())
-        sizes = copy.run(must_lead=leader_of is not None, unsafe=unsafe, rows_to=rows_to, has_it=has_it)
+        sizes = _Copy(connection, database, (main, wal), progress, begun, options, leader_of is not None, rows_to).run()
     except OutcomeUnknown as error:
         if not may_ask_another(error):
             crash = suspected("the request for the copy", error)
@@ -166,6 +163,7 @@ def fetch(
     main.seek(0)
     if main.read(len(MAGIC)) != MAGIC:
         raise Error(f"the copy that {connection.address} sent is not an SQLite database")
+    options.sent.add((connection.address, database))
     return sizes
 
 
@@ -209,8 +207,6 @@ def _not_leading(connection: Connection, reason: str) -> NotLeader:
 class DumpUnsafe(EndangersServer):
     """DUMP may crash the node, so it was not sent."""
 
-    is_temporary = False  # True if the danger will pass, and other nodes may be safe
-
 
 class NeedsPadding(DumpUnsafe):
     """DUMP would be safe if the database had more pages (see driver/sessions/padding.py)."""
@@ -219,44 +215,42 @@ class NeedsPadding(DumpUnsafe):
 class DumpUnsafeNow(DumpUnsafe):
     """DUMP is unsafe on this node now. Another node may be safe to ask, or this one later."""
 
-    is_temporary = True
-
 
 class FollowerMayLag(DumpUnsafeNow):
     """A follower may be behind its leader, and so may lack the changes that have made DUMP safe."""
 
 
+@dataclass
 class _Copy:
-    """Chooses a safe way to copy one database from one node, and copies it. See the table at the top."""
+    """Chooses a safe way to copy one database from one node, and copies it. See the table at the top.
 
-    def __init__(
-        self,
-        connection: Connection,
-        database: str,
-        files: tuple[BinaryIO, BinaryIO],
-        progress: ReportProgress,
-        begun: Callable[[], object],
-        options: CopyOptions,
-    ) -> None:
-        self._connection = connection
+    With `_must_lead`, the node is refused unless it answers a query, which only a leader does. `fetch` explains the
+    other fields.
+    """
+
+    _connection: Connection
+    _database: str
+    _files: tuple[BinaryIO, BinaryIO]
+    _progress: ReportProgress
+    _begun: Callable[[], object]
+    _options: CopyOptions
+    _must_lead: bool
+    _rows_to: str
+
+    def __post_init__(self) -> None:
+        connection = self._connection
         self._network = Network(connection.timeout, connection.dial)
-        self._database = database
-        self._files = files
-        self._progress = progress
-        self._begun = begun
-        self._options = options
         self._throttle = Throttle()
-        self._preparing = options.preparing or max(connection.timeout, FIRST_BYTE_WAIT_SECONDS)
+        self._preparing = self._options.preparing or max(connection.timeout, FIRST_BYTE_WAIT_SECONDS)
         # The seconds that the node may stay silent once the copy has begun: enough to tell whether the network is at
         # fault.
         self._silence = 3 * connection.timeout + 10
 
-    def run(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
+    def run(self) -> tuple[int, int]:
         """Make the copy, and return the sizes of both files.
 
-        With `must_lead`, the node is refused unless it answers a query, which only a leader does. A leader answers DUMP
-        before it has applied its whole log, but a query only afterwards, so `apply_log` first sends it a query. `fetch`
-        explains `unsafe`, `rows_to` and `has_it`.
+        A leader answers DUMP before it has applied its whole log, but a query only afterwards, so `apply_log` first
+        sends it a query.
         """
         connection = self._connection
         database = self._database
@@ -271,7 +265,7 @@ class _Copy:
             if not exists:
                 raise no_database(connection, database)
             # A leader refuses DUMP during a checkpoint. A VACUUM may come next, so each attempt chooses the way anew.
-            return when_unlocked(connection, lambda: self._attempt(must_lead, unsafe, rows_to, has_it))
+            return when_unlocked(connection, self._attempt)
         except NoAnswer as error:
             raise during_copy(error, self._options.sizes.get(database)) from None
         except OSError as error:
@@ -279,7 +273,7 @@ class _Copy:
         finally:
             connection.timeout = self._network.timeout
 
-    def _attempt(self, must_lead: bool, unsafe: bool, rows_to: str, has_it: bool) -> tuple[int, int]:
+    def _attempt(self) -> tuple[int, int]:
         """Copy the database in the way that is safe now. Raises Busy.
 
         `releases.may(FLAW)` says that the node's release of dqlite may have that flaw. If DUMP may crash the node, a
@@ -289,15 +283,15 @@ class _Copy:
         releases = identify(connection)
         refusal = self._refusal_of_sql()
         leads = refusal is None
-        if must_lead and refusal is not None:
+        if self._must_lead and refusal is not None:
             raise _not_leading(connection, refusal.message)
-        if releases.may(CRASHES_ON_DUMP) and not unsafe:
+        if releases.may(CRASHES_ON_DUMP) and not self._options.unsafe:
             if not leads:
                 self._check_follower()
-            elif sizes := self._copy_by_sql(rows_to):
+            elif sizes := self._copy_by_sql():
                 return sizes
         # Old releases compare only the beginnings of names, so a follower could send `library` in place of `lib`.
-        if not (leads or has_it) and releases.may(COMPARES_BEGINNINGS) and self._is_confused():
+        if not leads and releases.may(COMPARES_BEGINNINGS) and self._is_confused():
             raise no_database(connection, self._database)
         _log.debug("copying %s from %s with a DUMP request", self._database, connection.address)
         return self._copy_by_dump()
@@ -305,7 +299,8 @@ class _Copy:
     def _is_confused(self) -> bool:
         """Whether the node would answer with another database, whose name begins in the same way."""
         question = self._database, self._connection.address, self._network
-        if not may_confuse(*question, self._preparing):
+        has_sent_it = (self._connection.address, self._database) in self._options.sent
+        if has_sent_it or not may_confuse(*question, self._preparing):
             return False
         return found_by(*question, preparing=self._preparing) != self._database
 
@@ -333,10 +328,9 @@ class _Copy:
         raise self._refusal(shape.danger, cure, NeedsPadding if shape.needs_padding else DumpUnsafe)
 
     def _refusal(self, reason: str, advice: str, kind: type[DumpUnsafe] = DumpUnsafe) -> DumpUnsafe:
-        sentence = reason if reason.startswith("dqshell") else reason[0].upper() + reason[1:]
         return kind(
-            f"{self._not_asked()}. Its release of dqlite crashes when it copies a database that has just shrunk. "
-            f"{sentence}",
+            f"{self._not_asked()}. Its release of dqlite crashes when it copies a database that has just shrunk, "
+            f"and {reason}",
             advice=advice,
         )
 
@@ -392,7 +386,7 @@ class _Copy:
             )
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
-    def _copy_by_sql(self, rows_to: str) -> tuple[int, int] | None:
+    def _copy_by_sql(self) -> tuple[int, int] | None:
         """Copy the leader's database with queries, and return the sizes. Returns None if DUMP is to be used instead.
 
         The `shape` of the database decides:
@@ -406,7 +400,7 @@ class _Copy:
         checkpoint, so DUMP is used if the database still `is_large`.
 
         A leader that cannot send pages (`has_pages` is False) gets DUMP, too, unless there is a `danger`. With a
-        danger, its rows are copied if `rows_to` allows that, and otherwise the copy is refused.
+        danger, its rows are copied if `_rows_to` allows that, and otherwise the copy is refused.
         """
         leader = self._connection
         main = self._files[0]
@@ -422,7 +416,7 @@ class _Copy:
                 if copy_pages_if_idle(leader, main, self._report_progress):
                     return self._sizes_after_sql()
                 shape = Shape.of(leader)  # that commit may have been a VACUUM
-            if shape.is_large or not (has_pages or (shape.danger and rows_to)):
+            if shape.is_large or not (has_pages or (shape.danger and self._rows_to)):
                 self._refuse_if_unsafe(shape)
                 return None
             with_lock = shape.pages >= CHECKPOINT_PAGES  # a database of that size gets here only with auto_vacuum
@@ -433,7 +427,7 @@ class _Copy:
             if has_pages:
                 copy_pages(leader, main, self._report_progress, with_lock=with_lock)
             else:
-                copy_rows(leader, rows_to, self._progress, with_lock=with_lock)
+                copy_rows(leader, self._rows_to, self._progress, with_lock=with_lock)
         if with_lock:
             leader.close()  # so that the node drops what it has stored
         return self._sizes_after_sql()

@@ -29,7 +29,7 @@ from ...system import clock
 from ...system.atomic_file import MachineError, scratch_file, scratch_space
 from ...system.deadline import Deadline
 from ...system.progress import ReportProgress
-from ..backups.dump import CopyOptions, DumpUnsafe, FollowerMayLag, fetch
+from ..backups.dump import CopyOptions, DumpUnsafe, DumpUnsafeNow, FollowerMayLag, fetch
 from ..backups.followers import leader_for
 from ..backups.scratch_copy import ScratchWriter
 from ..history.btree import free_pages
@@ -54,24 +54,23 @@ class _NodeCopy(DatabasePages):
         connection: Connection,
         database: str,
         progress: ReportProgress,
+        options: CopyOptions,
         leader_of: Target | None = None,
         begun: Callable[[], object] = bool,
-        options: CopyOptions | None = None,
     ) -> None:
         """Replace the content by a new copy from the node of this connection. Raises Error, as `fetch` does.
 
         If `leader_of` is given, the node must first be confirmed as the leader of that cluster. `begun` is called as
         soon as the node has made its copy, which may be long before all of it has arrived. The default, `bool`, does
-        nothing. `has_it` tells `fetch` that the node has sent this database before, so its name needs no check.
+        nothing.
         """
-        has_it = bool(self.hashes)
         self.hashes = array("q")
         self.clear()
         self.file.seek(0)
         with scratch_space():
             wal = scratch_file()
         with wal, ScratchWriter(self.file.fileno()) as to_main, ScratchWriter(wal.fileno()) as to_wal:
-            fetch(connection, database, to_main, to_wal, progress, leader_of, begun, has_it=has_it, options=options)
+            fetch(connection, database, to_main, to_wal, progress, leader_of, begun, options=options)
             try:
                 self._read(ByteSource(self.file), ByteSource(wal))
             except Damaged as error:
@@ -246,23 +245,16 @@ class NodeComparison:
             def take() -> None:
                 with _errors_of_node(), suppress(ProgrammingError):  # the node has no such database
                     try:
-                        node.take(connection, self._database, self._progress, options=self._options)
-                    except DumpUnsafe as error:
-                        if has_leader or not error.is_temporary:
+                        node.take(connection, self._database, self._progress, self._options)
+                    except DumpUnsafeNow:
+                        if has_leader:
                             raise
 
             if leader is None:
                 take()
             else:
                 # `begun` copies the node as soon as the leader has made its copy.
-                leader.take(
-                    self._leader,
-                    self._database,
-                    self._progress,
-                    leader_of=self._target,
-                    begun=take,
-                    options=self._options,
-                )
+                leader.take(self._leader, self._database, self._progress, self._options, self._target, begun=take)
         return has_leader
 
 
@@ -342,6 +334,6 @@ def _errors_of_node() -> Iterator[None]:
     except FollowerMayLag:
         raise _Behind("it lacks recent transactions") from None
     except Error as error:
-        if not may_ask_another(error) or (isinstance(error, DumpUnsafe) and not error.is_temporary):
+        if not may_ask_another(error) or (isinstance(error, DumpUnsafe) and not isinstance(error, DumpUnsafeNow)):
             raise  # the request may have crashed the node, or would be unsafe on any node
         raise _NotCopied(error.message) from None
