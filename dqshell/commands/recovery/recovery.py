@@ -53,19 +53,12 @@ from ...tools.recovery.data_owner import application_of
 from ...tools.recovery.data_places import DataPlace, find_data
 from ...tools.recovery.inspect import election_rank
 from ...tools.recovery.losses import NOTHING_LOST
+from ...tools.recovery.node_directory import NodeDirectory, as_before_its_recovery, read_home, running, unchanged
 from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
-from ...tools.recovery.recovery import (
-    NodeDirectory,
-    Recovery,
-    as_before_its_recovery,
-    carry_out,
-    plan,
-    read_home,
-    running,
-)
+from ...tools.recovery.planning import plan
+from ...tools.recovery.recovery import Recovery, carry_out
 from ...tools.recovery.recovery_steps import next_steps
-from ...tools.recovery.unchanged import unchanged
 from ...wording import on_one_line
 from ..framework.call import Call, remembered_clusters
 from ..framework.options import data_options, dry_run_option, force_option, output_options, readonly_options, yes_option

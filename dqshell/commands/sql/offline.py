@@ -36,9 +36,9 @@ from ...tools.history.opened import FileNode, open_file, open_moment
 from ...tools.history.selection import during, entry_of
 from ...tools.recovery.data_owner import application_of, is_of_this_machine, why_running
 from ...tools.recovery.data_places import find_data
+from ...tools.recovery.node_directory import NodeDirectory
 from ...tools.recovery.other_members import ask_members
 from ...tools.recovery.packed import PackedFolder
-from ...tools.recovery.recovery import NodeDirectory
 from ...tools.recovery.unknown_schema import cannot_read
 from ...wording import listed
 from ..framework.dot_command import DotCommandSpec, Shell

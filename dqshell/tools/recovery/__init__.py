@@ -16,8 +16,9 @@ after a majority is lost. Both read the files through the package data_directory
     soundness, unknown_schema              SQLite's check, of copies that database_copies and page_file write
 
     Recovering
-    recovery                               the plan: start here
-    losses, other_members, unchanged       what it loses, and whether it is safe
+    node_directory, planning               read the directories, and make the plan: start here
+    recovery                               the plan, and whether it is safe
+    losses, other_members                  what it loses, and whether the old cluster still runs
     recover_directory, file_copies         replace the directory, or undo that
     recovery_steps, new_machine, placing   what the user must do afterwards
 

@@ -1,23 +1,11 @@
-"""Plan and carry out a recovery: which log is used, who the new members are, what is lost, and what forbids it.
+"""Hold the plan of a recovery, decide whether it is safe, and carry it out.
 
-If a majority of the voters is lost for good, no change can be committed, not even their removal. A recovery appends the
-new list of members to a log while the nodes are stopped. With `--keep` for node1 and node2 of five members, and both of
-their directories:
-
-    source     the directory with the newest log among those with sound databases, say node2's
-    target     the directory that is replaced: the source if possible, or else that of another kept node
-    after      node2 as the only voter, so that it leads at once, and node1 as a stand-by, which gets the data from it
-
-A NodeDirectory, or "home", is a directory that was read, with its node. `plan` returns a Recovery, from which the
-command shows the losses (losses.py), the `dangers` that make it refuse, and the `doubts`, which are only warnings.
-`carry_out` then writes the target (recover_directory.py).
+planning.py makes a Recovery. The command then asks the old members whether they still run, and puts the result into
+`answers`. `answers.sign_of_life` says what shows that the old cluster is still running, or is "". The command shows the
+plan, and refuses it if it has `dangers`. `carry_out` then writes the target (recover_directory.py).
 
 The target may also be a folder of `dqshell archive`. Then `machine` plans how the member's other files, such as its
-certificates, get onto this machine. They are in the tar file MEMBER. "Archive" can also mean a tar file with a data
-directory in it, which is only read, and cannot be the target. PLAIN stands for an application that we do not know.
-
-The command asks the old members whether they still run, and puts the result into `answers`. `answers.sign_of_life` says
-what shows that the old cluster is still running, or is "".
+certificates, get onto this machine. They are in the tar file MEMBER.
 
 A "drill" is the recovery of a copy under new addresses while the real cluster works. It is allowed because neither
 cluster calls the other.
@@ -27,82 +15,29 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Callable, Collection, Mapping, Sequence
-from contextlib import closing, suppress
-from dataclasses import dataclass, field, replace
+from contextlib import suppress
+from dataclasses import dataclass, field
 from glob import glob
 
-from ... import applications
-from ...applications import PLAIN, Application
-from ...applications.facts import RecoveryFacts, Tables
-from ...cluster.status.application_members import tables_of, tables_sql
-from ...cluster.status.node import find_member
+from ...applications import Application
+from ...applications.facts import RecoveryFacts
 from ...data_directory.configuration import StoredMember
-from ...data_directory.description import DataDirectory, LogPosition
 from ...data_directory.names import LOCK
-from ...data_directory.recovery import find_flaw, recover_log
-from ...errors import Error, InterfaceError
-from ...shell_command import shell_command
+from ...data_directory.recovery import recover_log
 from ...system.atomic_file import explained
-from ...system.progress import ReportProgress, ignore
-from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER
+from ...wire.messages import ROLE_NAMES, SPARE
 from ...wording import listed
 from . import recover_directory
 from .app_files import JOIN, belongs_to_app, new_app_files
-from .data_owner import APP, INFO, Owner, application_of, is_of_this_machine, owner_of, why_running
-from .data_places import DataPlace
-from .database_copies import DatabaseCopies
-from .deleted_databases import check_deletions
-from .diagnosis import ODD_ENTRY, WRONG_PAGES
-from .inspect import check_format, election_rank, find_odd_entries, own_member, read_and_check
-from .losses import describe_losses
+from .data_owner import INFO, is_of_this_machine, why_running
 from .new_machine import NewMachine
+from .node_directory import NodeDirectory, running
 from .other_members import MemberAnswers
-from .packed import PackedFolder, is_packed
+from .packed import PackedFolder
 from .recover_directory import UNREPORTED, suffix_of
-from .saved_member import MEMBER, SavedFolder, SavedMember, UnusableMember, application_in, read_member
-from .spares import why_left_behind
+from .saved_member import MEMBER
 
 _log = logging.getLogger(__name__)
-
-
-@dataclass
-class NodeDirectory:
-    """A data directory that takes part in a recovery, and the node that it belongs to."""
-
-    path: str  # "" if it is inside a tar file
-    shown: str  # the path as the user wrote it
-    directory: DataDirectory  # its content
-    owner: Owner
-    id: int  # of its node; 0 if unknown
-    names: Mapping[int, str] = field(default_factory=dict)  # the application's names for the members, by id
-    tables: Tables = field(default_factory=dict)  # those of the application's database
-    by_tables: Application = PLAIN  # the application that its databases suggest
-    # Only for a folder of `dqshell archive`:
-    archived: Application | None = None  # the application that it seems to belong to; None for any other directory
-    saved: SavedMember | None = None  # the member's files in it
-    unusable: str = ""  # why the member's files cannot be read
-    # Set by `as_before_its_recovery`. The other fields then describe the archive that is kept beside the directory.
-    recovered_with: tuple[StoredMember, ...] = ()  # the members that the earlier recovery gave it
-
-    @property
-    def has_sound_databases(self) -> bool:
-        """Whether SQLite finds no damage in the databases, and the log agrees with the other directories."""
-        return not any(finding.kind in (WRONG_PAGES, ODD_ENTRY) for finding in self.directory.damage)
-
-    @property
-    def left_behind(self) -> str:
-        """Why its node got no more changes, as a spare or a removed member does; "" if nothing shows that."""
-        files = SavedFolder(self.saved) if self.saved else self.directory.files
-        return why_left_behind(files, owner_of(files), self.directory.members)
-
-    @property
-    def position(self) -> str:
-        """Where its log ends, in words."""
-        last = self.directory.last
-        if not last.index:
-            return "empty"
-        return f"entry {last.index} of term {last.term}"
 
 
 @dataclass(frozen=True)
@@ -366,263 +301,6 @@ class Recovery:
             return {}
         with explained("read", target.shown, sudo=True):
             return new_app_files(target.directory.files, self.after)
-
-
-def read_home(place: DataPlace, progress: ReportProgress = ignore) -> NodeDirectory:
-    """Read a data directory. Raises Error."""
-    owner = owner_of(place.files)
-    with explained("read", place.shown, sudo=True), closing(DatabaseCopies()) as copies:
-        directory = read_and_check(place.files, copies, progress, to_start=True)
-        tables, names = _application_tables(copies, owner, directory.members)
-        # The steps of a recovery remove MEMBER when they have put the member's files back.
-        is_of_an_archive = isinstance(place.files, PackedFolder) or (place.path and MEMBER in directory.foreign)
-        by_tables = application_in(copies)
-    archived = by_tables if is_of_an_archive else None
-    own = own_member(directory, owner)
-    id = own.id if own else owner.id
-    shown = place.shown
-    if os.path.basename(shown) in (".", ".."):  # the directory is replaced, so "." would mean the old one afterwards
-        shown = os.path.realpath(place.path)
-    last = directory.last
-    damage = [finding.kind for finding in directory.damage]
-    _log.debug("read %s: node %x, last entry %d of term %d, damage: %s", shown, id, last.index, last.term, damage)
-    home = NodeDirectory(place.path, shown, directory, owner, id, names, tables, by_tables, archived)
-    if archived:
-        try:
-            with explained("read", shown, sudo=True):
-                home.saved = read_member(place.path)
-        except UnusableMember as error:
-            home.unusable = str(error)
-        if home.saved and home.saved.application_name:
-            home.archived = home.saved.application
-    return home
-
-
-def as_before_its_recovery(home: NodeDirectory, progress: ReportProgress = ignore) -> NodeDirectory:
-    """The archive that a directory was recovered from, if nothing has changed since; otherwise the directory itself.
-
-    Only the archive knows the lost members, so only a plan that begins with it has the same steps again. Raises Error.
-    """
-    present = home.directory
-    if not home.path or isinstance(present.files, PackedFolder):
-        return home
-    kept = next(filter(is_packed, recover_directory.copies_before(home.path)), None)
-    if not kept:
-        return home
-    archive = read_home(DataPlace(kept, kept), progress)
-    if archive.directory.last.index + 1 != present.last.index:
-        return home
-    with explained("read", kept, sudo=True):
-        # Compare with a new recovery of the archive. Any term will do: dqshell up to 0.5.0 has written a lower one.
-        if find_flaw(replace(recover_log(archive.directory, present.members), last=present.last), present):
-            return home
-    return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
-
-
-def _application_tables(
-    copies: DatabaseCopies, owner: Owner, members: Sequence[StoredMember]
-) -> tuple[Tables, dict[int, str]]:
-    """The tables of the application's database, and the application's names for the members, by id.
-
-    The names are read from that database, too, because the application's files often lack them.
-    """
-    ids = {member.address: member.id for member in members}
-    names = {ids[address]: name for address, name in owner.names.items() if address in ids}
-    for family in applications.ALL:
-        tables = tables_of(copies.rows(family.database, tables_sql(family.member_tables)))
-        if sql := family.members_sql(tables):
-            with suppress(ValueError, TypeError, AttributeError):
-                for member in map(family.member, copies.rows(family.database, sql)):
-                    # Juju has the id, but no port, or no address at all. The others have only the address.
-                    if id := member.id or ids.get(member.address):
-                        names[id] = member.name
-            return tables, names
-    return {}, names
-
-
-def plan(
-    homes: Sequence[NodeDirectory],
-    keep: Sequence[str],
-    moves: Mapping[str, str],
-    cluster: str | None = None,
-    library: Callable[[], str] = lambda: "",
-    variables: Mapping[str, str] | None = None,
-) -> Recovery:
-    """Choose the newest directory, and plan the new cluster.
-
-    `keep` and the keys of `moves` name members by address, id, name, or a prefix. `cluster` is the application that
-    the user named, and `variables` the environment. `library` returns the version of libdqlite on this machine, or ""
-    if it is unknown. Raises InterfaceError, Refused.
-    """
-    source = _choose_source(homes)
-    before = source.directory.members
-    by_address = {member.address: member for member in before}
-    moving = {by_address[find_member(before, wanted, source.names)].id: address for wanted, address in moves.items()}
-    kept = [by_address[find_member(before, wanted, source.names)] for wanted in keep]
-    if len({member.id for member in kept}) < len(kept):
-        raise InterfaceError("--keep names the same node twice")
-    if unkept := [old.address for old in before if old.id in moving and old not in kept]:
-        raise InterfaceError(f"{unkept[0]} gets a new address from --move, but --keep does not name that node")
-    _assign_owners(homes, kept, before)
-    target = _choose_target(homes, source, kept)
-    application = application_of(target.owner, target.directory, target.shown, cluster)
-    machine = None
-    if target.archived:
-        address = next(member.address for member in kept if member.id == target.id)
-        known = target.archived if application is PLAIN else application
-        machine = NewMachine.plan(known, target.saved, address, variables or {})
-        # The application's rules apply only without --move. With --move, this may be a drill, which must neither be
-        # refused for the application's sake, nor keep the old members as spares.
-        if not moving:
-            application = known
-        elif known is PLAIN:  # the old address may be part of the saved path, so do not use that path
-            machine = replace(machine, root="")
-    after = _new_members(kept, moving, target.id)
-    if application.keeps_lost:
-        after += tuple(StoredMember(old.id, old.address, SPARE) for old in before if old not in kept)
-    _check_addresses(after)
-    recovery = Recovery(application, list(homes), source, target, before, after, machine=machine)
-    directories = {home.shown: (home.id, home.directory) for home in homes}
-    recovery.losses = describe_losses(source.shown, directories, source.left_behind)
-    recovery.obstacles = _obstacles(recovery, library)
-    return recovery
-
-
-def _choose_source(homes: Sequence[NodeDirectory]) -> NodeDirectory:
-    """The directory whose log is used. Adds contradictions between the logs to their damage. Raises Error."""
-    for home, odd in zip(homes, find_odd_entries([home.directory for home in homes]), strict=True):
-        if odd:
-            home.directory.damage.append(odd)
-    source = max(homes, key=_merit)
-    if not source.directory.last.index:
-        raise Error(f"{source.shown} has no entry and no snapshot: it is not a data directory, or its node is new")
-    if not source.directory.has_all_pages:
-        raise Error(
-            f"the snapshot in {source.shown} is damaged, and no node can start with it",
-            advice="To save the data that is still readable, run:\n  "
-            + shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", source.shown),
-        )
-    if not source.directory.members:
-        raise Error(f"{source.shown} does not say who the members are")
-    return source
-
-
-def _merit(home: NodeDirectory) -> tuple[bool, bool, LogPosition, bool]:
-    """The sort key that makes a directory the better source, with the most important criterion first.
-
-    Sound data comes before new data: no node starts from a damaged snapshot, and wrong pages would spread to all.
-    The pages of a deleted database count against a directory, because no node can load a snapshot that has them.
-    """
-    directory = home.directory
-    has_deleted_pages = any(snapshot.half_deleted for snapshot in directory.snapshots)
-    return directory.has_all_pages, home.has_sound_databases, election_rank(directory), not has_deleted_pages
-
-
-def _new_members(kept: Sequence[StoredMember], moving: Mapping[int, str], voter: int) -> tuple[StoredMember, ...]:
-    """The kept members with their new addresses and roles. The only `voter` comes first."""
-    members = []
-    for member in sorted(kept, key=lambda member: member.id != voter):
-        role = VOTER if member.id == voter else STANDBY
-        members.append(StoredMember(member.id, moving.get(member.id, member.address), role))
-    return tuple(members)
-
-
-def _check_addresses(members: Sequence[StoredMember]) -> None:
-    """Raise InterfaceError if two members have the same address."""
-    addresses = [member.address for member in members]
-    for address in addresses:
-        if addresses.count(address) > 1:
-            advice = "Choose another address with --move."
-            raise InterfaceError(f"two members would have the address {address}", advice=advice)
-
-
-def _assign_owners(
-    homes: Sequence[NodeDirectory], kept: Sequence[StoredMember], before: Sequence[StoredMember]
-) -> None:
-    """Give each directory whose node is unknown the id of a kept member, in the order of --keep.
-
-    Programs that use libdqlite directly do not record which node a directory belongs to, and info.yaml may be wrong.
-    """
-    if len(homes) == 1 and homes[0].owner.kind == APP:
-        is_member = any(member.id == homes[0].id for member in before)
-        if not is_member:  # info.yaml is wrong, so --keep decides
-            homes[0].id = 0
-    unknown = [home for home in homes if not home.id]
-    taken = {home.id for home in homes}
-    free = [member for member in kept if member.id not in taken]
-    if len(unknown) > len(free):
-        raise InterfaceError(
-            f"{unknown[-1].shown} does not say which node it belongs to",
-            advice="Name as many nodes with --keep as directories, in the same order.",
-        )
-    for home, member in zip(unknown, free, strict=False):
-        home.id = member.id
-
-
-def _choose_target(
-    homes: Sequence[NodeDirectory], source: NodeDirectory, kept: Sequence[StoredMember]
-) -> NodeDirectory:
-    """The directory of a node that is kept, preferably the newest."""
-    ids = {member.id for member in kept}
-    for home in sorted(homes, key=lambda home: home is not source):
-        if home.id in ids and home.path:
-            return home
-    if packed := next((home for home in homes if home.id in ids), None):
-        raise InterfaceError(
-            f"{packed.shown} is in a tar file, which dqshell does not change",
-            advice="Unpack the tar file, and name the unpacked directory instead.",
-        )
-    raise InterfaceError(
-        "none of the directories belongs to a node that is kept",
-        advice=f"{source.shown} has the newest data. Name the directory of a kept node, too, so that dqshell can "
-        "put the data there.",
-    )
-
-
-def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[AbortRisk]:
-    """The reasons why the recovered node may abort: faults in the source's data, and objections to new addresses."""
-    directory = recovery.source.directory
-    obstacles = [
-        AbortRisk(
-            f"the database {finding.file.removeprefix('database ')!r} is damaged",
-            "If you can, use an undamaged directory of another node, or a backup",
-        )
-        for finding in directory.damage
-        if finding.kind == WRONG_PAGES
-    ]
-    snapshot = directory.snapshot
-    if snapshot and (snapshot.wal or not snapshot.compressed):  # only these formats make it worth loading the library
-        for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
-            if is_fatal:
-                cause = (
-                    f"{diagnosis.finding.what} ({snapshot.file}), and libdqlite on this machine cannot load such a "
-                    "snapshot"
-                )
-                obstacles.append(AbortRisk(cause, diagnosis.remedy.rstrip("."), is_avoidable=True))
-    if recovery.machine and recovery.moved:
-        objection, _ = recovery.machine.application.move_objection(recovery.source.tables)
-        if objection:
-            advice = "Unless you are only practising, recover without --move, so that the nodes keep their addresses"
-            obstacles.append(AbortRisk(objection, advice))
-    for diagnosis, _ in check_deletions(directory, library):
-        finding = diagnosis.finding
-        if finding.file:
-            obstacles.append(AbortRisk(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}"))
-        else:
-            cause = f"{finding.what}, on which dqlite before 1.18.3 can fail at its next snapshot"
-            advice = "If the node has dqlite before 1.18.3, upgrade dqlite before you start the node"
-            obstacles.append(AbortRisk(cause, advice, is_avoidable=True))
-    return obstacles
-
-
-def running(homes: Sequence[NodeDirectory], but: Collection[str] = ()) -> list[str]:
-    """Reasons to believe that a node of these directories, or another member on this machine, is running.
-    `but` has the addresses to skip, because a program that is no node is known to listen there."""
-    members = [member for home in homes for member in home.directory.members]
-    addresses = dict.fromkeys(member.address for member in members if member.address not in but)
-    with explained("read", "/proc"):
-        reasons = [why_running(home.path, addresses) for home in homes if home.path]
-    return [reason for reason in dict.fromkeys(reasons) if reason]
 
 
 def carry_out(recovery: Recovery) -> str:

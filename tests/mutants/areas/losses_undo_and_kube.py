@@ -2,6 +2,7 @@
 
 from tests.mutants.area import Area
 
+RECOVERY = "losses node_directory planning recovery".split()
 RECOVERY_TESTS = "losses recovery_plan recovery_dangers recovery_files recovery placing".split()
 UNDO = "checks parents later identity script result findings plan signature timestamps".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
@@ -12,7 +13,7 @@ KUBE_TESTS += ["side_effects"]
 
 AREAS = {
     "losses": Area(
-        sources={"dqshell/tools/recovery/losses.py": "*", "dqshell/tools/recovery/recovery.py": "*"},
+        sources={f"dqshell/tools/recovery/{name}.py": "*" for name in RECOVERY},
         tests=[f"tests/tools/recovery/test_{name}.py" for name in RECOVERY_TESTS],
     ),
     "undo": Area(

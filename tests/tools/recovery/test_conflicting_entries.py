@@ -9,7 +9,8 @@ from dqshell.data_directory.description import DataDirectory
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import compare, find_odd_entries, inspect
-from dqshell.tools.recovery.recovery import plan, read_home
+from dqshell.tools.recovery.node_directory import read_home
+from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
 

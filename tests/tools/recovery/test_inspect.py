@@ -11,7 +11,8 @@ import pytest
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import compare, inspect
-from dqshell.tools.recovery.recovery import plan, read_home
+from dqshell.tools.recovery.node_directory import read_home
+from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
 
 if TYPE_CHECKING:

@@ -16,8 +16,8 @@ from unittest.mock import patch
 import pytest
 
 from dqshell.tools.recovery.data_places import find_data
+from dqshell.tools.recovery.node_directory import read_home
 from dqshell.tools.recovery.other_members import MemberAnswers
-from dqshell.tools.recovery.recovery import read_home
 from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, SavedMember
 from tests.cli.program import Finished, within
 from tests.config.machines import write
@@ -323,7 +323,8 @@ def test_a_directory_with_other_data_does_not_count_as_recovered_from_the_archiv
 def test_an_unreadable_archive_beside_the_recovered_directory_is_named(lxd: Machine) -> None:
     assert lxd.recover().code == 0
     with patch(
-        "dqshell.tools.recovery.recovery.recover_log", side_effect=PermissionError(errno.EACCES, "Permission denied")
+        "dqshell.tools.recovery.node_directory.recover_log",
+        side_effect=PermissionError(errno.EACCES, "Permission denied"),
     ):
         assert lxd.recover().stderr == Facts("to.before", "sudo")
 

@@ -9,9 +9,10 @@ import pytest
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.errors import Error
-from dqshell.tools.recovery import recovery
 from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.recovery import carry_out, plan, read_home
+from dqshell.tools.recovery.node_directory import read_home
+from dqshell.tools.recovery.planning import plan
+from dqshell.tools.recovery.recovery import carry_out
 from tests.config.machines import write
 from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
@@ -57,14 +58,14 @@ def test_members_have_the_names_that_the_applications_database_gives_them(tmp_pa
     assert plan([read(tmp_path / "data")], ["two"], {}).after[0].id == 2
 
 
-@pytest.mark.parametrize("step", ["read_and_check", "new_app_files", "recover_log"])
+@pytest.mark.parametrize("step", ["node_directory.read_and_check", "recovery.new_app_files", "recovery.recover_log"])
 def test_who_may_not_read_is_told_to_use_sudo(tmp_path, monkeypatch, step):
     def deny(*_, **__):
         raise PermissionError(errno.EACCES, "Permission denied")
 
     directory = data(tmp_path, "data")
     app_files(directory)
-    monkeypatch.setattr(recovery, step, deny)
+    monkeypatch.setattr(f"dqshell.tools.recovery.{step}", deny)
     with pytest.raises(Error) as raised:
         carry_out(plan([read(directory)], ["1"], {}))
     assert raised.value.advice == Facts("sudo")

@@ -10,10 +10,10 @@ from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import Error
 from dqshell.errors.facts import ExitCode
-from dqshell.tools.recovery import recovery
+from dqshell.tools.recovery import node_directory, planning, recovery
 from dqshell.tools.recovery.data_owner import APP, BARE, Owner
 from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.recovery import NodeDirectory
+from dqshell.tools.recovery.node_directory import NodeDirectory
 from dqshell.tools.recovery.recovery_steps import next_steps
 from dqshell.tools.recovery.saved_member import MEMBER
 from tests.data_directory import build
@@ -32,7 +32,8 @@ def listening(monkeypatch):
     def why_running(path, addresses):
         return next((place for place in (path, *addresses) if place in places), "")
 
-    monkeypatch.setattr(recovery, "why_running", why_running)
+    for module in node_directory, recovery:
+        monkeypatch.setattr(module, "why_running", why_running)
     monkeypatch.setattr(recovery, "new_app_files", lambda *_: {})
     return places
 
@@ -44,7 +45,7 @@ def home(id, directory=None, *, shown=None, is_packed=False, kind=BARE):
 
 def plan(*homes, keep=(1,), moves=None, application=None, library=""):
     moves = {address(id): new for id, new in (moves or {}).items()}
-    return recovery.plan(homes, [address(id) for id in keep], moves, application, lambda: library)
+    return planning.plan(homes, [address(id) for id in keep], moves, application, lambda: library)
 
 
 def member(id, role, at=None):
@@ -172,7 +173,7 @@ def test_any_node_that_runs_is_a_danger(listening, place):
 
 
 def test_a_directory_in_an_archive_has_no_node_that_could_run(monkeypatch):
-    monkeypatch.setattr(recovery, "why_running", lambda path, _: f"at {path}.")
+    monkeypatch.setattr(node_directory, "why_running", lambda path, _: f"at {path}.")
     assert plan(home(1), home(2, is_packed=True)).running == ["at /dir1."]
 
 
@@ -261,7 +262,7 @@ def test_the_names_of_members_come_from_all_directories_and_those_of_the_source_
 
 
 def test_the_library_is_not_loaded_for_an_ordinary_snapshot():
-    assert recovery.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).obstacles == []
+    assert planning.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).obstacles == []
 
 
 @pytest.mark.parametrize(("library", "obstacles"), [("1.18.0", [Facts("old", "may abort", "1.18.3")]), ("1.18.7", [])])
@@ -274,7 +275,7 @@ def test_no_node_is_to_start_from_a_snapshot_with_the_pages_of_a_deleted_databas
     files = build.Home(tmp_path)
     pages = build.first_page(0) + build.page(2)
     files.snapshot(5).write_bytes(build.compress(build.snapshot_data(old=(pages, b""))))
-    assert not recovery.read_home(DataPlace(str(tmp_path), "dir1")).directory.has_all_pages
+    assert not node_directory.read_home(DataPlace(str(tmp_path), "dir1")).directory.has_all_pages
 
 
 def test_a_directory_is_written_again_only_if_that_would_change_it(monkeypatch):
