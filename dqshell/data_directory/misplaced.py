@@ -36,7 +36,6 @@ from .segments import FIRST_BATCH_OFFSET, FORMAT
 ASIDE, NEWER = "aside", "newer"
 """The kinds of notes on a file or subfolder that is not used, and on one that has more than the log."""
 
-SECOND_DIRECTORY = "this subfolder is a second data directory"
 _IGNORED_FOLDER = "this subfolder has segments or snapshots, but nodes and dqshell use only the data directory itself"
 _PACKED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip", ".packed")
 
@@ -141,7 +140,7 @@ class MisplacedFiles:
         uncounted = max([snapshot.index for snapshot in other.snapshots], default=0)
         if other.lost:
             uncounted = other.lost.last
-        what = SECOND_DIRECTORY
+        what = "this subfolder is a second data directory"
         if count:
             self._note(folder, NEWER, f"{what}, with {counted(count, 'transaction')} that the node's log lacks")
         elif uncounted > self._directory.last.index:

@@ -18,7 +18,6 @@ In the code, a "home" is a `NodeDirectory`. Its name in messages is `shown`. Of 
     kept           the members that remain
     dangers        the reasons to refuse it unless it is forced
     objection      the danger that follows from the answers of the members, if there is one
-    doubts         warnings about the other machines, which are no reason to refuse it
     obstacles      the reasons why the node may fail to start even afterwards
     is_written     an earlier run has already made the target what this plan would make it
 
@@ -52,10 +51,10 @@ from ...tools.recovery import recover_directory
 from ...tools.recovery.data_owner import application_of
 from ...tools.recovery.data_places import DataPlace, find_data
 from ...tools.recovery.inspect import election_rank
-from ...tools.recovery.losses import NOTHING_LOST
 from ...tools.recovery.node_directory import NodeDirectory, as_before_its_recovery, read_home, running, unchanged
 from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
+from ...tools.recovery.plan_lines import Weight, plan_lines
 from ...tools.recovery.planning import plan
 from ...tools.recovery.recovery import Recovery, carry_out
 from ...tools.recovery.recovery_steps import next_steps
@@ -194,7 +193,7 @@ def _result(call: Call, recovery: Recovery, dry_run: bool, kept_as: str | None =
         after=_state(recovery.after),
         directory=shown,
         kept_as=kept_as,
-        losses=_possible_losses(recovery),
+        losses=list(map(on_one_line, recovery.losses.caveats)),
         next_steps=list(map(str, left)),
     )
 
@@ -203,24 +202,18 @@ def _state(members: Sequence[Any]) -> Row:
     return {"members": [member_fields(one.id, one.address, one.role) for one in members]}
 
 
-def _possible_losses(recovery: Recovery) -> list[str]:
-    return [on_one_line(line) for line in recovery.losses if not line.startswith(NOTHING_LOST)]
-
-
 def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
-    """Show the lines of the plan, and its doubts, in one of three ways:
+    """Show the lines of the plan in one of three ways:
 
     on a terminal, without -f    the major lines go to stdout, and the others are shown only with -v
     a dry run elsewhere, no -f   all lines go to stdout
     in all other cases           all lines are messages; in a real run, losses, doubts and obstacles are caveats
     """
     console = call.console
-    caveats = _possible_losses(recovery) + recovery.doubts
-    major = recovery.lines(with_minor=dry_run) + recovery.doubts
-    for text in recovery.lines() + recovery.doubts:
+    for text, weight in plan_lines(recovery):
         line = on_one_line(text)
         if console.on_terminal and console.shows_progress and not call.has_format:  # a person reads both streams
-            if text in major:
+            if dry_run or weight is not Weight.MINOR:
                 console.tell("notice", line, shown=False)  # for the log
                 console.paragraph(text)
             else:
@@ -228,8 +221,7 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
         elif dry_run and not call.has_format:
             console.paragraph(text if console.on_terminal else line)
         else:
-            is_caveat = not dry_run and (line in caveats or text in map(str, recovery.obstacles))
-            tell = console.caveat if is_caveat else console.notice
+            tell = console.caveat if weight is Weight.CAVEAT and not dry_run else console.notice
             tell(text if call.environment.stderr_is_terminal else line)
 
 

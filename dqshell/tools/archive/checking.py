@@ -110,14 +110,14 @@ def _check_files(files: PackedFolder, run: Sequence[ClosedSegment], base: int) -
         if not segment.file:  # a placeholder for a snapshot without entries
             continue
         try:
-            ends = [mark.entry for mark in files.marks(segment.file)]
             if segment.last <= base:
                 files.open(segment.file).close()  # this unpacks it
+            ends = [mark.entry for mark in files.marks(segment.file)]
         except OSError as error:
             if error.errno:  # a real error of the system; an OSError for a damaged file has no errno
                 raise
             if segment.last <= base:  # damage in later segments is reported when they are replayed
-                yield f"{segment.file}{SUFFIX}: {str(error).rpartition(f'{SUFFIX}: ')[2]}"
+                yield f"{segment.file}{SUFFIX}: {error}"
             continue
         if not _marks_fit(ends, segment):
             yield (

@@ -17,7 +17,7 @@ after a majority is lost. Both read the files through the package data_directory
 
     Recovering
     node_directory, planning               read the directories, and make the plan: start here
-    recovery                               the plan, and whether it is safe
+    recovery, plan_lines                   the plan, whether it is safe, and its text
     losses, other_members                  what it loses, and whether the old cluster still runs
     recover_directory, file_copies         replace the directory, or undo that
     recovery_steps, new_machine, placing   what the user must do afterwards

@@ -22,11 +22,12 @@ A DataDirectory records its own losses, in these attributes:
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
 
 from ...cluster.status.quorum import majority
 from ...data_directory.damage import DELETED, FileFinding, entries
 from ...data_directory.description import DataDirectory
-from ...data_directory.misplaced import ASIDE, NEWER, SECOND_DIRECTORY
+from ...data_directory.misplaced import ASIDE, NEWER
 from ...data_directory.names import METADATA
 from ...driver import SPARE, VOTER
 from ...shell_command import shell_command
@@ -37,13 +38,17 @@ from .inspect import election_rank, only_in
 from .parting import Parting, describe_own_part, find_parting
 
 _MAX_LINES_PER_KIND = 5
-NOTHING_LOST = "lost: nothing"
 _FIND_OUT = "Before you recover, find out whether you need these changes"
 
 
-def describe_losses(
-    source: str, directories: Mapping[str, tuple[int, DataDirectory]], left_behind: str = ""
-) -> list[str]:
+class Losses(NamedTuple):
+    """The lines that say what a recovery loses."""
+
+    caveats: list[str]  # what is or may be lost, and how to find out
+    all_clear: str = ""  # the line which says that nothing is lost, if the directories show that
+
+
+def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirectory]], left_behind: str) -> Losses:
     """Describe the losses, or say that there are none.
 
     `directories` maps the name of each directory, as the user sees it, to its node's id and its content. `source` is
@@ -74,13 +79,14 @@ def describe_losses(
             lost += _perhaps_lost_in(shown, other, used)
 
     ids = {id for id, _ in directories.values()}
+    all_clear = ""
     if is_complete and not lost and len(whole) > 1:
-        lost.append(
-            f"{NOTHING_LOST} that was committed. dqshell has read the data of a majority of the voters, which has "
+        all_clear = (
+            "lost: nothing that was committed. dqshell has read the data of a majority of the voters, which has "
             "every committed change, unless somebody has deleted segments"
         )
     elif is_complete and not lost:  # the cluster has a single voter
-        lost.append(f"{NOTHING_LOST} that these files hold. The recovery keeps all of their data")
+        all_clear = "lost: nothing that these files hold. The recovery keeps all of their data"
         lost.append(
             f"unknown: whether somebody has deleted the newest segment file in {source}, which dqshell cannot detect. "
             "If so, the last changes are missing"
@@ -100,7 +106,7 @@ def describe_losses(
         read = f"{'only ' if whole else ''}{len(whole)} of {len(voters)} voters"
         lost.append(f"perhaps lost: the last changes may be missing, because dqshell has the complete log of {read}")
         lost += _how_to_find_out(source, used, ids)
-    return _about_files(source, used) + lost + dropped
+    return Losses(_about_files(source, used) + lost + dropped, all_clear)
 
 
 def _odd_entry(source: str, used: DataDirectory, directories: Sequence[DataDirectory]) -> list[str]:
@@ -178,7 +184,7 @@ def _newer_files(shown: str, directory: DataDirectory) -> list[str]:
         path = f"{shown}/{note.file}"
         line = f"perhaps lost: the changes in {path}, which the recovery does not use. "
         line += f"{note.what[0].upper()}{note.what[1:]}. {_FIND_OUT}"
-        if note.what.startswith(SECOND_DIRECTORY):
+        if note.file.endswith("/"):  # a subfolder with a log of its own
             line += f":\n  {shell_command('dqshell', 'inspect', shown, path)}"
         lines.append(line)
     return lines

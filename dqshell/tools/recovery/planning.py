@@ -75,9 +75,9 @@ def plan(
     if application.keeps_lost:
         after += tuple(StoredMember(old.id, old.address, SPARE) for old in before if old not in kept)
     _check_addresses(after)
-    recovery = Recovery(application, list(homes), source, target, before, after, machine=machine)
     directories = {home.shown: (home.id, home.directory) for home in homes}
-    recovery.losses = describe_losses(source.shown, directories, source.left_behind)
+    losses = describe_losses(source.shown, directories, source.left_behind)
+    recovery = Recovery(application, list(homes), source, target, before, after, losses, machine=machine)
     recovery.obstacles = _obstacles(recovery, library)
     return recovery
 
@@ -178,7 +178,7 @@ def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[AbortRisk
     directory = recovery.source.directory
     obstacles = [
         AbortRisk(
-            f"the database {finding.file.removeprefix('database ')!r} is damaged",
+            f"the {finding.file} is damaged",
             "If you can, use an undamaged directory of another node, or a backup",
         )
         for finding in directory.damage

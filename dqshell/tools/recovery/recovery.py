@@ -2,7 +2,7 @@
 
 planning.py makes a Recovery. The command then asks the old members whether they still run, and puts the result into
 `answers`. `answers.sign_of_life` says what shows that the old cluster is still running, or is "". The command shows the
-plan, and refuses it if it has `dangers`. `carry_out` then writes the target (recover_directory.py).
+plan (plan_lines.py), and refuses it if it has `dangers`. `carry_out` then writes the target (recover_directory.py).
 
 The target may also be a folder of `dqshell archive`. Then `machine` plans how the member's other files, such as its
 certificates, get onto this machine. They are in the tar file MEMBER.
@@ -25,11 +25,11 @@ from ...data_directory.configuration import StoredMember
 from ...data_directory.names import LOCK
 from ...data_directory.recovery import recover_log
 from ...system.atomic_file import explained
-from ...wire.messages import ROLE_NAMES, SPARE
-from ...wording import listed
+from ...wire.messages import SPARE
 from . import recover_directory
-from .app_files import JOIN, belongs_to_app, new_app_files
+from .app_files import belongs_to_app, new_app_files
 from .data_owner import INFO, is_of_this_machine, why_running
+from .losses import Losses
 from .new_machine import NewMachine
 from .node_directory import NodeDirectory, running
 from .other_members import MemberAnswers
@@ -66,7 +66,7 @@ class Recovery:
     target: NodeDirectory  # the one that is replaced
     before: tuple[StoredMember, ...]  # the present members
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
-    losses: list[str] = field(default_factory=list)  # data that is or may be lost
+    losses: Losses
     answers: MemberAnswers = field(default_factory=MemberAnswers)  # the old members' answers, once they were asked
     obstacles: list[AbortRisk] = field(default_factory=list)
     corrected: list[str] | None = None  # the application's files that `carry_out` has changed; None until it has
@@ -106,10 +106,10 @@ class Recovery:
         """The application's files that the member needs, and is known not to have."""
         if self.machine:
             return self.machine.lacks
-        return self._not_beside if self._is_in_place else []  # a copy goes back to a machine that we cannot see
+        return self.files_not_beside if self.is_in_place else []  # a copy goes back to a machine that we cannot see
 
     @property
-    def _not_beside(self) -> list[str]:
+    def files_not_beside(self) -> list[str]:
         """The application's files, such as certificates, that the member needs, but are missing around the target."""
         files = self.application.files
         root = files.root_of(self.target.path)
@@ -118,7 +118,7 @@ class Recovery:
         return files.absent(present, is_clustered=len(self.before) > 1)
 
     @property
-    def _is_in_place(self) -> bool:
+    def is_in_place(self) -> bool:
         """Whether the target is at the path where the application keeps its data, rather than a copy elsewhere."""
         places = [os.path.realpath(self.application.data_directory(home)) for home in self.application.directories]
         return os.path.realpath(self.target.path).endswith(tuple(places))
@@ -135,7 +135,7 @@ class Recovery:
         if not (self.answers.sign_of_life and self.is_apart):
             return False
         # At the application's own path, the data is a copy only if the moved nodes still answer at their old addresses.
-        return not self._is_in_place or all(old.address in self.answers.answering for old, _ in self.moved)
+        return not self.is_in_place or all(old.address in self.answers.answering for old, _ in self.moved)
 
     @property
     def splits_the_cluster(self) -> bool:
@@ -145,7 +145,7 @@ class Recovery:
     def objection(self) -> str:
         """Why the answers of the members forbid the recovery; "" if they do not."""
         # A copy that is recovered under new addresses calls no old member, so it does not matter whether those work.
-        is_harmless = self.is_drill or (self.is_apart and not self.answers.sign_of_life and not self._is_in_place)
+        is_harmless = self.is_drill or (self.is_apart and not self.answers.sign_of_life and not self.is_in_place)
         return "" if is_harmless else self.answers.objection(self.before)
 
     @property
@@ -199,43 +199,6 @@ class Recovery:
         return [f"a node is running ({reason})" for reason in self.running]
 
     @property
-    def doubts(self) -> list[str]:
-        """What the user must know about the other machines before deciding."""
-        if self.is_drill:
-            return [
-                f"the cluster is still running ({self.answers.sign_of_life}), so this recovery makes a second, "
-                "separate cluster, which is good only for practice. If you only want to change a node's address, "
-                "do not use a recovery. Remove the node instead, and add it under its new address"
-            ]
-        doubts = list(self.answers.doubts(self._read_addresses))
-        with_data = {member.id for member in self.before if member.role != SPARE}
-        read = self._read_addresses
-        if unread := [one.address for one in self.kept if one.id in with_data and one.address not in read]:
-            doubts.append(
-                f"dqshell has not read the data of {', '.join(unread)}. Make sure that nobody has already run a "
-                "recovery on another machine, because two recoveries make two separate clusters"
-            )
-        if self.target.unusable:
-            doubts.append(
-                f"{self.target.unusable}, so the recovery cannot restore the member's certificates and settings from "
-                "that file"
-            )
-        if self.machine:
-            doubts += self.machine.doubts()
-        elif self.lacks:
-            doubts.append(
-                f"this member lacks {listed(self.lacks)}, without which {self.application.title} does not work. Before "
-                "you start the node, restore each missing file from a backup of this machine"
-            )
-        return doubts
-
-    @property
-    def _read_addresses(self) -> set[str]:
-        """The old and new addresses of the nodes whose directories were read."""
-        ids = {home.id for home in self.homes}
-        return {member.address for member in (*self.before, *self.after) if member.id in ids}
-
-    @property
     def for_the_application(self) -> RecoveryFacts:
         """The facts that the application needs to correct its files, and to name its next steps."""
         # The source comes last, so that its names win.
@@ -249,49 +212,6 @@ class Recovery:
         if self.source is not self.target:
             return os.path.abspath(self.source.shown)
         return next(iter(recover_directory.copies_before(self.target.path)), "")
-
-    def lines(self, with_minor: bool = True) -> list[str]:
-        """The plan as text. Without `with_minor`, the lines that say only what the user expects are left out."""
-        members = ", ".join(f"{member.address} ({ROLE_NAMES[member.role]})" for member in self.kept)
-        names_directories = with_minor or len(self.homes) > 1
-        lines = [f"newest data: {self.source.shown}, {self.source.position}"] if names_directories else []
-        lines += [f"also read: {home.shown}, {home.position}" for home in self.homes if home is not self.source]
-        lines.append(f"new cluster: {members}")
-        lines += [f"new address: {new.address} instead of {old.address}" for old, new in self.moved]
-        if self.lost:
-            left_out = ", ".join(member.address for member in self.lost)
-            if self.application.keeps_lost:
-                left_out += f" (still listed as spares, until you remove them from {self.application.title})"
-            lines.append(f"left out: {left_out}")
-        stopped = [address for address in self.answers.stopped if address not in self._read_addresses]
-        if stopped and with_minor:
-            lines.append(f"no node seems to run at {', '.join(stopped)} (the connection is refused)")
-        lines += self._about_the_target(with_minor) + self.losses
-        return lines + [str(obstacle) for obstacle in self.obstacles]
-
-    def _about_the_target(self, with_minor: bool) -> list[str]:
-        lines = []
-        written = self.target.shown
-        if self.source is not self.target:
-            written += f" with the data of {self.source.shown}"
-        if self.is_written:
-            lines.append(f"already recovered with these members: {written}. The directory is not changed again")
-        elif with_minor or self.source is not self.target:
-            old = "its present contents"
-            if self.source is not self.target:
-                old = f"the present contents of {self.target.shown}"
-            lines.append(f"to be written: {written}; {old} will be kept in a folder beside it")
-        if not (self.machine or self._is_in_place) and (needed := self._not_beside):
-            lines.append(
-                "not checked: whether the member's machine still has the settings and certificates of "
-                f"{self.application.title} ({listed(needed)}). The member does not work without these files, so make "
-                f"sure that {self.application.title} has them before you start the node"
-            )
-        if INFO in (texts := {} if self.is_written else self.texts()):
-            lines.append(f"{INFO} gets: ID {self.after[0].id}, address {self.after[0].address}")
-        if JOIN in texts:
-            lines.append(f"the file {JOIN} is removed, because the node is a member")
-        return lines
 
     def texts(self) -> dict[str, str | None]:
         """The new content of the files of go-dqlite's app that change, by name; None for one that is removed."""

@@ -266,8 +266,9 @@ def test_all_that_is_lost_is_named_before_the_question(tmp_path: Path, damage: s
     else:
         os.truncate(path, 0 if how == "empty" else path.stat().st_size - 100)
     recovery = plan([read_home(DataPlace(str(home), str(home)))], ["1"], {})
-    assert f"lost: {lost}, because of the damage" in recovery.lines()
-    assert not [line for line in recovery.lines() if "nothing" in line or "perhaps" in line]
+    assert f"lost: {lost}, because of the damage" in recovery.losses.caveats
+    assert not recovery.losses.all_clear
+    assert not [line for line in recovery.losses.caveats if "perhaps" in line]
 
 
 def test_an_empty_last_segment_is_not_missed(tmp_path: Path) -> None:

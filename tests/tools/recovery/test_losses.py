@@ -32,7 +32,8 @@ NOTHING, LOST, PERHAPS = "lost: nothing", "lost", "perhaps lost"
 def report(**directories):
     """The label and the text of each line. The names end with the ids of the nodes, and the first is the source."""
     by_name = {name: (int(name[-1]), directory) for name, directory in directories.items()}
-    lines = describe_losses(next(iter(by_name)), by_name)
+    caveats, all_clear = describe_losses(next(iter(by_name)), by_name, "")
+    lines = filter(None, [all_clear, *caveats])
     return [(NOTHING if line.startswith(NOTHING) else line.partition(":")[0], line) for line in lines]
 
 
@@ -176,7 +177,7 @@ def test_the_advice_names_the_members_that_get_entries_and_were_not_read():
     ],
 )
 def test_other_findings_are_named_for_the_source_only(flaw, line):
-    assert report(n1=log(10, flaw), n2=log(10)) == [line, says(NOTHING)]
+    assert report(n1=log(10, flaw), n2=log(10)) == [says(NOTHING), line]
     assert report(n1=log(10), n2=log(10, flaw)) == [says(NOTHING)]
 
 

@@ -184,5 +184,5 @@ def test_no_leader_is_promised_for_a_database_that_once_lacked_a_page(home: Path
     Home(home).write(13, [encode_frames("other", pages), encode_frames("other", {1: first_page(1)})])
     assert list(inspected(home)) == ["database other"]
     done = within("recover", str(home), "--keep", "1", "--yes", "--force")
-    assert (done.code, done.stdout) == (0, Facts("may abort", "database 'other'", "dqshell backup"))
+    assert (done.code, done.stdout) == (0, Facts("may abort", "database other", "dqshell backup"))
     assert "It leads" not in done.stdout

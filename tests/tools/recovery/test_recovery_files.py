@@ -17,6 +17,7 @@ from tests.config.machines import write
 from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
 from tests.tools.recovery.test_recovery import MEMBERS, app_files, data
+from tests.tools.recovery.test_recovery_plan import lines_of
 
 
 def read(directory, shown="data"):
@@ -39,10 +40,10 @@ def test_the_plan_names_the_files_of_an_app_that_change(tmp_path):
     directory = data(tmp_path, "data")
     assert plan([read(directory)], ["1"], {}).texts() == {}
     app_files(directory)
-    usual = plan([read(directory)], ["1"], {"1": "n1.invalid:9"}).lines()
+    usual = lines_of(plan([read(directory)], ["1"], {"1": "n1.invalid:9"}))
     write(directory, "join")
     write(directory, "info.yaml", "Address: n9.invalid:9\nID: 1\n")
-    added = [line for line in plan([read(directory)], ["1"], {}).lines() if line not in usual]
+    added = [line for line in lines_of(plan([read(directory)], ["1"], {})) if line not in usual]
     assert added == [Facts("info.yaml", "n1.invalid:9"), Facts("join")]
 
 

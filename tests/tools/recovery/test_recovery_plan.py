@@ -14,6 +14,7 @@ from dqshell.tools.recovery import node_directory, planning, recovery
 from dqshell.tools.recovery.data_owner import APP, BARE, Owner
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.node_directory import NodeDirectory
+from dqshell.tools.recovery.plan_lines import plan_lines
 from dqshell.tools.recovery.recovery_steps import next_steps
 from dqshell.tools.recovery.saved_member import MEMBER
 from tests.data_directory import build
@@ -75,6 +76,10 @@ def test_the_source_is_the_newest_of_the_soundest_logs(better, worse):
     assert plan(home(2, better), home(1, worse)).source.shown == "dir2"
 
 
+def lines_of(recovery):
+    return [text for text, _ in plan_lines(recovery)]
+
+
 def steps_of(recovery):
     return map(str, next_steps(recovery))
 
@@ -113,8 +118,8 @@ def test_the_members_are_those_of_the_newest_log():
 
 def test_the_losses_are_those_of_the_source_and_of_all_directories():
     found = plan(home(1, log(8, unreadable_until(14))), home(2, log(11)))
-    assert found.losses == [Facts("12 to 14", "dir1")]
-    assert found.losses[0] in found.lines()
+    assert found.losses.caveats == [Facts("12 to 14", "dir1")]
+    assert found.losses.caveats[0] in lines_of(found)
 
 
 def test_members_may_exchange_their_addresses():
@@ -185,7 +190,7 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
 @pytest.mark.parametrize(
     ("flaw", "library", "obstacles"),
     [
-        (BAD_PAGES, "1.18.7", ["database 'library'"]),
+        (BAD_PAGES, "1.18.7", ["database library"]),
         (snapshot(), "1.18.7", []),
         (snapshot(compressed=False), "1.18.7", ["snapshot-1-2-3"]),
         (snapshot(compressed=False), "1.16.0", []),
@@ -196,14 +201,14 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
 def test_the_plan_and_the_next_steps_say_if_the_node_may_abort(flaw, library, obstacles):
     found = plan(home(1, log(10, flaw)), application="microk8s", library=library)
     assert list(map(str, found.obstacles)) == list(map(Facts, obstacles))
-    for text in "\n".join(found.lines()), "\n".join(steps_of(found)):
+    for text in "\n".join(lines_of(found)), "\n".join(steps_of(found)):
         assert all(obstacle.cause in text for obstacle in found.obstacles)
     assert (Facts("dqshell backup", "--directory dir1") in steps_of(found)) == bool(obstacles)
 
 
 def test_the_plan_names_source_target_and_members():
     found = plan(home(1), home(2, log(11)), keep=(1,), moves={1: NEW})
-    assert found.lines()[:-1] == [
+    assert lines_of(found)[:-1] == [
         Facts("dir2", "entry 11", "term 1"),
         Facts("dir1", "entry 10"),
         Facts(NEW, "voter"),
@@ -249,10 +254,10 @@ def test_the_steps_of_an_application_concern_only_the_nodes_that_there_are():
 
 def test_the_plan_says_nothing_that_does_not_apply():
     whole = plan(home(1), home(2, log(0)), keep=(1, 2, 3))
-    assert whole.lines()[: -len(whole.losses)] == [Facts("dir1"), Facts("dir2"), Facts(address(3)), Facts("dir1")]
-    assert ("0" in whole.lines()[1], whole.lines()[3].count("dir1")) == (False, 1)
+    assert lines_of(whole)[:4] == [Facts("dir1"), Facts("dir2"), Facts(address(3)), Facts("dir1")]
+    assert ("0" in lines_of(whole)[1], lines_of(whole)[3].count("dir1")) == (False, 1)
     for application, has_spares in ("microceph", True), ("lxd", False):
-        assert (Facts(address(3), "spares") in plan(home(1), application=application).lines()) == has_spares
+        assert (Facts(address(3), "spares") in lines_of(plan(home(1), application=application))) == has_spares
 
 
 def test_the_names_of_members_come_from_all_directories_and_those_of_the_source_win():
@@ -282,10 +287,10 @@ def test_a_directory_is_written_again_only_if_that_would_change_it(monkeypatch):
     monkeypatch.setattr(recovery.Recovery, "texts", lambda _: {"info.yaml": "new"})
     own = home(1)
     first = plan(own)
-    assert (first.is_written, "\n".join(first.lines())) == (False, Facts("to be written", "info.yaml gets"))
+    assert (first.is_written, "\n".join(lines_of(first))) == (False, Facts("to be written", "info.yaml gets"))
 
     own.recovered_with = first.after
-    again = "\n".join(plan(own).lines())
+    again = "\n".join(lines_of(plan(own)))
     assert ("already recovered" in again, "info.yaml gets" in again) == (True, False)
     assert not plan(own, home(2, log(11))).is_written, "the other directory has newer data"
 
