@@ -3,14 +3,14 @@
 An undo script runs on today's tables, so it must be planned for today's constraints and triggers. The other modules of
 undo/ learn about these from `CurrentDatabase`, which queries a private copy that was rebuilt from the log.
 
-For example, if a trigger records deleted users in the table `audit`, then `reached("DELETE FROM users")` returns
-({"audit"}, {"users"}). SQLite only compiles the statement for that, and does not run it.
+For example, if a trigger records deleted users in the table `audit`, then `triggered_tables(users, deletes=True)`
+returns {"audit"}. SQLite only compiles a DELETE for that, and does not run it.
 """
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property
@@ -226,17 +226,32 @@ class CurrentDatabase:
             self._connection.rollback()
         return False
 
-    def reached(self, statement: str) -> tuple[set[str], set[str]]:
-        """Return two sets of tables that a statement may write to.
+    def triggered_tables(
+        self, table: CurrentTable, *, deletes: bool = False, inserts: bool = False, updates: Collection[str] = ()
+    ) -> set[str]:
+        """The other tables that triggers may write to, if this one is changed in these ways."""
+        writes = self.writes(table, deletes=deletes, inserts=inserts, updates=updates)
+        return {write.table for write in writes if write.is_triggered} - {table.name}
 
-        The first has those that triggers write to. The second has those that the statement writes to directly, or
-        through the actions of foreign keys.
+    def writes(
+        self, table: CurrentTable, *, deletes: bool = False, inserts: bool = False, updates: Collection[str] = ()
+    ) -> set[PossibleWrite]:
+        """All changes that a DELETE, an INSERT, or an UPDATE of the columns `updates` may make in any table.
+
+        The columns matter, because a trigger may be for an UPDATE OF only some.
         """
-        writes = self.writes(statement)
-        by_triggers = {write.table for write in writes if write.is_triggered}
-        return by_triggers, {write.table for write in writes if not write.is_triggered}
+        name = quoted(table.name)
+        found = set()
+        if deletes:
+            found |= self._writes_of(f"DELETE FROM {name} WHERE random()")
+        if inserts:
+            found |= self._writes_of(f"INSERT INTO {name} DEFAULT VALUES")
+        if updates:
+            assignments = ", ".join(f"{quoted(column)} = random()" for column in updates)
+            found |= self._writes_of(f"UPDATE {name} SET {assignments}")
+        return found
 
-    def writes(self, statement: str) -> set[PossibleWrite]:
+    def _writes_of(self, statement: str) -> set[PossibleWrite]:
         """The changes that a statement may make. If it cannot be compiled, any table may be written by a trigger."""
         found = set()
 

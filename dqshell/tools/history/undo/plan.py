@@ -17,7 +17,7 @@ trigger keeps up to date (timestamps.py).
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterator, Mapping
+from collections.abc import Container, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
@@ -167,10 +167,8 @@ def _plan_logs(
     later entry has deleted are removed from `rows`.
     """
     triggered: set[str] = set()
-    for name, table in tables.items():
-        for statement in _statements(table, deletes=True, inserts=True, updated=table.columns):
-            by_triggers, _ = current.reached(statement)
-            triggered |= by_triggers - {name}
+    for table in tables.values():
+        triggered |= current.triggered_tables(table, deletes=True, inserts=True, updates=table.columns)
     logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
     for name in sorted(logs):
         if current.forbids_deleting(name):
@@ -194,12 +192,14 @@ def _check_unchanged(plan: UndoPlan, current: CurrentDatabase, identity: RowIden
 
 def _side_effects(table: CurrentTable, rows: list[UndoneRow], current: CurrentDatabase) -> tuple[set[str], set[str]]:
     """The tables that may be written to when these rows are undone: by triggers, and by foreign keys."""
-    by_triggers: set[str] = set()
-    by_foreign_keys: set[str] = set()
-    for statement in _sample_statements(table, rows):
-        triggered, others = current.reached(statement)
-        by_triggers |= triggered
-        by_foreign_keys |= others
+    writes = current.writes(
+        table,
+        deletes=any(row.before is None for row in rows),
+        inserts=any(row.after is None for row in rows),
+        updates={column for row in rows if row.after for column in row.changed if column in table.columns},
+    )
+    by_triggers = {write.table for write in writes if write.is_triggered}
+    by_foreign_keys = {write.table for write in writes if not write.is_triggered}
     # SQLite also names the table of the statement itself, which counts only if it refers to itself.
     if not any(reference.child == reference.parent == table.name for reference in current.references):
         by_foreign_keys.discard(table.name)
@@ -339,23 +339,3 @@ def _virtual_owner(name: str, current: CurrentDatabase) -> str:
     if owner in current.virtual and fold(part) in _SHADOW_SUFFIXES:
         return owner
     return ""
-
-
-def _sample_statements(table: CurrentTable, rows: list[UndoneRow]) -> Iterator[str]:
-    """Yield a statement of each kind that these rows need."""
-    # The columns matter, because a trigger may be for an UPDATE OF only some.
-    updated = {column for row in rows if row.after for column in row.changed if column in table.columns}
-    deletes, inserts = any(row.before is None for row in rows), any(row.after is None for row in rows)
-    return _statements(table, deletes=deletes, inserts=inserts, updated=updated)
-
-
-def _statements(table: CurrentTable, *, deletes: bool, inserts: bool, updated: Collection[str]) -> Iterator[str]:
-    """Yield statements of these kinds. They are only compiled, to see which tables they reach."""
-    name = identifier(table.name)
-    if deletes:
-        yield f"DELETE FROM {name} WHERE random()"
-    if inserts:
-        yield f"INSERT INTO {name} DEFAULT VALUES"
-    if updated:
-        assignments = ", ".join(f"{identifier(column)} = random()" for column in sorted(updated))
-        yield f"UPDATE {name} SET {assignments}"

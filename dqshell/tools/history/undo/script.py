@@ -300,7 +300,7 @@ class _ScriptWriter:
         if not self._partial:  # a partial undo commits even if the result differs, and so might keep a random value
             yield from self._put_aside(plan, policy)
         is_parent = any(reference.parent == table.name for reference in self._current.references)
-        may_skip = self._partial and not self._triggers_reach_others(table)
+        may_skip = self._partial and not self._current.triggered_tables(table, updates=table.columns)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
             if row.before is None:
@@ -313,12 +313,6 @@ class _ScriptWriter:
                 yield from self._update(table, row, policy if is_needed else " OR IGNORE")
             else:
                 yield from self._update(table, row, policy)
-
-    def _triggers_reach_others(self, table: CurrentTable) -> bool:
-        """Whether an UPDATE of this table may fire a trigger that writes to another."""
-        changes = ", ".join(f"{identifier(column)} = random()" for column in table.columns)
-        by_triggers, _ = self._current.reached(f"UPDATE {identifier(table.name)} SET {changes}")
-        return bool(by_triggers - {table.name})
 
     def _conflict_policy(self, table: CurrentTable) -> str:
         """Return the OR clause that follows INSERT and UPDATE.

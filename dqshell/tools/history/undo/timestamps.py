@@ -16,7 +16,6 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import NamedTuple
 
-from ....render.literals import identifier
 from ....sqltext.assignments import assignments
 from ....sqltext.definition import conflict_actions
 from ....sqltext.quoting import fold
@@ -75,7 +74,7 @@ def _of_table(
                 moving.append(column)
     resettable = []
     for column in times:
-        writes = current.writes(f"UPDATE {identifier(table.name)} SET {identifier(column)} = random()")
+        writes = current.writes(table, updates=[column])
         harmless = {(table.name, other) for other in moving if other != column}
         # The column is resettable if the triggers that its UPDATE fires set only other moving timestamps of this table.
         if not is_guarded and harmless >= {(write.table, write.column) for write in writes if write.is_triggered}:
