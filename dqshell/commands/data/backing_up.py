@@ -40,10 +40,10 @@ from ...tools.backups.backup import (
     read_manifest,
     verify,
 )
-from ...tools.backups.compressed import unpacked
+from ...tools.backups.compressed import scratch_path, unpacked
 from ...tools.backups.dump import CopyOptions
 from ...tools.backups.obstacles import ONLY_A_PART, Obstacle, advice_after_backup, find_obstacle, tables_in
-from ...tools.backups.piping import scratch_path, send
+from ...tools.backups.piping import send
 from ...tools.backups.sqlite_file import SqliteFile
 from ...tools.backups.unfinished import is_incomplete, staged_among
 from ...tools.recovery.soundness import check_file

@@ -34,10 +34,9 @@ from ...tools.backups import backup, piping, restore
 from ...tools.backups.by_table.choice import find_tables
 from ...tools.backups.by_table.restore import TableRestore
 from ...tools.backups.companions import manifest_of
-from ...tools.backups.compressed import beginning_of, unpacked
+from ...tools.backups.compressed import beginning_of, scratch_path, unpacked
 from ...tools.backups.members import MemberCheck
-from ...tools.backups.obstacles import check_restorable, refusal
-from ...tools.backups.sql_dump import refuse_sql_dump
+from ...tools.backups.obstacles import check_restorable, refusal, refuse_sql_dump
 from ...tools.backups.sqlite_file import SqliteFile
 from ...tools.backups.unfinished import restore_command
 from ...tools.import_export.importing.tokens import UsingTokens
@@ -264,7 +263,7 @@ def _receive(call: Call, file: str, database: str) -> SqliteFile:
         )
     name = "standard input" if file == "-" else file
     pipe = nullcontext(console.environment.stdin) if file == "-" else piping.open_pipe(file)
-    with pipe as stream, piping.scratch_path() as path:
+    with pipe as stream, scratch_path() as path:
         piping.receive(stream, name, path, console.progress, database)
         refuse_sql_dump(beginning_of(path, name), name, database, is_piped=True)
         with unpacked(path, console.progress, name) as plain:

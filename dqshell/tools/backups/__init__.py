@@ -11,7 +11,7 @@ dqlite has no request that loads a file, so a restore creates the tables and ins
     Handling the file
     compressed, piping   compressed backups, and those that go through a pipe
     companions           the WAL, journal and manifest beside a file
-    obstacles, sql_dump  why a file cannot be restored
+    obstacles            why a file cannot be restored
     sqlite_file          reads its schema and rows; contents prepares their values for the server
 
     Restoring
@@ -23,7 +23,7 @@ dqlite has no request that loads a file, so a restore creates the tables and ins
 
     Restoring the database of an application, such as LXD
     members              keeps the present members able to start; start here
-    roster               reads their list, with stray_certificates
-    member_edits         puts their identities into a copy of the file, with certificate_edits and member_readback
+    roster               reads their list, and their certificates
+    member_edits         puts their identities into a copy of the file, which member_readback checks
     reloading            which restart the application needs afterwards
 """

@@ -25,8 +25,7 @@ from ...system import compression
 from ...system.atomic_file import AtomicFile, explained, scratch_space
 from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress
-from ...system.scratch_folder import write_leaving_room
-from .piping import scratch_path
+from ...system.scratch_folder import scratch_folder, write_leaving_room
 
 _BEGINNING_BYTES = 1 << 14  # what `beginning_of` returns at most
 _SECTOR_BYTES = 512
@@ -89,6 +88,13 @@ def check_head(path: str, name: str) -> bytes:
         if difference.bit_count() == 1:
             raise Error(f"{name} is damaged: a bit in its first bytes is wrong", advice=_USE_ANOTHER)
     return head[: len(MAGIC)]
+
+
+@contextmanager
+def scratch_path() -> Iterator[str]:
+    """The path for a new file, which is removed with all that lies beside it. Raises MachineError."""
+    with scratch_folder() as folder:
+        yield os.path.join(folder, "backup.db")
 
 
 @contextmanager

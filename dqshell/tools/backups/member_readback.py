@@ -21,8 +21,7 @@ from ...errors import Error
 from ...sqltext.quoting import quoted
 from ...wire.values import Value
 from ...wording import listed, plural
-from .certificate_edits import missing_certificates
-from .member_edits import Edit
+from .member_edits import Edit, missing_certificates
 from .roster import Roster, read_roster
 from .sqlite_file import EditRejected, SqliteFile
 

@@ -12,9 +12,9 @@ So the list in the file (`saved`) is compared with the one in the cluster (`live
     is only in the cluster                refused                 refused
     is only in the file                   a warning               a warning
 
-A member "keeps its identity" through edits of a temporary copy of the file (member_edits.py, certificate_edits.py).
-These are read back before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept:
-it would have no settings for the file's storage pools and networks.
+A member "keeps its identity" through edits of a temporary copy of the file (member_edits.py). These are read back
+before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept: it would have no
+settings for the file's storage pools and networks.
 
 `application.identities` describes the columns that must be edited to keep an identity. Only LXD and Incus have it.
 
@@ -43,7 +43,6 @@ from ...errors import Refused
 from ...shell_command import shell_command
 from ...wording import listed
 from . import member_edits
-from .certificate_edits import CertificateEdits
 from .member_readback import edit_and_check
 from .obstacles import refusal
 from .reloading import Reloading
@@ -243,7 +242,7 @@ class MemberCheck:
             "ids": list(member_edits.renumber(identities, saved, pairs, self._source.schema)),
         }
         if live.trust and live.trust == saved.trust:
-            certificates = CertificateEdits(identities, live.trust, self._source, saved)
+            certificates = member_edits.CertificateEdits(identities, live.trust, self._source, saved)
             edits["certificates"] = list(certificates.replace(live, pairs))
         elif not live.certificates.keys() <= saved.certificates.keys():
             raise refusal(

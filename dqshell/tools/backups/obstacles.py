@@ -15,13 +15,18 @@ from contextlib import closing, contextmanager
 from typing import NamedTuple
 
 from ...errors import Error, Refused
-from ...shell_command import remote_command
+from ...shell_command import remote_command, shell_command
 from ...sqltext.schema import SchemaReader
+from ...sqltext.tokens import tokens
+from ...system.compression import ending_of
+from ...system.decoding import encoding_of
 from ..recovery.page_file import open_database
 from ..recovery.unknown_schema import THIS_SQLITE
 from .companions import reading_options
 from .unfinished import is_incomplete
 
+_FIRST_WORDS_OF_SQL = ("PRAGMA", "BEGIN", "CREATE", "INSERT", "DROP", "SET")
+_UNPACKERS = {"gz": "zcat", "zip": "zcat", "bz2": "bzcat", "xz": "xzcat"}
 _SQLITE_MAX_COLUMNS = 2000  # that SQLite allows in a table, and in a statement
 
 
@@ -140,4 +145,27 @@ def advice_after_backup(obstacle: Obstacle) -> str:
         f"{obstacle.advice}\nFor the future, you can protect this database with an archive instead. On a node's "
         f"machine, archive its data directory DIR into a new folder ARCHIVE:\n  {archive}\nIf the cluster is ever "
         f"lost, make a COPY of that folder, and rebuild the node from it, giving the node's ADDRESS:\n  {recover}"
+    )
+
+
+def refuse_sql_dump(beginning: bytes, name: str, database: str, *, is_piped: bool) -> None:
+    """Raise Error if the content of the file or pipe with this `name` begins as SQL text does.
+
+    `restore` takes only SQLite files, but people also call the output of sqlite3's .dump a backup. So the error names
+    the command that loads such a text.
+    """
+    text = beginning.decode(encoding_of(beginning), "replace")  # it may be binary, or cut inside a character
+    if next((word for word in tokens(text) if word != ";"), "") not in _FIRST_WORDS_OF_SQL:
+        return
+    how, command = "run", shell_command("dqshell", "sql", "--", database)
+    if is_piped:
+        how = "pipe the text into"
+    elif unpacker := _UNPACKERS.get(ending_of(name)):
+        command = f"{shell_command(unpacker, '--', name)} | {command}"
+    else:
+        command = shell_command("dqshell", "sql", "--read", name, "--", database)
+    raise Error(
+        f"{name} is not an SQLite database, but SQL text",
+        advice=f"Nothing was restored. To load the SQL into a database that does not have these tables yet, {how}:\n  "
+        f"{command}",
     )

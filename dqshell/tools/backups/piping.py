@@ -6,9 +6,6 @@ real file, so the backup lies in a private temporary directory meanwhile.
 
 from __future__ import annotations
 
-import os
-from collections.abc import Iterator
-from contextlib import contextmanager
 from io import BufferedReader
 from typing import BinaryIO, TextIO
 
@@ -20,15 +17,8 @@ from ...system.compression import is_compressed
 from ...system.environment import InputFile, OutputFailed
 from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress
-from ...system.scratch_folder import scratch_folder, write_leaving_room
-from .sql_dump import refuse_sql_dump
-
-
-@contextmanager
-def scratch_path() -> Iterator[str]:
-    """The path for a new file, which is removed with all that lies beside it. Raises MachineError."""
-    with scratch_folder() as folder:
-        yield os.path.join(folder, "backup.db")
+from ...system.scratch_folder import write_leaving_room
+from .obstacles import refuse_sql_dump
 
 
 def open_pipe(path: str) -> BinaryIO:

@@ -8,22 +8,32 @@ in between, so `pair_up` tries three rules in turn:
     id 2, node2, 10.0.0.2      id 2, web, 10.0.0.2        id and address are equal, and the lists share a certificate
     id 3, node3, 10.0.0.3      id 5, node3, 10.0.0.7      the name is equal
     id 4, node4, 10.0.0.4      id 6, mail, 10.0.0.4       the address is equal
+
+A release whose tables we do not know may keep the members' certificates elsewhere. So a text counts as a "stray"
+certificate if its column has a name such as "certificate" or "fingerprint", and its row belongs to a member. An example
+is the row ('node2', '-----BEGIN ...') in a table peers(name, certificate). We cannot put strays into a backup. But
+member_readback.py can tell a backup of the same members, which has them already, from one of other members, which would
+lock the present ones out.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from ...applications import Application
 from ...applications.application import has_columns
 from ...applications.facts import ListedMember, Tables, TrustTable
 from ...cluster.status.application_members import tables_of, tables_sql
-from ...sqltext.quoting import quoted
-from ...sqltext.schema import Query
+from ...sqltext.quoting import quoted, text_literal
+from ...sqltext.schema import Query, SchemaReader
 from ...wire.values import Value
-from .stray_certificates import StrayCertificates, find_strays
+
+_CERTIFICATE_COLUMN = re.compile(r"(^|_)(cert|certificate|fingerprint|identifier|pem|public_key)$", re.IGNORECASE)
+_TABLES_OF_IMAGES = ("images", "images_source")  # their fingerprints and certificates are no member's
 
 Pair = tuple[ListedMember, ListedMember]
 """A member as a backup has it, and as it is now."""
@@ -45,6 +55,21 @@ class TrustEntry:
     def name(self) -> Value:
         """The name that the member had when it joined. Renaming the member does not change it."""
         return self.row["name"]
+
+
+class StrayCertificates(NamedTuple):
+    """The certificates and fingerprints in one row that belongs to a member."""
+
+    table: str
+    values: dict[str, str]  # by column
+
+    def is_in(self, query: Query) -> bool:
+        """Whether another database has these values in a row of the same table."""
+        columns = {name for (name,) in query("SELECT name FROM pragma_table_info(?)", [self.table])}
+        if not columns.issuperset(self.values):
+            return False
+        condition = " AND ".join(f"{quoted(column)} = ?" for column in self.values)
+        return bool(query(f"SELECT 1 FROM {quoted(self.table)} WHERE {condition}", list(self.values.values())))
 
 
 @dataclass
@@ -112,7 +137,7 @@ def read_roster(query: Query, application: Application) -> Roster | None:
     trust = application.identities.trust_in(tables)
     if trust and has_columns(tables, trust.name, f"id {trust.fingerprint}"):
         roster.trust, roster.certificates = trust, _read_trusted(query, tables, trust)
-    roster.strays = find_strays(query, application.identities.table, roster.members, roster.certificates)
+    roster.strays = _find_strays(query, application.identities.table, roster.members, roster.certificates)
     if roster.trust and roster.has_certificates:  # these tables were understood, so what they hold is not stray
         roster.strays = [stray for stray in roster.strays if stray.table not in roster.trust.columns]
     return roster
@@ -173,3 +198,34 @@ def pair_up(saved: Roster, live: Roster, application: Application) -> list[Pair]
                 olds.remove(old)
                 news.remove(new)
     return pairs
+
+
+def _find_strays(
+    query: Query, members_table: str, members: Sequence[ListedMember], fingerprints: Iterable[Value]
+) -> list[StrayCertificates]:
+    """Find the texts that look like certificates in the rows that belong to members.
+
+    A row belongs to a member if it is the member's own row in `members_table`, has a foreign key to that row, or has
+    the member's name or fingerprint in any column.
+    """
+    schema = SchemaReader(query)
+    ids = ", ".join(str(member.row) for member in members)
+    names = ", ".join(text_literal(str(name)) for name in [*(member.name for member in members), *fingerprints])
+    references = {(key.table, key.columns[0]) for key in schema.foreign_keys_to(members_table)}
+    references.add((members_table, "id"))
+    strays = []
+    for table in schema.stored_tables():
+        columns = [column.name for column in table.writable_columns]
+        wanted = list(filter(_CERTIFICATE_COLUMN.search, columns))
+        if not wanted or table.name in _TABLES_OF_IMAGES:
+            continue
+        selected = ", ".join(f"+{quoted(column)}" for column in wanted)  # servers convert by a declared type
+        belongs = " OR ".join(  # without the plus, the name "1" would equal the number 1
+            f"+{quoted(column)} IN ({ids if (table.name, column) in references else names})" for column in columns
+        )
+        for row in query(f"SELECT {selected} FROM {quoted(table.name)} WHERE {belongs}", []):
+            by_column = zip(wanted, row, strict=True)
+            texts = {column: value for column, value in by_column if value and isinstance(value, str)}
+            if texts:
+                strays.append(StrayCertificates(table.name, texts))
+    return strays

@@ -2,7 +2,6 @@
 
 comparison   copies a database from running nodes, again and again until there is a verdict
 evidence     decides from these copies whether a node is the same, lags behind, or differs
-lag          the signs that a node is up to date
 directories  compares the data of stopped nodes
 results      the result for one node, with the tables and rows that differ
 """

@@ -38,11 +38,11 @@ This module does no I/O. comparison.py makes the copies, and the test write.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
 from itertools import zip_longest
 
-from .lag import Hashes, LagSigns
+Hashes = Sequence[int]  # of the pages of a copy
 
 CONFIRMING_ROUNDS = 5
 """How many rounds confirm a difference. One is not enough: a page may alternate between two contents, and be copied at
@@ -79,16 +79,14 @@ class Evidence:
     `has_leader`: whether the node knew a leader at its last copy. If not, it receives no transactions, so it is called
     neither the same nor different. `free_pages`: returns the pages that are free in the leader's latest copy.
 
-    `_signs` has what the writes of other clients show about the node's lag (see lag.py). The node `is_catching_up` if
-    it has just written a page that the leader has not changed since its first copy. `rounds_with_new_page` counts the
-    rounds in which the node had a page that the leader has written since then, with a content that no earlier round had
-    seen. CONFIRMING_ROUNDS such rounds prove that the node does not lag.
+    `_signs` has what the writes of other clients show about the node's lag. If CONFIRMING_ROUNDS rounds have found the
+    node with a new page, that proves that it does not lag.
     """
 
     def __init__(self, node: Hashes, leader: Hashes, has_leader: bool, free_pages: Callable[[], Iterable[int]]) -> None:
         self._first = leader  # the leader's first copy
         self._free_pages = free_pages
-        self._signs = LagSigns(node, leader)
+        self._signs = _LagSigns(node, leader)
         self._confirmations = 0  # rounds in which the node was up to date
         self._is_leader_idle = True  # the leader's latest copy equals its first
         self._test_write = WriteOutcome.NOT_WRITTEN
@@ -169,3 +167,45 @@ def _hash_of(copy: Hashes, number: int) -> int | None:
     if number > len(copy) or copy[number - 1] == MISSING_PAGE_HASH:
         return None
     return copy[number - 1]
+
+
+class _LagSigns:
+    """What the writes of others show about a node's lag. `node` and `leader` are the first copies.
+
+    Nodes apply the log in order. So a node that has something which was written after our first copy of the leader has
+    everything that this copy had. For example, the leader's pages are A B C at first, and A B D later. A node with
+    A X D has the newer page D. So it does not lag, and its X is a real difference.
+
+    has_recent_page       in the last round, the node had a page that the leader has written since its first copy
+    rounds_with_new_page  how many rounds found it with such a page whose content no earlier round had seen
+    is_catching_up        between the last two rounds, it wrote a page that is unchanged on the leader
+
+    `has_recent_page` can be true by chance, if a page alternates between two contents. So only `rounds_with_new_page`
+    is proof enough to do without a test write of our own.
+    """
+
+    def __init__(self, node: Hashes, leader: Hashes) -> None:
+        self._first_of_leader = leader
+        self._last_of_node = node
+        self._seen: set[tuple[int, int | None]] = set()  # (position, hash) of the changed pages seen on the leader
+        self.has_recent_page = False
+        self.rounds_with_new_page = 0
+        self.is_catching_up = False
+
+    def see(self, node: Hashes, leader: Hashes) -> None:
+        """Update the signs from a new copy of the node, and one of the leader from almost the same moment."""
+        self.has_recent_page = self.is_catching_up = has_new_page = False
+        pages = zip_longest(node, self._last_of_node, leader, self._first_of_leader)
+        for number, (on_node, on_node_before, on_leader, on_leader_at_first) in enumerate(pages):
+            if on_leader == on_leader_at_first:
+                if on_node != on_node_before:
+                    self.is_catching_up = True
+                continue
+            if on_node == on_leader:
+                self.has_recent_page = True
+                if on_node != on_node_before and (number, on_leader) not in self._seen:
+                    has_new_page = True
+            self._seen.add((number, on_leader))
+        self._last_of_node = node
+        if has_new_page:
+            self.rounds_with_new_page += 1

@@ -24,7 +24,8 @@ from ....sqltext.schema import Column, Query, SchemaObject, SchemaReader, Table
 from ....sqltext.virtual_tables import with_content_from, written_by
 from ....wording import did_you_mean, listed, plural, similar
 from ..obstacles import refusal
-from ..sqlite_file import FileTable, SqliteFile
+from ..sqlite_file import EditRejected, FileTable, SqliteFile
+from ..trial import as_temporary
 
 _MAX_LISTED_NAMES = 10
 WHOLE_INSTEAD = "Without --table, you can restore the whole file, but that replaces all other tables, too."
@@ -46,6 +47,11 @@ class ChosenTable:
     @property
     def exists(self) -> bool:
         return bool(self.live)
+
+    @property
+    def has_new_constraints(self) -> bool:
+        """Whether its definition or its indexes have changed since the file was made."""
+        return not {item.sql for item in self.objects("table", "index")} <= {item.sql for item in self.saved}
 
     def objects(self, *kinds: str) -> list[SchemaObject]:
         """The objects of these kinds that the table will have: the present ones if it exists, or else the file's."""
@@ -220,3 +226,31 @@ def _kind_of(column: Column) -> str:
     if column.key_position:
         words.append("PRIMARY KEY")
     return " ".join(words)
+
+
+def rehearse(source: SqliteFile, table: ChosenTable) -> int:
+    """Load the table into a temporary one on this machine, and return the bytes that it needs, with its indexes.
+
+    If a UNIQUE index on books(title) was added after the backup, two old rows with the same title no longer fit. This
+    shows that before the cluster is changed. The size decides whether the restore needs batches.
+
+    Raises Refused if a row breaks a constraint, and Error if this machine lacks the room, a function or a collation.
+    """
+    name, columns = quoted(table.name), ", ".join(table.stored.columns)
+    # As in any restore, a row that broke a CHECK at the time of the backup comes back as it was. So CHECK constraints
+    # are tested only if the table's definition (`stored.sql`) differs from the one in the file (`saved`).
+    has_same_checks = any(item.sql == table.stored.sql for item in table.saved)
+    try:
+        source.query(f"PRAGMA ignore_check_constraints={int(has_same_checks)}")
+        source.query(as_temporary(table.stored.sql))
+        source.query(f"INSERT OR ABORT INTO temp.{name} ({columns}) SELECT {columns} FROM main.{name}")
+        for index in table.objects("index"):
+            source.query(as_temporary(index.sql))
+        return source.bytes_in_use("temp")
+    except EditRejected as error:
+        raise refusal(
+            f"a row in {source.name} breaks a constraint that {the_table(table.name)} has now: {error.message}",
+            "Correct such rows in a copy of the file, with sqlite3, and restore from that copy.",
+        ) from None
+    finally:
+        source.query(f"DROP TABLE IF EXISTS temp.{name}")  # it would hide the file's table

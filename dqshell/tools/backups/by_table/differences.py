@@ -1,7 +1,7 @@
 """Compare the rows of a table in a file with those in a database, to tell what was lost and what is newer.
 
-`restore --table` needs the lost rows to find deletions that have cascaded to other tables (cascades.py). It counts the
-newer rows to tell the user what restoring one of those other tables would overwrite.
+`restore --table` needs the lost rows to find deletions that have cascaded to other tables. It counts the newer rows
+to tell the user what restoring one of those other tables would overwrite.
 
     the file        the database
     (1, 'root')     (1, 'root')
@@ -19,8 +19,9 @@ from collections.abc import Iterator, Sequence
 from itertools import count
 from typing import Any, NamedTuple
 
+from ....driver.sessions.cascades import CHANGING_ACTIONS
 from ....sqltext.quoting import fold, quoted
-from ....sqltext.schema import Query, SchemaReader
+from ....sqltext.schema import ForeignKey, Query, SchemaReader
 from .choice import count_rows
 from .references import VALUES_PER_QUERY, Values, literal
 
@@ -155,3 +156,35 @@ def _hashes(query: Query, sql: str) -> list[int]:
 
 def _hash(row: Sequence[Any]) -> int:
     return hash(repr(tuple(row)))
+
+
+def tables_with_losses(saved: Query, live: Query, chosen: Sequence[str], is_all_utf8: bool) -> list[str]:
+    """The tables into which deletions from the `chosen` ones may have cascaded, directly or not. Raises Error.
+
+    If a profile was deleted, ON DELETE CASCADE has removed its devices too, and a restore of `profiles` alone does not
+    bring them back. Counts of rows do not show such a loss, because newer rows make up for the lost ones. So the values
+    of each foreign key are compared. A deletion may have cascaded if all three of these hold:
+
+        in the file, some devices have profile_id = 7
+        in the database, no device has profile_id = 7
+        in the database, the profile 7 is gone
+    """
+    # CHANGING_ACTIONS are CASCADE, SET NULL and SET DEFAULT. A key counts only if the file has it, too, and if it has
+    # as many columns as it refers to (`fits_parent`).
+    cascading = {_identity(key) for key in SchemaReader(live).foreign_keys() if key.on_delete in CHANGING_ACTIONS}
+    keys = [key for key in SchemaReader(saved).foreign_keys() if key.fits_parent and _identity(key) in cascading]
+    differences = Differences(saved, live, is_all_utf8)
+    tables = list(chosen)
+    for parent in tables:  # the list grows during the loop, so indirect cascades are found, too
+        for key in keys:
+            if fold(key.parent) != fold(parent) or fold(key.table) in map(fold, tables):
+                continue
+            unused = differences.lost_values(key.table, key.columns)  # such as the profile_id 7 in the example
+            if differences.has_lost_rows(parent, key.parent_columns, unused):
+                tables.append(key.table)
+    return tables[len(chosen) :]
+
+
+def _identity(key: ForeignKey) -> tuple[str, ...]:
+    """What the same foreign key has in common in two databases."""
+    return tuple(map(fold, (key.table, key.parent, *key.columns)))

@@ -4,7 +4,7 @@
 TableRestore narrows the file to the chosen tables, and then works like the Restore of a whole file (../restore.py). Its
 constructor makes the checks, and changes nothing in the database:
 
-    1. Can each table get the file's rows (application.py, choice.py), and do they fit its constraints (rehearsal.py)?
+    1. Can each table get the file's rows, and do they fit its constraints (application.py, choice.py)?
     2. Can the old rows stay until the new ones are complete? Unlike a whole restore, this one never drops them first.
     3. Would a foreign key refer to a missing row (references.py), or to the wrong one (reused_ids.py)?
 
@@ -30,12 +30,10 @@ from ..restoring_session import RestoringSession
 from ..sqlite_file import SqliteFile
 from ..unfinished import restore_command
 from .application import ApplicationCheck
-from .cascades import tables_with_losses
-from .choice import WHOLE_INSTEAD, ChosenTable, TableComparison, find_tables, named, the_table
-from .differences import Differences
+from .choice import WHOLE_INSTEAD, ChosenTable, TableComparison, find_tables, named, rehearse, the_table
+from .differences import Differences, tables_with_losses
 from .loading import TableLoader
 from .references import FoldedReference, ReferenceCheck
-from .rehearsal import has_new_constraints, rehearse
 from .reused_ids import reused_ids
 
 
@@ -112,7 +110,7 @@ class TableRestore(restore.Restore):
         whole file fits into one transaction, and the table has no new constraint.
         """
         source = self.source
-        if source.size <= restore.MAX_ONE_TRANSACTION_BYTES and not has_new_constraints(table):
+        if source.size <= restore.MAX_ONE_TRANSACTION_BYTES and not table.has_new_constraints:
             return source.size
         progress(f"looking at {named(table.name)}")
         try:
@@ -120,7 +118,7 @@ class TableRestore(restore.Restore):
         except Refused:
             raise
         except Error as error:
-            if has_new_constraints(table):
+            if table.has_new_constraints:
                 self._unchecked.append(
                     "dqshell could not check in advance that the file's rows fit the present constraints of "
                     f"{the_table(table.name)}: {error.message}"
