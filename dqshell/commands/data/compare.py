@@ -23,7 +23,7 @@ from ...tools.backups.compressed import is_sqlite_file
 from ...tools.backups.dump import CopyOptions, NeedsPadding
 from ...tools.compare.comparison import NodeComparison
 from ...tools.compare.directories import compare_directories
-from ...tools.compare.results import BEHIND, DIFFERS, PARTED, SAME, UNKNOWN, ComparisonResult
+from ...tools.compare.results import BEHIND, DIFFERS, SAME, UNKNOWN, ComparisonResult
 from ...tools.history.lines import lines_of
 from ...tools.history.log import caveats_about
 from ...tools.recovery.data_places import find_data
@@ -237,9 +237,9 @@ def _lines(result: ComparisonResult) -> Iterator[str]:
 def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     """Say what to do about differences. A node is blamed only if two others agree.
 
-    PARTED means that two logs have gone separate ways, as after a recovery. `are_stopped` is True with --directory.
+    `are_stopped` is True with --directory.
     """
-    if parted := next((result for result in results if result.problem == PARTED), None):
+    if parted := next((result for result in results if result.has_parted), None):
         inspect = shell_command("dqshell", "inspect", parted.node, parted.other)
         return (
             "these directories belong to two separate clusters, so keep both directories. To see the changes that "

@@ -282,11 +282,7 @@ class MemberCheck:
             f"from the files of one of its members: see `{shell_command('dqshell', 'recover', '--help')}`."
         )
         if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
-            names = listed([member.name for member in saved.members if not member.is_pending])
-            advice = (
-                "The members have other names than in the backup, which may be the cause. If so, build the cluster "
-                f"again with the backup's member names: {names}.\nOtherwise, {advice[0].lower()}{advice[1:]}"
-            )
+            advice += f" It may also help to give the members the names that they have in the backup: {_names(saved)}."
         what = f"dqshell cannot adapt {self._source.name} to the present members of {self._application.title}"
         return refusal(f"{what}. {fault}", advice + self._how_to_look())
 
@@ -332,10 +328,9 @@ class MemberCheck:
     def _how_to_rebuild(self, saved: Roster) -> str:
         if not self._application.identities:
             return self._without_identities()
-        names = listed([member.name for member in saved.members if not member.is_pending])
         return (
             "Check that this is the right backup. A restore matches members by name, so the cluster needs members "
-            f"named {names}. Rename or add members until it has them, and run the restore again."
+            f"named {_names(saved)}. Rename or add members until it has them, and run the restore again."
         )
 
     def _without_identities(self) -> str:
@@ -355,3 +350,7 @@ class MemberCheck:
 
 def _named(members: Sequence[ListedMember]) -> str:
     return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])
+
+
+def _names(roster: Roster) -> str:
+    return listed([member.name for member in roster.members if not member.is_pending])

@@ -20,7 +20,7 @@ from ..history.log import Log, open_log
 from ..history.moment import Moment
 from ..recovery.data_places import DataPlace
 from ..recovery.parting import find_parting
-from .results import DIFFERS, PARTED, SAME, UNKNOWN, ComparisonResult, describe_difference
+from .results import DIFFERS, SAME, UNKNOWN, ComparisonResult, describe_difference
 
 
 def compare_directories(
@@ -50,7 +50,8 @@ def compare_directories(
                     # Look for a recovery only if the data differs, or if this log has entries that `newest` lacks.
                     is_suspect = result.state == DIFFERS or _last_common(log, newest) < log.last
                     if is_suspect and _have_parted(log, newest):
-                        result.state, result.problem = DIFFERS, PARTED
+                        result.state, result.problem = DIFFERS, "their logs have parted at a recovery"
+                        result.has_parted = True
                     elif result.state == SAME and (damage := _describe_damage([log, newest], name)):
                         result.state, result.problem = UNKNOWN, damage
                     elif result.state != UNKNOWN:

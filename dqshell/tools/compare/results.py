@@ -16,7 +16,6 @@ from ..history.moment import DatabasePages
 from ..history.schema import SCHEMA_ROOT_PAGE, UnreadableRows
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
-PARTED = "their logs have parted at a recovery"  # a value of `problem`
 
 _MAX_DECODED_PAGES = 1000  # pages whose rows are compared
 
@@ -33,6 +32,7 @@ class ComparisonResult:
     places: Sequence[str] = ()  # the tables and indexes that these belong to
     changes: Sequence[Change] = ()  # the rows that differ: `before` as `other` has them, `after` as `node` does
     problem: str = ""  # why the state is not SAME, if the differing pages do not explain it
+    has_parted: bool = False  # two directories have gone on as separate clusters since a recovery
     left_out: str = ""  # a notice about the later entries of two directories, which were not compared
 
 

@@ -26,7 +26,7 @@ from ...driver.node.crashes import died_in_routine, may_ask_another
 from ...driver.quirks.releases import DIES_OF_READERS
 from ...driver.sessions.retry_rule import Attempts
 from ...errors import Error, Interrupted, NodeUnreachable, NotApplied, TimedOut, TransactionLost
-from ...errors.classes import LeadershipLost, ReadCutOff
+from ...errors.classes import ReadCutOff
 from ...errors.facts import UNFINISHED_EXPORT, Effect
 from ...output.console import Console
 from ...render.renderer import Write
@@ -102,11 +102,7 @@ def _read_until_done(
             if not (may_begin_again and is_harmless) or hard_limit.has_passed:
                 raise
             attempts.failed(error)
-            node = error.node or "the leader"
-            what = f"{node}: {error.reason}"
-            if error.reason == LeadershipLost.meaning:  # that standard text speaks of a write, so it does not fit here
-                what = f"{node} lost the leadership"
-            console.notice(f"{what}. dqshell reads the data again from the beginning")
+            console.notice(f"the reading from {error.node or 'the leader'} was cut off, so dqshell begins it again")
 
 
 def _read(
