@@ -247,7 +247,7 @@ def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Er
     """
     if (obstacle := find_obstacle(plain)) and obstacle.is_certain:
         return Error(f"{path} has no usable manifest, and {obstacle.reason}", advice=obstacle.advice)
-    with SqliteFile(plain, console.progress, piped_from=path if plain != path else "") as file:
+    with SqliteFile(plain, console.progress, name=path) as file:
         for line in file.unchecked:
             console.notice(line)
     state = "undamaged as far as it was checked" if file.unchecked else "undamaged"

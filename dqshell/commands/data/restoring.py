@@ -13,8 +13,8 @@ which dqshell finds out after a failover whether that transaction was applied.
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
-from contextlib import nullcontext
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from tempfile import mkdtemp
 from time import gmtime, strftime
@@ -108,10 +108,9 @@ def restore_tables(
 def _is_backup(source: SqliteFile, file: str) -> bool:
     """Whether to treat the file as one of our backups: it has a manifest, comes through a pipe, or is compressed.
 
-    A pipe counts because `backup -` writes no manifest, and its output must still be restored as it was. `is_piped` is
-    true for a compressed file, too.
+    A pipe counts because `backup -` writes no manifest, and its output must still be restored as it was.
     """
-    return source.is_piped or backup.has_manifest(file)
+    return source.is_temporary or backup.has_manifest(file)
 
 
 def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: bool) -> None:
@@ -229,31 +228,31 @@ def _session(call: Call, database: str) -> Session:
 
 
 def _open(call: Call, file: str, database: str) -> SqliteFile:
-    """Open and check the file."""
+    """Open and check the file. Once it is open, a temporary copy has no name, so even kill -9 leaves nothing of it."""
     console = call.console
-    if file == "-" or (os.path.exists(file) and Path(file).is_fifo()):
-        return _receive(call, file, database)
-    refuse_sql_dump(beginning_of(file, file), file, database, is_piped=False)
-    with unpacked(file, console.progress) as plain:
-        if os.path.lexists(manifest_of(file)):
-            _compare_with_manifest(console, file, plain)
-        check_restorable(plain, file)
-        if plain == file:
-            return SqliteFile(file, console.progress)
-        return SqliteFile(plain, console.progress, piped_from=file, origin=os.path.realpath(file))
+    is_piped = file == "-" or (os.path.exists(file) and Path(file).is_fifo())
+    name = "standard input" if file == "-" else file
+    with _received(call, file, name, database) if is_piped else nullcontext(file) as path:
+        refuse_sql_dump(beginning_of(path, name), name, database, is_piped=is_piped)
+        with unpacked(path, console.progress, name) as plain:
+            if not is_piped and os.path.lexists(manifest_of(file)):
+                _compare_with_manifest(console, file)
+            check_restorable(plain, name)
+            return SqliteFile(plain, console.progress, name, origin="-" if is_piped else os.path.realpath(file))
 
 
-def _compare_with_manifest(console: Console, file: str, plain: str) -> None:
+def _compare_with_manifest(console: Console, file: str) -> None:
     try:
         backup.read_manifest(file)
     except Error as error:
         console.caveat(f"{error.message}, so dqshell cannot check whether {file} was changed after the backup")
     else:
-        backup.verify(file, console.progress, plain=plain)
+        backup.compare_with_manifest(file, console.progress)
 
 
-def _receive(call: Call, file: str, database: str) -> SqliteFile:
-    """Open what comes through a pipe. Once it is open, its copy has no name, so even kill -9 leaves nothing of it."""
+@contextmanager
+def _received(call: Call, file: str, name: str, database: str) -> Iterator[str]:
+    """Yield the path of a temporary file with what comes through a pipe."""
     console = call.console
     if file == "-" and (call.at_prompt or console.environment.stdin_is_terminal):
         why = "dqshell reads your statements from there" if call.at_prompt else "standard input is a terminal"
@@ -261,14 +260,10 @@ def _receive(call: Call, file: str, database: str) -> SqliteFile:
             f"'-' means standard input, but no backup can be read from it, because {why}",
             advice="Name a file, or start dqshell with the backup piped into it. For a file named '-', write './-'.",
         )
-    name = "standard input" if file == "-" else file
     pipe = nullcontext(console.environment.stdin) if file == "-" else piping.open_pipe(file)
     with pipe as stream, scratch_path() as path:
         piping.receive(stream, name, path, console.progress, database)
-        refuse_sql_dump(beginning_of(path, name), name, database, is_piped=True)
-        with unpacked(path, console.progress, name) as plain:
-            check_restorable(plain, name)
-            return SqliteFile(plain, console.progress, piped_from=name)
+        yield path
 
 
 def _refuse_kine(source: SqliteFile, tables: Sequence[str]) -> None:

@@ -168,7 +168,7 @@ class MemberCheck:
             raise refusal(
                 f"{file} has no list of the members of {application.title}, so {application.title} could not start "
                 "after the restore",
-                f"Name a backup of {application.database}.{self._how_to_look()}",
+                f"Name a backup of {application.database}.{self._source.how_to_look()}",
             )
         self._refuse_newer(saved, live)
         pairs = pair_up(saved, live, application)
@@ -284,7 +284,7 @@ class MemberCheck:
         if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
             advice += f" It may also help to give the members the names that they have in the backup: {_names(saved)}."
         what = f"dqshell cannot adapt {self._source.name} to the present members of {self._application.title}"
-        return refusal(f"{what}. {fault}", advice + self._how_to_look())
+        return refusal(f"{what}. {fault}", advice + self._source.how_to_look())
 
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
@@ -338,14 +338,8 @@ class MemberCheck:
         return (
             "Use a backup that was made with the present members, or recover the old cluster from an archive. "
             "A restore into a cluster with other members was not tested with "
-            f"{self._application.title}.{self._how_to_look()}"
+            f"{self._application.title}.{self._source.how_to_look()}"
         )
-
-    def _how_to_look(self) -> str:
-        if self._source.origin == "-":  # the file has come from standard input
-            return ""
-        look = shell_command("dqshell", "--directory", self._source.name)
-        return f" To read the file without restoring it, run:\n  {look}"
 
 
 def _named(members: Sequence[ListedMember]) -> str:

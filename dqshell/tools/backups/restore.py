@@ -29,7 +29,6 @@ from ...driver.routing.databases import find, may_confuse
 from ...driver.routing.member_releases import risk_of_another_database
 from ...driver.sessions.exactly_once.token import TABLE_EXISTS
 from ...errors import DatabaseError, Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
-from ...shell_command import shell_command
 from ...system.progress import ReportProgress, ignore
 from ...wording import counted, listed, plural, readable_size
 from .batches import BatchedRestore
@@ -76,11 +75,8 @@ def plan(
         # No other name is suggested, because some servers do not survive a second database.
         advice = (
             "Nothing was restored. Add --force to replace the whole content of the database, or --table to restore "
-            "single tables. At the prompt, the form with --force is `.restore --force FILE`."
+            f"single tables. At the prompt, the form with --force is `.restore --force FILE`.{source.how_to_look()}"
         )
-        if not source.is_piped:
-            look = shell_command("dqshell", "--directory", source.path)
-            advice += f" To look into the file without restoring it, run:\n  {look}"
         raise Refused(
             f"database {session.database!r} is not empty: it has {listed(present, _MAX_LISTED_NAMES)}", advice=advice
         )

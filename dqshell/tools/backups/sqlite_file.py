@@ -20,6 +20,7 @@ from typing import NamedTuple, TypeVar
 from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
+from ...shell_command import shell_command
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...system.atomic_file import explained
@@ -80,21 +81,20 @@ class SqliteFile:
         settings   PRAGMAs that belong to the database, with their values
         unchecked  notices about what this machine's SQLite could not check
 
-    If the data came from a pipe or a compressed file, `path` is a temporary copy, and `piped_from` names that pipe or
-    file. `is_piped` is true in both cases.
+    If the data came from a pipe or a compressed file, `path` is a temporary copy, and `is_temporary` is true. The
+    caller then gives the `name` of that pipe or file, and the `origin` of a file.
 
     The file is read as of one moment, and never written. Use it as a context manager. Raises Error.
     """
 
-    def __init__(self, path: str, progress: ReportProgress, piped_from: str = "", origin: str = "-") -> None:
-        self.path = path
-        self.name = name = piped_from or path
-        self.is_piped = bool(piped_from)
-        self.origin = origin if piped_from else os.path.realpath(path)
+    def __init__(self, path: str, progress: ReportProgress, name: str = "", origin: str = "-") -> None:
+        self.name = name = name or path
+        self.is_temporary = name != path
+        self.origin = origin if self.is_temporary else os.path.realpath(path)
         self._connection = _open(path, name)
         self.size = 0
         # The file's WAL may lie where we cannot look: beside the original of a piped file, or beside another hard link.
-        self.may_miss_its_wal = _lacks_wal(path) and (self.is_piped or os.stat(path).st_nlink > 1)
+        self.may_miss_its_wal = _lacks_wal(path) and (self.is_temporary or os.stat(path).st_nlink > 1)
         try:
             self._read("BEGIN")
             integrity = check(self._connection, name, progress)
@@ -102,7 +102,7 @@ class SqliteFile:
             self.unchecked = integrity.notices(name)
             self._read_schema()
             if not self.tables and _lacks_wal(path):
-                wal = "a WAL" if piped_from else beside(path, "-wal")
+                wal = "a WAL" if self.is_temporary else beside(path, "-wal")
                 raise Error(
                     f"{name} is empty; its data may be in {wal}, which is missing",
                     advice="Copy the database file together with its WAL. Or close the program that has the database "
@@ -127,6 +127,13 @@ class SqliteFile:
         """The SQL of the tables and views. Virtual tables come last, because they may look at the others."""
         stored = [table.sql for table in self.stored_tables if not table.is_shadow]
         return stored + self.views + [table.sql for table in self.tables if table.is_virtual]
+
+    def how_to_look(self) -> str:
+        """A sentence to append to a refusal, with the command that opens the file; "" if it has come from a pipe."""
+        if self.origin == "-":
+            return ""
+        look = shell_command("dqshell", "--directory", self.name)
+        return f" To look into the file without restoring it, run:\n  {look}"
 
     def count(self, table: str) -> int:
         """The rows of a table that are restored."""
