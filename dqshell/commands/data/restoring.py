@@ -295,7 +295,7 @@ def _dry_run(console: Console, session: Session, plan: restore.Restore, file: st
 
 def _save_old_content(call: Call, database: str) -> str:
     """Make a checked backup, and say how to bring it back, before anything can go wrong. Returns its path."""
-    state, path = directories.state(), ""
+    state = directories.state()
     try:
         with explained("write", state):
             os.makedirs(state, 0o700, exist_ok=True)
@@ -307,14 +307,11 @@ def _save_old_content(call: Call, database: str) -> str:
     except Interrupted:
         raise
     except Error as error:
-        advice = "Nothing was restored. This restore first saves the old content below $XDG_STATE_HOME. "
-        if path:  # the directory could be made, so the cause may be the content
-            advice += (
-                "If that directory lacks room, set the variable to another one. If you do not need the old content, "
-                "you can instead drop its largest tables. Then run the restore again."
-            )
-        else:
-            advice += "Set that variable to a writable directory with enough room, and run the restore again."
+        advice = (
+            "Nothing was restored. This restore first saves the old content below $XDG_STATE_HOME. Set that variable "
+            "to a writable directory with enough room, and run the restore again. If you do not need the old content, "
+            "you can first drop its largest tables."
+        )
         raise error.amended(context=f"the old content of {database} could not be saved", advice=advice) from None
     call.console.caveat(
         f"the content that {database} had at {manifest.time} was saved in {path}, and stays there until you remove "

@@ -297,13 +297,10 @@ def extract(
             if database in pages.bytes and not pages.bytes[database]:
                 problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
                 raise ProgrammingError(problem)
-            if database not in pages.bytes and directory.snapshot and not directory.has_all_pages:
-                problem = (
-                    f"{database!r} cannot be read from {place.shown}, because {directory.snapshot.file} is damaged"
-                )
-                raise ProgrammingError(problem, advice="Try another member's directory.")
-            if database not in pages.bytes and directory.lost:
-                problem = f"the log in {place.shown} is damaged, and its readable part has no database {database!r}"
+            has_lost_pages = directory.snapshot is not None and not directory.has_all_pages
+            if database not in pages.bytes and (has_lost_pages or directory.lost):
+                part = "snapshot" if has_lost_pages else "log"
+                problem = f"{database!r} cannot be read from {place.shown}, because its {part} is damaged"
                 raise ProgrammingError(problem, advice="Try another member's directory.")
             if database not in pages.bytes:
                 names = ", ".join(sorted(pages.bytes)) or "none"

@@ -181,7 +181,7 @@ def test_what_a_program_does_during_the_question_is_noticed(live, both_ways, mon
 def test_the_advice_for_a_taken_index_name_can_be_followed(live):
     live.begin("CREATE TABLE notes (a); CREATE INDEX ni ON notes (a)")
     live.change("ALTER TABLE notes RENAME TO moved")
-    assert live.restore("notes").stderr == Facts("drop the index 'ni' and create it under another name")
+    assert live.restore("notes").stderr == Facts("the index 'ni'", "create it under another name")
     live.change("DROP INDEX ni; CREATE INDEX mi ON moved (a)")
     assert live.restore("notes").code == 0
 
@@ -212,7 +212,7 @@ def test_what_cannot_be_right_is_refused_with_its_reason(live):
         "feeding": "supplies the data of the virtual table 'words'",
         "content": "supplies the data of the virtual table 'outside'",
         "words": "is a virtual table",
-        "words_data": "part of the data of a virtual table",
+        "words_data": "part of the data",
         "nodes": "lock members out",
         "certificates": "lock members out",
         "schema": "cannot be restored alone",

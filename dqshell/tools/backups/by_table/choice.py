@@ -136,16 +136,10 @@ class TableComparison:
         For example, books feeds the full-text index books_fts in two cases: the option `content` of books_fts leads to
         books, or a trigger of books writes to books_fts.
         """
-        if table.is_virtual:
+        if table.is_virtual or table.is_shadow:
             raise refusal(
-                f"{table.name!r} cannot be restored alone, because it is a virtual table, whose data is in other "
-                "tables",
-                WHOLE_INSTEAD,
-            )
-        if table.is_shadow:
-            raise refusal(
-                f"{table.name!r} holds a part of the data of a virtual table, and --table can restore neither a "
-                "virtual table nor its parts",
+                f"{table.name!r} cannot be restored alone, because it is a virtual table, or holds a part of the data "
+                "of one",
                 WHOLE_INSTEAD,
             )
         fed = with_content_from(table.name, self._live_objects)
@@ -163,33 +157,19 @@ class TableComparison:
         This happens if the table was renamed after the backup, because its indexes and triggers keep their names.
         """
         needed = {(item.kind == "trigger", fold(item.name)) for item in saved}  # triggers have a separate namespace
-        taken = [item for item in self._live_objects if (item.kind == "trigger", fold(item.name)) in needed]
-        if not taken:
-            return
-        steps = [  # SQLite can rename only tables
-            f"rename {the_table(item.name)}"
-            if item.kind == "table"
-            else f"drop the {item.kind} {item.name!r} and create it under another name"
-            for item in taken
-        ]
-        users = [
+        taken = [
             f"the {item.kind} {item.name!r}" + (f" on {the_table(item.table)}" if item.table != item.name else "")
-            for item in taken
+            for item in self._live_objects
+            if (item.kind == "trigger", fold(item.name)) in needed
         ]
-        clashes = {(item.kind == "trigger", fold(item.name)) for item in taken}
-        created = [
-            f"its {item.kind} {item.name!r}" if item.kind != "table" else "a table of that name"
-            for item in saved
-            if (item.kind == "trigger", fold(item.name)) in clashes
-        ]
-        owners = {item.table for item in taken if item.table != item.name}
-        renamed = f" to {owners.pop()!r}" if len(owners) == 1 else ""
-        raise refusal(
-            f"{the_table(table)} cannot be restored, because the restore must create {listed(created)}, but "
-            f"{self._database} already has {listed(users)}",
-            f"If {table!r} was renamed{renamed} after the backup, rename it back. Otherwise, in {self._database}, "
-            f"{', and '.join(steps)}. Then run the restore again.",
-        )
+        if taken:
+            raise refusal(
+                f"{the_table(table)} cannot be created with its indexes and triggers, because {self._database} already "
+                f"has {listed(taken)}",
+                f"If {table!r} was renamed after the backup, rename it back. Otherwise, rename what is in the way, and "
+                "run the restore again. To rename an index, a trigger or a view, drop it and create it under another "
+                "name.",
+            )
 
     def _columns(self, table: FileTable) -> list[str]:
         """The columns to copy into an existing table. Raises Refused if they differ in more than their order."""

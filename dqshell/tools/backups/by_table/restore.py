@@ -93,12 +93,15 @@ class TableRestore(restore.Restore):
         self._is_all_utf8 = contents.encoding == self._encoding == UTF8
         self._references = ReferenceCheck(source.query, self._live, self._names, self._is_all_utf8)
         if dangling := self._references.would_dangle():
-            raise refusal(self._describe(dangling), self._how_to_mend(dangling))
+            change = f"Change the rows whose foreign keys would break, and run the restore again. {WHOLE_INSTEAD}"
+            raise refusal(self._describe(dangling), self._how_to_add([], dangling, otherwise=change))
         if reused := reused_ids(source.query, self._live, self._references.keys, self._names, self._is_all_utf8):
             raise self._refusal_of(reused)
         self.loading = TableLoader(self.loading, self.chosen, self._check_references)
 
     def _choose(self, name: str) -> ChosenTable:
+        if fold(name) not in self._in_file:
+            raise Refused(f"{self.source.name} has no table {name!r}")
         if objection := self._application.objection(name):
             raise refusal(*objection)
         return self._comparison.choose(self._in_file[fold(name)])
@@ -151,26 +154,10 @@ class TableRestore(restore.Restore):
             f"rows of {the_table(self._spelled(key.child))} would belong to the wrong one"
             for key, id in reused.items()
         )
-        try:
-            other_way = self._how_to_add(self._with_needed([], list(reused)))
-        except Refused as error:
-            other_way = f"{error.message}. {WHOLE_INSTEAD}"
+        other_way = self._how_to_add([], list(reused), otherwise=WHOLE_INSTEAD)
         return refusal(problem, f"If it is still the same row, give it its old values, and try again. {other_way}")
 
-    def _how_to_mend(self, dangling: Sequence[FoldedReference]) -> str:
-        """The advice for these broken keys: restore the related tables too if possible, or else change the rows."""
-        try:
-            others = self._with_needed([], dangling)
-        except Refused as error:
-            rows = "the rows whose foreign keys would break"
-            children = {key.child for key in dangling}
-            if children.isdisjoint(map(fold, self._names)):
-                tables = the_table(*sorted(map(self._spelled, children)))
-                rows = f"the rows of {tables} that refer to rows which {self.source.name} lacks"
-            return f"Change {rows}, and run the restore again. {error.message}. {WHOLE_INSTEAD}"
-        return self._how_to_add(others)
-
-    def _with_needed(self, wanted: Sequence[str], dangling: Sequence[FoldedReference] = ()) -> list[str]:
+    def _with_needed(self, wanted: Sequence[str], dangling: Sequence[FoldedReference]) -> list[str]:
         """Return the tables that must be restored besides the chosen ones, so that no foreign key breaks.
 
         The search begins with the `wanted` tables, or with those of the `dangling` keys, and adds all that these need
@@ -187,8 +174,10 @@ class TableRestore(restore.Restore):
                 raise Refused(f"A foreign key was added after {self.source.name} was made")
             others += further
             for name in further:
-                if obstacle := self._obstacle_to(name):
-                    raise Refused(f"You cannot restore {the_table(name)} as well, because {obstacle}")
+                try:
+                    self._choose(name)
+                except Refused as error:
+                    raise Refused(f"You cannot restore {the_table(name)} as well, because {error.message}") from None
             saved, names = self.source.query, self._names + others
             references = ReferenceCheck(saved, self._live, names, self._is_all_utf8)
             dangling = references.would_dangle()
@@ -196,8 +185,15 @@ class TableRestore(restore.Restore):
             wanted = []
         return others
 
-    def _how_to_add(self, others: list[str]) -> str:
-        """The command that also restores these tables, and the rows that it would cost."""
+    def _how_to_add(self, wanted: Sequence[str], dangling: Sequence[FoldedReference], otherwise: str) -> str:
+        """The command that also restores the tables of `_with_needed`, and the rows that it would cost.
+
+        If these tables cannot be restored, the advice has the reason, and then the sentence `otherwise`.
+        """
+        try:
+            others = self._with_needed(wanted, dangling)
+        except Refused as error:
+            return f"{error.message}. {otherwise}"
         command = restore_command(self.source.origin, self.database, self._names + others)
         differences = Differences(self.source.query, self._live, self._is_all_utf8)
         newer = {name: differences.count_newer_rows(name) for name in others}
@@ -212,16 +208,6 @@ class TableRestore(restore.Restore):
     def _spelled(self, folded: str) -> str:
         """The name of a table as the file spells it, for its name in lower case."""
         return self._in_file[folded].name if folded in self._in_file else folded
-
-    def _obstacle_to(self, name: str) -> str:
-        """Why this table cannot be restored with the chosen ones; "" if it can."""
-        if fold(name) not in self._in_file:
-            return f"{self.source.name} has no table {name!r}"
-        try:
-            self._choose(name)
-        except Refused as error:
-            return error.message
-        return ""
 
     def summary(self, will: str = "will") -> str:
         return f"{self.row_counts()} {will} be restored from {self.source.name} into {self.database}"
@@ -262,18 +248,12 @@ class TableRestore(restore.Restore):
                     f"{the_table(*absent)}"
                 )
         if others := tables_with_losses(self.source.query, self._live, self._names, self._is_all_utf8):
-            yield self._describe_cascade(others)
-
-    def _describe_cascade(self, others: list[str]) -> str:
-        text = (
-            f"earlier deletions from {the_table(*self._names)} may have cascaded to {the_table(*others)}. This restore "
-            "does not bring back the data that was lost there"
-        )
-        try:
-            needed = self._with_needed(others)
-        except Refused as error:
-            return f"{text}. {error.message}. If you need that data, copy it from {self.source.name} by hand"
-        return f"{text}. {self._how_to_add(needed)}"
+            by_hand = f"If you need that data, copy it from {self.source.name} by hand"
+            yield (
+                f"earlier deletions from {the_table(*self._names)} may have cascaded to {the_table(*others)}. This "
+                "restore does not bring back the data that was lost there. "
+                + self._how_to_add(others, [], otherwise=by_hand)
+            )
 
 
 def _queries_of(session: Session) -> Query:
