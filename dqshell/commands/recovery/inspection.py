@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 
 import click
 
+from ...data_directory.damage import entries
 from ...driver.routing.advice.conflicts import HOW_TO_CHOOSE
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
@@ -91,7 +92,7 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Comma
         application = application_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
     lines: list[str] = []
     for inspection, reach in zip(inspections, reaches, strict=True):
-        lines += [*_heading(inspection, console.on_terminal), *_report(inspection, reach), ""]
+        lines += [*_report(inspection, reach), ""]
     if len(inspections) > 1:
         for line in _describe_differences(inspections, newest):
             lines.append(between_words(line, console.environment.width) if console.on_terminal else line)
@@ -161,18 +162,11 @@ def _diagnosis_fields(diagnosis: Diagnosis) -> Fields:
     )
 
 
-def _heading(inspection: Inspection, on_terminal: bool) -> list[str]:
-    """The lines that name the directory and its node. A terminal gets the verdict first."""
-    shown, node = inspection.place.shown, _describe_node(inspection)
-    if not on_terminal:
-        return [shown, _labelled_line("node", node)]
-    verdict = "DAMAGED" if inspection.damage else "no damage found"
-    return [f"{shown}: {verdict}", *_labelled_text("node", node)]
-
-
 def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
-    """Yield the rest of the report on one directory, line by line."""
+    """Yield the report on one directory, line by line."""
     directory = inspection.directory
+    yield f"{inspection.place.shown}: {'DAMAGED' if inspection.damage else 'no damage found'}"
+    yield from _labelled_text("node", _describe_node(inspection))
     last_entry = f"{directory.last.index}, in term {directory.last.term}"
     if has_several_voters(directory):
         last_entry += "; the newest entries may be uncommitted"
@@ -346,9 +340,7 @@ def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
         elif inspection.strange:
             yield f"{shown} may belong to another cluster: it has no member in common with {newest}"
         elif inspection.alone:
-            first, last = inspection.alone
-            which = f"entries {first} to {last}" if last > first else f"entry {first}"
-            they_were = "Those entries were" if last > first else "That entry was"
-            yield f"{shown} has {which}, which {newest} lacks. {they_were} never committed, so this is no loss"
+            own = entries(*inspection.alone)
+            yield f"{shown} has {own}, which {newest} lacks. Those changes were never committed, so this is no loss"
         elif not inspection.newest:
             yield f"{shown} has nothing that {newest} lacks"

@@ -18,7 +18,6 @@ In the code, a "home" is a `NodeDirectory`. Its name in messages is `shown`. Of 
     kept           the members that remain
     dangers        the reasons to refuse it unless it is forced
     objection      the danger that follows from the answers of the members, if there is one
-    obstacles      the reasons why the node may fail to start even afterwards
     is_written     an earlier run has already made the target what this plan would make it
 
 While the cluster works, a dry run usually only warns that a real run would be refused. It exits with 7 in two cases: a
@@ -207,7 +206,7 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
 
     on a terminal, without -f    the major lines go to stdout, and the others are shown only with -v
     a dry run elsewhere, no -f   all lines go to stdout
-    in all other cases           all lines are messages; in a real run, losses, doubts and obstacles are caveats
+    in all other cases           all lines are messages; in a real run, losses, risks and doubts are caveats
     """
     console = call.console
     for text, weight in plan_lines(recovery):
@@ -497,7 +496,7 @@ def _remedy(recovery: Recovery) -> str:
     2. Members may be running, but cannot be asked (`objection`).
     3. A node is `running` on this machine.
     4. The application does not allow --move. `move_objection` returns the reason, and what to do instead.
-    5. The source is damaged. A finding has a `proper_name` if its file merely has a wrong name or place.
+    5. The source is damaged.
     """
     if recovery.splits_the_cluster and any(new.address in recovery.answers.answering for _, new in recovery.moved):
         return "If this recovery was already done on another machine, follow the steps that were printed there."
@@ -518,13 +517,8 @@ def _remedy(recovery: Recovery) -> str:
         return f"Stop all nodes first. {risk}"
     if recovery.moved and (instead := recovery.application.move_objection(recovery.source.tables)[1]):
         return instead
-    inspect = shell_command("dqshell", "inspect", recovery.source.shown)
-    if any(finding.proper_name for finding in recovery.source.directory.damage):
-        return (
-            f"Some files have a wrong name or place. To see how to put them back, run:\n  {inspect}\n"
-            "Or use --force, which recovers without the data of those files."
-        )
     if recovery.source.directory.damage:
+        inspect = shell_command("dqshell", "inspect", recovery.source.shown)
         return f"--force recovers despite the damage. First see whether the damage has a better remedy:\n  {inspect}"
     return "--force recovers anyway."
 

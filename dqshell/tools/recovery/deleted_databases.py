@@ -55,10 +55,8 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
         means = (
             "With dqlite before 1.18.3, the node may crash at its next snapshot, or fail to start after that snapshot."
         )
-        yield (
-            Diagnosis(finding, means, "If the node runs such a release, stop the node now, and upgrade dqlite."),
-            False,
-        )
+        remedy = "If the node has such a release, stop it now if it runs, and upgrade dqlite before its next start."
+        yield Diagnosis(finding, means, remedy), False
 
 
 def _named(databases: list[str]) -> str:

@@ -140,11 +140,10 @@ class Diagnostician:
     def _give_up(self, finding: FileFinding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory. `means` replaces the predicted start.
 
-        The advice depends on whether the other voters need this node for a majority: certainly, perhaps, or not at all.
-
-        Its last resort is `dqshell recover`. That command would refuse a directory whose snapshot is damaged, whose
-        members are unknown, or whose application has its own command for a recovery. In those cases, only a backup of
-        the readable data is advised.
+        The advice is to replace the node, unless the other voters certainly need it for a majority. Its last resort is
+        `dqshell recover`. That command would refuse a directory whose snapshot is damaged, whose members are unknown,
+        or whose application has its own command for a recovery. In those cases, only a backup of the readable data is
+        advised.
         """
         condition = ""
         has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
@@ -167,19 +166,12 @@ class Diagnostician:
                 "Do not start this node, and keep its data. The other nodes cannot repair this node, because they "
                 f"have no majority without it.{condition} To {goal}:"
             )
-        elif self._is_needed:
-            remedy = (
-                "Do not start this node, and keep its data. dqshell cannot tell from the files whether the cluster "
-                "works without this node. Start the other nodes, if there are any. Once they have a leader, remove "
-                "this node from the cluster, and add a new node. Only if no other node can become the leader, "
-                f"{last_resort}"
-            )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
             remedy = (
-                "Do not start this node, but replace it. Make sure that the other nodes run. Once they have a leader, "
-                f"remove this node from the cluster, move its data aside, and add it as a new node{release}. Only if "
-                f"the other nodes cannot elect a leader, {last_resort}"
+                "Do not start this node, and keep its data. Start the other nodes, if there are any. Once they have a "
+                f"leader, remove this node from the cluster, move its data aside, and add it as a new node{release}. "
+                f"Only if no other node can become the leader, {last_resort}"
             )
         return Diagnosis(finding, means or self._prediction, remedy, [command], is_loss=True)
 

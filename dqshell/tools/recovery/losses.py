@@ -25,10 +25,9 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from ...cluster.status.quorum import majority
-from ...data_directory.damage import DELETED, FileFinding, entries
+from ...data_directory.damage import FileFinding, entries
 from ...data_directory.description import DataDirectory
 from ...data_directory.misplaced import ASIDE, NEWER
-from ...data_directory.names import METADATA
 from ...driver import SPARE, VOTER
 from ...shell_command import shell_command
 from ...wording import listed
@@ -133,14 +132,13 @@ def _about_files(source: str, used: DataDirectory) -> list[str]:
     damaged = []
     for finding in used.damage:
         place = f"{finding.file} in {source}" if finding.kind == WRONG_PAGES else f"{source}/{finding.file}"
-        damaged.append(f"{place}: {finding.what}{_effect_of(finding, source)}")
+        line = f"{place}: {finding.what}"
+        if finding.proper_name:
+            line += f". To keep its data, move the file to {source}/{finding.proper_name} before you recover"
+        damaged.append(line)
     lines = _labelled_lines("damaged", damaged)
-    with_changes = {part.file for part in used.left_out}
     unknown = [
-        f"{source}/{finding.file}, which has changes that the log lacks. Nodes and the recovery ignore a file of this "
-        f"name. {_FIND_OUT}"
-        if finding.file in with_changes
-        else f"{source}/{finding.file}, which dqlite does not read. The recovery does not use any data in it"
+        f"{source}/{finding.file}, which dqlite does not read. The recovery does not use any data in it"
         for finding in unknown_files(used)
     ]
     lines += _labelled_lines("unknown file", unknown)
@@ -152,17 +150,6 @@ def _about_files(source: str, used: DataDirectory) -> list[str]:
     lines += _labelled_lines("not checked", unchecked)
     lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])
     return lines
-
-
-def _effect_of(finding: FileFinding, source: str) -> str:
-    """What a damaged file means for the recovery, as a sentence to append; "" if the losses say that."""
-    if finding.proper_name:
-        return f". To keep its data, move the file to {source}/{finding.proper_name} before you recover"
-    if finding.file in METADATA:
-        return ". This damage costs no data, because such a file never holds rows, and the recovery replaces it"
-    if finding.kind == DELETED:
-        return ". The recovery leaves this snapshot out, and uses the other files"
-    return ""
 
 
 def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) -> str:

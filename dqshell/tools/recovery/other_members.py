@@ -129,12 +129,9 @@ class MemberAnswers:
             )
         if unreached := {address: why for address, why in self.unreached.items() if address not in read}:
             they_are = plural(len(unreached), "this node is", "these nodes are")
-            nodes, errors = _with_reasons(unreached), ""
-            if len(set(unreached.values())) > 1:  # several reasons would hide the advice
-                nodes, errors = listed(list(unreached)), f". The errors were: {nodes}"
             yield (
-                f"{_CANNOT_TELL}, because it could not reach {nodes}. Make sure that {they_are} really down, and not "
-                f"just cut off from this machine. Otherwise, a recovery splits the cluster in two{errors}"
+                f"{_CANNOT_TELL}, because it could not reach {_with_reasons(unreached)}. Make sure that {they_are} "
+                "really down, and not just cut off from this machine. Otherwise, a recovery splits the cluster in two"
             )
 
 

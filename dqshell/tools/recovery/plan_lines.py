@@ -31,8 +31,8 @@ def plan_lines(recovery: Recovery) -> Iterator[tuple[str, Weight]]:
     yield from _about_the_target(recovery)
     if recovery.losses.all_clear:
         yield recovery.losses.all_clear, Weight.MAJOR
-    for caveat in (*recovery.losses.caveats, *recovery.obstacles, *_doubts(recovery)):
-        yield str(caveat), Weight.CAVEAT
+    for caveat in (*recovery.losses.caveats, *recovery.abort_risks, *_doubts(recovery)):
+        yield caveat, Weight.CAVEAT
 
 
 def _about_the_nodes(recovery: Recovery) -> Iterator[tuple[str, Weight]]:

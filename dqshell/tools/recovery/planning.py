@@ -14,7 +14,7 @@ be the target. PLAIN stands for an application that we do not know.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from ...applications import PLAIN
@@ -31,7 +31,7 @@ from .inspect import check_format, election_rank, find_odd_entries
 from .losses import describe_losses
 from .new_machine import NewMachine
 from .node_directory import NodeDirectory
-from .recovery import AbortRisk, Recovery
+from .recovery import Recovery
 
 
 def plan(
@@ -78,7 +78,7 @@ def plan(
     directories = {home.shown: (home.id, home.directory) for home in homes}
     losses = describe_losses(source.shown, directories, source.left_behind)
     recovery = Recovery(application, list(homes), source, target, before, after, losses, machine=machine)
-    recovery.obstacles = _obstacles(recovery, library)
+    recovery.abort_risks = [f"the recovered node may abort, because {why}" for why in _abort_risks(recovery, library)]
     return recovery
 
 
@@ -173,37 +173,22 @@ def _choose_target(
     )
 
 
-def _obstacles(recovery: Recovery, library: Callable[[], str]) -> list[AbortRisk]:
-    """The reasons why the recovered node may abort: faults in the source's data, and objections to new addresses."""
+def _abort_risks(recovery: Recovery, library: Callable[[], str]) -> Iterator[str]:
+    """Yield why the recovered node may abort, with any advice: faults in the source's data, and new addresses."""
     directory = recovery.source.directory
-    obstacles = [
-        AbortRisk(
-            f"the {finding.file} is damaged",
-            "If you can, use an undamaged directory of another node, or a backup",
-        )
-        for finding in directory.damage
-        if finding.kind == WRONG_PAGES
-    ]
+    for finding in directory.damage:
+        if finding.kind == WRONG_PAGES:
+            yield f"the {finding.file} is damaged. If you can, use an undamaged directory of another node, or a backup"
+    by_release = [diagnosis for diagnosis, _ in check_deletions(directory, library)]
     snapshot = directory.snapshot
     if snapshot and (snapshot.wal or not snapshot.compressed):  # only these formats make it worth loading the library
-        for diagnosis, is_fatal in check_format(snapshot, library(), recovery.application.compresses):
-            if is_fatal:
-                cause = (
-                    f"{diagnosis.finding.what} ({snapshot.file}), and libdqlite on this machine cannot load such a "
-                    "snapshot"
-                )
-                obstacles.append(AbortRisk(cause, diagnosis.remedy.rstrip("."), is_avoidable=True))
+        formats = check_format(snapshot, library(), recovery.application.compresses)
+        by_release += [diagnosis for diagnosis, is_fatal in formats if is_fatal]
+    for diagnosis in by_release:
+        file = f" ({diagnosis.finding.file})" if diagnosis.finding.file else ""
+        yield f"{diagnosis.finding.what}{file}. {diagnosis.means} {diagnosis.remedy}".rstrip(". ")
     if recovery.machine and recovery.moved:
         objection, _ = recovery.machine.application.move_objection(recovery.source.tables)
         if objection:
             advice = "Unless you are only practising, recover without --move, so that the nodes keep their addresses"
-            obstacles.append(AbortRisk(objection, advice))
-    for diagnosis, _ in check_deletions(directory, library):
-        finding = diagnosis.finding
-        if finding.file:
-            obstacles.append(AbortRisk(f"{finding.what} (in {finding.file}). {diagnosis.means.rstrip('.')}"))
-        else:
-            cause = f"{finding.what}, on which dqlite before 1.18.3 can fail at its next snapshot"
-            advice = "If the node has dqlite before 1.18.3, upgrade dqlite before you start the node"
-            obstacles.append(AbortRisk(cause, advice, is_avoidable=True))
-    return obstacles
+            yield f"{objection}. {advice}"

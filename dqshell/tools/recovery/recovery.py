@@ -40,18 +40,6 @@ from .saved_member import MEMBER
 _log = logging.getLogger(__name__)
 
 
-@dataclass(frozen=True)
-class AbortRisk:
-    """A fault that a recovery does not mend, and that may make the node abort afterwards."""
-
-    cause: str  # it follows "because"
-    advice: str = ""  # sentences, without the last full stop
-    is_avoidable: bool = False  # the advice can still be followed between the recovery and the node's start
-
-    def __str__(self) -> str:
-        return ". ".join(filter(None, (f"the recovered node may abort, because {self.cause}", self.advice)))
-
-
 @dataclass
 class Recovery:
     """The plan of a recovery: the newest log is put into the directory of a remaining node, with new members.
@@ -68,7 +56,7 @@ class Recovery:
     after: tuple[StoredMember, ...]  # those of the new cluster, the voter first
     losses: Losses
     answers: MemberAnswers = field(default_factory=MemberAnswers)  # the old members' answers, once they were asked
-    obstacles: list[AbortRisk] = field(default_factory=list)
+    abort_risks: list[str] = field(default_factory=list)  # why the node may abort even after the recovery, with advice
     corrected: list[str] | None = None  # the application's files that `carry_out` has changed; None until it has
     machine: NewMachine | None = None  # if the target is a folder of `dqshell archive`
     outdated_servers: list[str] = field(default_factory=list)  # where a setting `servers` names no remaining node

@@ -15,7 +15,6 @@ The steps depend on these facts of a Recovery:
 
     target     the directory that was recovered; `source` is the one whose log was used
     kept       the members that remain, the recovered node first
-    obstacles  reasons why the node may abort even after the recovery
     machine    set only if the target is an archive: the member's files that it has `saved`, and their folder, `root`
     lacks      the application's files that the member needs, and does not have
     answers    what was found at the members' addresses; a `foreign` node belongs to another cluster
@@ -143,10 +142,17 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     named = recovered.named
     # The next steps need this node, so the command waits until it is ready. But if the node may fail to start, a
     # command that does not wait is used, because the wait would then take ten minutes.
-    command = service.start if recovery.obstacles or recovery.lacks else service.with_quorum().start
+    command = service.start if recovery.abort_risks or recovery.lacks else service.with_quorum().start
     start = partial(NextStep, f"Start {named(first)}", command)
-    if recovery.obstacles:
-        yield from _starting_despite_obstacles(recovery, start())
+    if recovery.abort_risks:
+        for risk in recovery.abort_risks:
+            yield NextStep(f"Before the start, be aware that {risk}")
+        yield start()
+        yield NextStep(
+            "If the node aborts, keep the data of all nodes. Back up the data that is still readable, so that you can "
+            "restore it into a new cluster",
+            shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown),
+        )
     elif recovery.lacks:
         yield start(after=f"The node works only with its former {listed(recovery.lacks, 6)}.")
     elif recovery.machine and not recovery.machine.application.files.is_tested:
@@ -166,21 +172,6 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
         yield NextStep(f"Start {named(*others)} only on a network without a route to the original cluster")
     else:
         yield NextStep(f"Start {named(*others)} as usual. Do not run a second recovery, and do not change the data")
-
-
-def _starting_despite_obstacles(recovery: Recovery, start: NextStep) -> Iterator[NextStep]:
-    """The step `start`, with the precautions before it, and what to do if the node aborts."""
-    risk = "may abort, at once or later, because"
-    for obstacle in recovery.obstacles:
-        if obstacle.is_avoidable:
-            yield NextStep(f"{obstacle.advice}. Without this step, the node {risk} {obstacle.cause}")
-    remaining = [obstacle.cause for obstacle in recovery.obstacles if not obstacle.is_avoidable]
-    yield start._replace(after=f"The node {risk} {remaining[0]}." if remaining else "")
-    yield NextStep(
-        "If the node aborts, keep the data of all nodes. Back up the data that is still readable, so that you can "
-        "restore it into a new cluster",
-        shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", recovery.target.shown),
-    )
 
 
 def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:

@@ -14,6 +14,7 @@ from dqshell.tools.recovery.inspect import compare, inspect
 from dqshell.tools.recovery.node_directory import read_home
 from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
+from tests.facts import Facts
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -227,18 +228,6 @@ def test_without_room_for_copies_all_else_is_checked(tmp_path: Path, monkeypatch
     assert found.databases == {"library": 4 * SIZE}
 
 
-@pytest.mark.parametrize(("members", "deletes"), [(1, False), (2, False), (3, True)])
-def test_nobody_is_told_to_delete_the_only_copy(tmp_path: Path, members: int, deletes: bool) -> None:
-    (tmp_path / "one").mkdir()
-    home = Home(tmp_path / "one")
-    home.snapshot(4, members=RaftConfiguration(THREE.members[:members], 1))
-    home.closed(5, 7)
-    flip(home.closed(8, 9), 50)
-    [one] = look(home).damage
-    assert ("move its data aside" in one.advice) == deletes
-    assert "dqshell recover one --keep " in one.advice
-
-
 @pytest.mark.parametrize(
     ("damage", "lost"),
     [
@@ -278,3 +267,13 @@ def test_an_empty_last_segment_is_not_missed(tmp_path: Path) -> None:
     [one] = look(home).damage
     assert "starts without this file, and keeps all earlier entries" in one.means
     assert "delete" not in one.advice
+
+
+@pytest.mark.parametrize("members", [1, 2, 3])
+def test_data_is_moved_aside_only_once_the_others_lead(tmp_path: Path, members: int) -> None:
+    home = Home(tmp_path)
+    home.snapshot(4, members=RaftConfiguration(THREE.members[:members], 1))
+    home.closed(5, 7)
+    flip(home.closed(8, 9), 50)
+    [one] = look(home).damage
+    assert one.advice == Facts("keep its data", "Once they have a leader", f"dqshell recover {tmp_path.name} --keep")

@@ -166,7 +166,7 @@ def test_keep_decides_if_info_yaml_names_no_member():
 def test_damage_is_a_danger_only_in_the_source():
     flaw = damaged("corrupt", "metadata2")
     found = plan(home(1), home(2, log(11, flaw)))
-    assert (found.dangers, found.obstacles) == ([Facts("dir2")], [])
+    assert (found.dangers, found.abort_risks) == ([Facts("dir2")], [])
     assert plan(home(1, log(10, flaw)), home(2, log(11))).dangers == []
 
 
@@ -188,7 +188,7 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
 
 
 @pytest.mark.parametrize(
-    ("flaw", "library", "obstacles"),
+    ("flaw", "library", "risks"),
     [
         (BAD_PAGES, "1.18.7", ["database library"]),
         (snapshot(), "1.18.7", []),
@@ -198,12 +198,12 @@ def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
         (snapshot(wal=True), "1.16.0", []),
     ],
 )
-def test_the_plan_and_the_next_steps_say_if_the_node_may_abort(flaw, library, obstacles):
+def test_the_plan_and_the_next_steps_say_if_the_node_may_abort(flaw, library, risks):
     found = plan(home(1, log(10, flaw)), application="microk8s", library=library)
-    assert list(map(str, found.obstacles)) == list(map(Facts, obstacles))
+    assert found.abort_risks == list(map(Facts, risks))
     for text in "\n".join(lines_of(found)), "\n".join(steps_of(found)):
-        assert all(obstacle.cause in text for obstacle in found.obstacles)
-    assert (Facts("dqshell backup", "--directory dir1") in steps_of(found)) == bool(obstacles)
+        assert all(risk in text for risk in found.abort_risks)
+    assert (Facts("dqshell backup", "--directory dir1") in steps_of(found)) == bool(risks)
 
 
 def test_the_plan_names_source_target_and_members():
@@ -267,13 +267,13 @@ def test_the_names_of_members_come_from_all_directories_and_those_of_the_source_
 
 
 def test_the_library_is_not_loaded_for_an_ordinary_snapshot():
-    assert planning.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).obstacles == []
+    assert planning.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).abort_risks == []
 
 
-@pytest.mark.parametrize(("library", "obstacles"), [("1.18.0", [Facts("old", "may abort", "1.18.3")]), ("1.18.7", [])])
-def test_a_deleted_database_is_an_obstacle_for_an_older_release(library, obstacles):
+@pytest.mark.parametrize(("library", "risks"), [("1.18.0", [Facts("old", "may abort", "1.18.3")]), ("1.18.7", [])])
+def test_a_deleted_database_is_an_obstacle_for_an_older_release(library, risks):
     directory = log(10, lambda directory: directory.deleted.append("old"))
-    assert list(map(str, plan(home(1, directory), library=library).obstacles)) == obstacles
+    assert plan(home(1, directory), library=library).abort_risks == risks
 
 
 def test_no_node_is_to_start_from_a_snapshot_with_the_pages_of_a_deleted_database(tmp_path):
