@@ -120,7 +120,7 @@ def test_a_backup_is_made_and_verified(cluster: Sandbox, servers: str, database:
     leader = cluster.addresses[leader_of(cluster) - 1]
     done = within("-s", servers, "backup", database, str(path))
     assert (done.code, done.stderr) == (0, "")
-    assert f"bytes of {database} from {leader} (leader) at 2" in done.stdout
+    assert f"KB of {database} from {leader} (leader) at 2" in done.stdout
     assert count(path) == 10
     done = within("backup", "--verify", str(path))
     assert (done.code, done.stderr) == (0, "")

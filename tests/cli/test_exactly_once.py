@@ -162,7 +162,7 @@ def test_sessions_are_listed_and_removed(cluster: Sandbox, database: str, tmp_pa
             assert first.keys() == {"id", "client", "sequence", "applied", "begun", "used"}
             assert (second["sequence"], second["applied"]) == (1, True)
 
-            assert "0 removed" in within("-s", servers, "sessions", database, "--expire", "1").stdout
+            assert "0 sessions removed" in within("-s", servers, "sessions", database, "--expire", "1").stdout
             run = within("-s", servers, "sessions", database, "--remove", first["id"][:8])
             assert (run.code, run.stderr) == (7, Facts("1 session", "in-doubt"))
             config = tmp_path / "config.toml"
@@ -172,7 +172,7 @@ def test_sessions_are_listed_and_removed(cluster: Sandbox, database: str, tmp_pa
             assert (run.code, "this session is read-only" in run.stderr) == (7, True)
             assert within("-s", servers, "sessions", database, *remove, "--expire", "1").code == 2
             run = within("-s", servers, "sessions", database, *remove)
-            assert run.stdout == "1 removed\n"
+            assert run.stdout == "1 session removed\n"
             assert within("-s", servers, "sessions", database, "--remove", first["id"]).code == 2
             assert within("-s", servers, "sessions", database, "--remove", "' OR '").code == 2
     assert within("-s", servers, "sessions", database).stdout == ""

@@ -25,7 +25,7 @@ WITHOUT_DATABASE = {
     "export": ("export books", "1,Emma"),
     "health": ("health --write", "green"),
     "import": ("import people.csv", "1 row imported into people"),
-    "sessions": ("sessions --expire 1", "0 removed"),
+    "sessions": ("sessions --expire 1", "0 sessions removed"),
     "size": ("size", "books|table"),
     "sql": ("sql 'SELECT title FROM books'", "Emma"),
     "undrain": ("undrain {node} --dry-run", "3 voters"),

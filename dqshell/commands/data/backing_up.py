@@ -192,7 +192,7 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -
             content.warn_unless_restorable(console, "the backup")
             file = files.enter_context(open(path, "rb"))
         send(file, console.environment.stdout)
-    console.notice(f"wrote {_describe(copy.manifest)}")
+    console.notice(f"wrote {_describe(copy.manifest)}, sha256 {copy.manifest.sha256}")
     return copy
 
 
@@ -330,17 +330,11 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
 
 
 def _result(console: Console, title: str, path: str, manifest: Manifest) -> CommandResult:
-    """A terminal gets the checksum only with -v. It is also in the manifest."""
-    text = _describe(manifest)
-    if console.is_for_a_person:
-        console.detail(text)
-        size = readable_size(manifest.size)
-        text = f"{size} of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}"
-    return CommandResult.record(f"{title}: {text}", file=path, **manifest.fields()).wrapped()
+    """The text has the checksum only with -v, because the manifest has it."""
+    console.detail(f"{manifest.size} bytes, sha256 {manifest.sha256}")
+    return CommandResult.record(f"{title}: {_describe(manifest)}", file=path, **manifest.fields()).wrapped()
 
 
 def _describe(manifest: Manifest) -> str:
-    return (
-        f"{manifest.size} bytes of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}, "
-        f"sha256 {manifest.sha256}"
-    )
+    size = readable_size(manifest.size)
+    return f"{size} of {manifest.database} from {manifest.node} ({manifest.role}) at {manifest.time}"

@@ -86,7 +86,7 @@ def sessions(call: Call, named: str | None = None, *, expire: float | None, remo
             removed = session.run(f"DELETE FROM main.{TABLE} {where}").rows_affected or 0
     steps = [f"remove {counted(removed, 'session')}"] if removed else []
     before, after = {"selected": len(rows)}, {"selected": max(len(rows) - removed, 0)}
-    text = f"{counted(removed, 'session') if console.is_for_a_person else removed} removed"
+    text = f"{counted(removed, 'session')} removed"
     return CommandResult.change(text, steps=steps, dry_run=False, before=before, after=after)
 
 
