@@ -297,10 +297,11 @@ def extract(
             if database in pages.bytes and not pages.bytes[database]:
                 problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
                 raise ProgrammingError(problem)
-            has_lost_pages = directory.snapshot is not None and not directory.has_all_pages
-            if database not in pages.bytes and (has_lost_pages or directory.lost):
-                part = "snapshot" if has_lost_pages else "log"
-                problem = f"{database!r} cannot be read from {place.shown}, because its {part} is damaged"
+            bad_snapshot = directory.snapshot.file if directory.snapshot and not directory.has_all_pages else ""
+            if database not in pages.bytes and (bad_snapshot or directory.lost):
+                problem = (
+                    f"{database!r} cannot be read from {place.shown}, because {bad_snapshot or 'its log'} is damaged"
+                )
                 raise ProgrammingError(problem, advice="Try another member's directory.")
             if database not in pages.bytes:
                 names = ", ".join(sorted(pages.bytes)) or "none"
@@ -308,8 +309,8 @@ def extract(
             pages.copy.finish()
         check = partial(check_file, main.partial, progress, written_by=pages.copy.written_by)
         advice = "Try another member's directory."
-        if directory.snapshot and not directory.has_all_pages:
-            advice = f"The file {directory.snapshot.file} is damaged, and no older data can replace it. {advice}"
+        if bad_snapshot:
+            advice = f"The file {bad_snapshot} is damaged, and no older data can replace it. {advice}"
         check_copy(main, database, place.shown, check, notice, advice)
         member = own_member(directory, owner_of(place.files))
         node = member.address if member else place.shown
