@@ -208,7 +208,7 @@ def test_a_log_that_damage_ends_early_is_named(tmp_path: Path) -> None:
 
 
 def test_the_secrets_of_a_parent_do_not_get_into_the_script(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.tools.history.undo.script.application_of", lambda _: by_name("lxd"))
+    monkeypatch.setattr("dqshell.tools.history.undo.parents.application_of", lambda _: by_name("lxd"))
     (tmp_path / "home").mkdir()
     home, database = Home(tmp_path / "home"), Recorded(tmp_path / "library")
     tables = "CREATE TABLE config(id INTEGER PRIMARY KEY, key, value)", "CREATE TABLE c(id REFERENCES config)"

@@ -176,7 +176,7 @@ def test_a_doubt_about_a_wide_row_is_short_and_shows_what_differs(tmp_path):
 
 
 def test_a_doubt_shows_no_secrets(tmp_path, monkeypatch):
-    monkeypatch.setattr("dqshell.tools.history.undo.script.application_of", lambda _: by_name("lxd"))
+    monkeypatch.setattr("dqshell.tools.history.undo.merges.application_of", lambda _: by_name("lxd"))
     schema = products(more=", password DEFAULT 'hunter2', token DEFAULT 'hunter3'")
     later = "UPDATE p SET name = 'chai' WHERE id = 1"
     [said] = undo_of(tmp_path, schema, "UPDATE p SET token = ''", later, partial=True).said

@@ -30,8 +30,8 @@ from ....render.values import sanitize
 from ....sqltext.quoting import fold
 from ....wire.values import Value
 from ....wording import plural
-from .current_schema import CurrentDatabase, CurrentTable, Reference
-from .identity import RowIdentity, may_be_another, possible_id_reuse
+from .current_schema import CurrentTable, Reference
+from .identity import may_be_another, possible_id_reuse
 from .merges import MergeFinder, is_merged
 from .parents import Check, ParentChecks
 from .plan import UndoPlan
@@ -56,23 +56,12 @@ _REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # names of columns t
 class Checks:
     """Writes the checks for a plan. Rows are named by SQL expressions, as `label` returns them."""
 
-    def __init__(
-        self,
-        plan: UndoPlan,
-        current: CurrentDatabase,
-        identity: RowIdentity,
-        parents: ParentChecks,
-        merges: MergeFinder,
-        *,
-        partial: bool,
-    ) -> None:
+    def __init__(self, plan: UndoPlan, merges: MergeFinder) -> None:
         self._plan = plan
-        self._identity = identity
-        self._current = current
-        self._parents = parents
+        self._identity = plan.identity
+        self._current = plan.current
+        self._parents = ParentChecks(plan)
         self._merges = merges
-        self._partial = partial
-        self._tables = {table_plan.table.name: table_plan for table_plan in [*plan.changed, *plan.dropped]}
         # The cache of `_rows_with`: the undone rows by their values, for each table, columns and `after`.
         self._indexes: dict[tuple[str, tuple[str, ...], bool], dict[tuple[object, ...], list[UndoneRow]]] = {}
         self._needs: list[tuple[UndoneRow, UndoneRow]] = []  # (row, other): row can be undone only if other is, too
@@ -90,7 +79,7 @@ class Checks:
             listed = ", ".join(f"({', '.join(map(expression, key))})" for key in keys)
             columns = ", ".join(map(identifier, reference.columns))
             count = f"SELECT count(*) FROM {identifier(reference.child)} WHERE ({columns}) IN (VALUES {listed})"
-            end = self._plan.log_end
+            end = self._plan.later.last
             why = f"rows that refer to the updated rows were added or removed after entry {end}, where the log ends"
             yield _children(reference), Check(why, f"({count}) != {self._current.rows(count)[0][0]}")
 
@@ -102,7 +91,7 @@ class Checks:
         return pairs + self._parents.needs
 
     def _label(self, row: UndoneRow) -> str:
-        return label(self._tables[row.table].table, row)
+        return label(self._plan.tables[row.table].table, row)
 
     def for_row(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Yield the checks of a row. The script reports the first one whose condition is true."""
@@ -118,7 +107,7 @@ class Checks:
             if reference.parent == table.name:
                 yield from self._check_children(table, reference, row)
                 yield from self._check_successor(table, reference, row)
-        if self._partial:
+        if self._plan.is_partial:
             self._guess_parents(table, row)
 
     def _check_identity(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
@@ -139,7 +128,7 @@ class Checks:
         taken = exists(table.name, has_key(table, row))
         if row.after:
             changed = self._unless_merged(table, row, f"NOT {exists(table.name, is_as_left(table, row))}")
-            if self._tables[table.name].is_log:  # triggers have added these rows, so one may be gone already
+            if self._plan.tables[table.name].is_log:  # triggers have added these rows, so one may be gone already
                 changed += f" AND {taken}"
             yield Check("a later transaction changed or deleted this row", self._unless_back(table, row, changed))
             if row in self._merges.rows:
@@ -148,7 +137,7 @@ class Checks:
             yield Check(
                 "the table already has a row with the key of this deleted row", self._unless_back(table, row, taken)
             )
-        elif not self._partial:
+        elif not self._plan.is_partial:
             yield Check("the table already has a row with the rowid of this deleted row", taken)
         else:  # a partial undo gives the row another rowid, so a repeated run must find it by its values
             same = f"{table.rowid} >= {row.rowid} AND {has_values(table, row.before or {})}"
@@ -165,7 +154,7 @@ class Checks:
 
     def _unless_back(self, table: CurrentTable, row: UndoneRow, condition: str) -> str:
         """Narrow a condition so that, in a partial undo, it does not hold for a row that has its old values already."""
-        if self._partial:
+        if self._plan.is_partial:
             return f"{condition} AND NOT {is_back(table, row)}"
         return condition
 
@@ -245,7 +234,7 @@ class Checks:
         # The children that are undone are known. Any further one came later, and would lose its parent.
         if children:
             known = ", ".join(map(self._label, children))
-            newer += f" WHERE {label_in_trigger(self._tables[reference.child].table, 'c')} NOT IN ({known})"
+            newer += f" WHERE {label_in_trigger(self._plan.tables[reference.child].table, 'c')} NOT IN ({known})"
         yield Check(f"a newer row of the table {identifier(reference.child)} refers to this row", f"EXISTS ({newer})")
 
     def _check_successor(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:
@@ -261,7 +250,7 @@ class Checks:
         for entry, change in row.changes:
             # If this change took the key from the row, another row may have had the key since.
             if values_of(change.after, reference.to) != key:
-                if self._identity.children(reference, key).left > entry:  # a present child was written later
+                if self._plan.later.children(reference, key).left > entry:  # a present child was written later
                     yield Check(
                         f"a newer row of the table {identifier(reference.child)} refers to another row that took this "
                         "row's key"
@@ -269,7 +258,7 @@ class Checks:
                 break
             if self._identity.may_replace(table, change):  # the update may hide a DELETE, and an INSERT of the same id
                 may_be_replaced = True
-                matters = self._identity.children(reference, key).changed > entry  # any child was written later
+                matters = self._plan.later.children(reference, key).changed > entry  # any child was written later
                 if matters and not self._identity.has_untouched_child(table, entry, change):
                     why = (
                         f"rows of the table {identifier(reference.child)} that refer to this row were changed later, "
@@ -291,7 +280,7 @@ class Checks:
             value = (row.before or {})[column]
             if column in declared or (table.is_keyed_by_rowid and column in table.keys):
                 continue
-            for name, other in self._tables.items():
+            for name, other in self._plan.tables.items():
                 if _REFERRING.search(fold(column)) or fold(name).removesuffix("s") in fold(column):
                     candidates = self._rows_with(name, other.table.keys, [value], after=False)
                     self._depend(row, [parent for parent in candidates if parent.after is None])
@@ -304,12 +293,12 @@ class Checks:
         self, table: str, columns: tuple[str, ...], values: Sequence[Value], *, after: bool
     ) -> list[UndoneRow]:
         """Return the rows that are undone and have these values: `after` the transactions, or else before them."""
-        if table not in self._tables:
+        if table not in self._plan.tables:
             return []
         index = self._indexes.get((table, columns, after))
         if index is None:
             index = self._indexes[table, columns, after] = {}
-            for row in self._tables[table].rows:
+            for row in self._plan.tables[table].rows:
                 fields = row.after if after else row.before
                 if row_values := values_of(fields, columns):
                     index.setdefault(loosely(row_values), []).append(row)

@@ -35,7 +35,7 @@ from ....wire.values import Value
 from ..changes import Change, Fields
 from ..clock import time_of
 from .current_schema import CurrentDatabase, CurrentTable, Reference
-from .later import LaterChildren, LaterEntries, LaterTable
+from .later import LaterEntries, LaterTable
 from .rows import UndoneRow
 from .terms import key_of, loosely, values_of, without
 
@@ -141,9 +141,6 @@ class RowIdentity:
             if not _comes_or_goes(change) and values_of(change.before, columns) != values_of(change.after, columns):
                 return entry
         return 0
-
-    def children(self, reference: Reference, key: Sequence[Value]) -> LaterChildren:
-        return self._later.children(reference, key)
 
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
         """Whether what looks like an update may have been a DELETE, and an INSERT that reused the id.

@@ -25,14 +25,13 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import NamedTuple
 
-from ....applications import Application
 from ....render.literals import identifier
 from ....wording import counted
 from ..changes import UPDATE, Change, changed_columns
 from ..lines import masked, shown_value
-from .current_schema import CurrentDatabase, CurrentTable
+from ..selection import application_of
+from .current_schema import CurrentTable
 from .identity import natural_keys
-from .later import LaterEntries
 from .parents import Check
 from .plan import UndoPlan
 from .rows import UndoneRow
@@ -57,21 +56,13 @@ class MergeFinder:
     """Finds the `rows` of a plan that may be merged with later changes, and writes the SQL conditions for that.
 
     Unless `is_on`, it finds none. A row's `before` has its values before the undone transactions, and `after` its
-    values after them. `application` is needed only to hide its secrets in messages.
+    values after them.
     """
 
-    def __init__(
-        self,
-        plan: UndoPlan,
-        current: CurrentDatabase,
-        later: LaterEntries,
-        application: Application | None,
-        *,
-        is_on: bool,
-    ) -> None:
-        self._application = application
-        self._current = current
-        self._later = later
+    def __init__(self, plan: UndoPlan, *, is_on: bool) -> None:
+        self._application = application_of(plan.undone.tables)  # its secrets are hidden in messages
+        self._current = plan.current
+        self._later = plan.later
         self._shared: dict[tuple[str, tuple[str, ...]], set[Hashable]] = {}  # by table and columns
         self.rows: dict[UndoneRow, MergedColumns] = {}
         if is_on:

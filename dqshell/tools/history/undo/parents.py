@@ -19,12 +19,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ....applications import Application
 from ....wire.values import Value
 from ..changes import Fields
 from ..clock import time_of
-from .current_schema import CurrentDatabase, CurrentTable, Reference
-from .identity import RowIdentity
+from ..selection import application_of
+from .current_schema import CurrentTable, Reference
+from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import exists, is_row, label, values_of
 
@@ -45,10 +45,10 @@ class ParentChecks:
     A `Reference` is a foreign key: the `columns` of its `child` table refer to the columns `to` of its `parent`.
     """
 
-    def __init__(self, identity: RowIdentity, current: CurrentDatabase, application: Application | None) -> None:
-        self._identity = identity
-        self._current = current
-        self._application = application
+    def __init__(self, plan: UndoPlan) -> None:
+        self._identity = plan.identity
+        self._current = plan.current
+        self._application = application_of(plan.undone.tables)
         self._required: list[tuple[str, Reference, UndoneRow, int]] = []  # name, reference, parent, since
         self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}  # of the parents; "" if none has the key
         self.needs: list[tuple[str, str]] = []  # (child, parent): if the parent fails a check, so does the child

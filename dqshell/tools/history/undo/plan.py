@@ -17,8 +17,9 @@ trigger keeps up to date (timestamps.py).
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Container
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import chain
 
 from ....render.literals import expression, identifier
@@ -30,7 +31,6 @@ from .later import LaterEntries
 from .order import order_rows, order_tables
 from .rows import UndoneChanges, UndoneRow, identity_of
 from .terms import key_of
-from .timestamps import Timestamps
 
 # FTS and R*Tree keep their data in ordinary "shadow" tables, whose names are that of the virtual table and a suffix.
 _SHADOW_SUFFIXES = "config content data docsize idx node parent rowid segdir segments stat".split()
@@ -52,9 +52,11 @@ class UndoPlan:
     """Everything that an undo script changes and checks. script.py turns it into statements."""
 
     undone: UndoneChanges
-    log_end: int  # the last entry that is known
+    current: CurrentDatabase  # a private copy of the database at the end of the log
+    later: LaterEntries  # the changes by the entries that are not undone
+    identity: RowIdentity  # tells whether a key has meant the same row throughout
+    is_partial: bool  # whether the undo skips what cannot be undone, instead of changing nothing
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
-    timestamps: Mapping[str, Timestamps]  # for any table
     is_signed: bool = False  # whether future undos can recognize this one as an undo (see signature.py)
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be undone, and why
     first: list[str] = field(default_factory=list)  # statements that change the schema before the rows are undone
@@ -63,36 +65,31 @@ class UndoPlan:
     dropped: list[TablePlan] = field(default_factory=list)  # new tables, which must have just these rows
     created: set[str] = field(default_factory=set)  # tables that come back
     shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
-    watched: list[CurrentTable] = field(default_factory=list)  # tables that triggers or foreign keys may write to
+    watched: dict[str, CurrentTable] = field(default_factory=dict)  # those that triggers or foreign keys may write to
     growing: set[str] = field(default_factory=set)  # watched tables to which triggers may add rows
     kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
 
+    @cached_property
+    def tables(self) -> dict[str, TablePlan]:
+        """The changed and the dropped tables, by name. Use it only when the plan is complete."""
+        return {one.table.name: one for one in [*self.changed, *self.dropped]}
 
-def make_plan(
-    undone: UndoneChanges, current: CurrentDatabase, later: LaterEntries, identity: RowIdentity, *, partial: bool
-) -> UndoPlan:
+
+def make_plan(undone: UndoneChanges, current: CurrentDatabase, later: LaterEntries, *, partial: bool) -> UndoPlan:
     """Make the plan, and change the schema of `current` as the undo will.
-
-    `current` is a private copy of the database at the end of the log. `later` has the changes by entries that are not
-    undone, and `identity` tells whether a key has meant the same row throughout. A `partial` undo skips what cannot be
-    undone, where a whole one changes nothing.
 
     In each row, `before` is None if the transactions have inserted it, and `after` is None if they have deleted it.
     """
-    plan = UndoPlan(
-        undone,
-        log_end=identity.end - 1,
-        definitions=current.schema.objects("table", "trigger"),
-        timestamps=later.timestamps,
-    )
+    definitions = current.schema.objects("table", "trigger")
+    plan = UndoPlan(undone, current, later, RowIdentity(later, current), partial, definitions)
     rows: dict[str, list[UndoneRow]] = {}
     is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
     for row in undone.rows:
         rows.setdefault(row.table, []).append(_with_current_timestamps(row, later, is_only_time))
-    _plan_schema(plan, current, rows, partial)
-    tables, virtual = _classify_tables(plan, current, rows)
-    logs = _plan_logs(plan, current, identity, tables, rows)
-    _check_unchanged(plan, current, identity)
+    _plan_schema(plan, rows)
+    tables, virtual = _classify_tables(plan, rows)
+    logs = _plan_logs(plan, tables, rows)
+    _check_unchanged(plan)
     by_triggers = {}
     reached: set[str] = set()
     for name, table in tables.items():
@@ -108,11 +105,11 @@ def make_plan(
     for name in sorted((reached & current.virtual) - virtual):
         plan.conflicts.append((name, "the undo would fire a trigger that changes this virtual table"))
     watched = [current.table(name) for name in sorted(reached) if not _virtual_owner(name, current)]
-    plan.watched = [table for table in watched if table]
+    plan.watched = {table.name: table for table in watched if table}
     # Triggers may not add rows to a table that gets old rows back, because an added row might duplicate one of them.
     restored = {name for name in tables if any(row.before for row in rows[name])}
     plan.growing = {other for name in tables for other in by_triggers[name] - {name}} - restored
-    plan.is_signed = all(_may_sign(table, row, later, partial) for table in tables.values() for row in rows[table.name])
+    plan.is_signed = all(_may_sign(plan, table, row) for table in tables.values() for row in rows[table.name])
     return plan
 
 
@@ -142,7 +139,7 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
     return replace(row, after=after, kept=kept)
 
 
-def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial: bool) -> bool:
+def _may_sign(plan: UndoPlan, table: CurrentTable, row: UndoneRow) -> bool:
     """Whether this row allows the undo to be recognized as one by future undos (see signature.py).
 
     A row prevents that in two cases:
@@ -150,17 +147,11 @@ def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial:
     - Only its rowid identifies it, and a partial undo may bring it back with another rowid.
     - A future undo could match our change with the wrong earlier change of the row.
     """
-    may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
-    return not may_get_another_rowid and later.is_unmistakable(row)
+    may_get_another_rowid = plan.is_partial and row.after is None and table.rowid in key_of(table, row)
+    return not may_get_another_rowid and plan.later.is_unmistakable(row)
 
 
-def _plan_logs(
-    plan: UndoPlan,
-    current: CurrentDatabase,
-    identity: RowIdentity,
-    tables: dict[str, CurrentTable],
-    rows: dict[str, list[UndoneRow]],
-) -> set[str]:
+def _plan_logs(plan: UndoPlan, tables: dict[str, CurrentTable], rows: dict[str, list[UndoneRow]]) -> set[str]:
     """Return the *logs*: the tables that triggers of other tables write to, and that have only got new rows.
 
     If a trigger forbids deleting from a log, that table is removed from `tables`. For any other log, the rows that a
@@ -168,25 +159,25 @@ def _plan_logs(
     """
     triggered: set[str] = set()
     for table in tables.values():
-        triggered |= current.triggered_tables(table, deletes=True, inserts=True, updates=table.columns)
+        triggered |= plan.current.triggered_tables(table, deletes=True, inserts=True, updates=table.columns)
     logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
     for name in sorted(logs):
-        if current.forbids_deleting(name):
+        if plan.current.forbids_deleting(name):
             plan.kept_logs.append(name)
             del tables[name]
         else:  # programs often prune their logs, so a row that is already gone is no conflict
-            rows[name] = [row for row in rows[name] if not identity.is_gone(row)]
+            rows[name] = [row for row in rows[name] if not plan.identity.is_gone(row)]
     return logs
 
 
-def _check_unchanged(plan: UndoPlan, current: CurrentDatabase, identity: RowIdentity) -> None:
+def _check_unchanged(plan: UndoPlan) -> None:
     """Add a conflict for each row that looks as it did before the transactions, but may be another row.
 
     `row_break` finds a reason for that doubt, such as an entry that gave the same key to a new row.
     """
     for row in plan.undone.unchanged:
-        table = current.table(row.table)
-        if table and (found := identity.row_break(table, row, row.entry, row.changes[-1][0])):
+        table = plan.current.table(row.table)
+        if table and (found := plan.identity.row_break(table, row, row.entry, row.changes[-1][0])):
             plan.conflicts.append((row.table, f"a row of this table seems to be as it was, but {found.why}"))
 
 
@@ -206,21 +197,21 @@ def _side_effects(table: CurrentTable, rows: list[UndoneRow], current: CurrentDa
     return by_triggers, by_foreign_keys
 
 
-def _plan_schema(plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
+def _plan_schema(plan: UndoPlan, rows: dict[str, list[UndoneRow]]) -> None:
     """Plan to drop what is new, and to create what was dropped.
 
     Removes from `rows` the tables that the undo drops, and those that later entries have altered or created again.
 
     Each of the `definitions` is a changed row of sqlite_master, whose `key` is the name of the object.
     """
-    definitions = plan.undone.definitions
+    current, definitions = plan.current, plan.undone.definitions
     new_names = {definition.key for definition in definitions if definition.before is None}
     # Tables come last: a new one counts as used until its new indexes and triggers are dropped.
     for definition in sorted(definitions, key=lambda definition: _kind(definition) == "table"):
         name = str(definition.key)
         if _virtual_owner(name, current):  # it comes and goes with its virtual table
             continue
-        if why := _why_irreversible(definition, current, partial):
+        if why := _why_irreversible(definition, current, plan.is_partial):
             plan.conflicts.append((name, why))
         elif why := _why_outdated(definition, current, new_names):
             plan.conflicts.append((name, why))
@@ -228,9 +219,9 @@ def _plan_schema(plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[
                 rows.pop(name, None)
         else:
             if definition.after:
-                _plan_drop(plan, current, definition, rows)
+                _plan_drop(plan, definition, rows)
             if definition.before:
-                _plan_creation(plan, current, definition, str(definition.before["sql"]))
+                _plan_creation(plan, definition, str(definition.before["sql"]))
 
 
 def _kind(definition: UndoneRow) -> str:
@@ -267,25 +258,23 @@ def _why_outdated(definition: UndoneRow, current: CurrentDatabase, new_names: Co
     return ""
 
 
-def _plan_drop(
-    plan: UndoPlan, current: CurrentDatabase, definition: UndoneRow, rows: dict[str, list[UndoneRow]]
-) -> None:
+def _plan_drop(plan: UndoPlan, definition: UndoneRow, rows: dict[str, list[UndoneRow]]) -> None:
     kind, name = _kind(definition), str(definition.key)
-    if kind == "table" and (table := current.table(name)):
+    if kind == "table" and (table := plan.current.table(name)):
         plan.dropped.append(TablePlan(table, rows.pop(name, [])))
     sql = f"DROP {kind.upper()} {identifier(name)}"
     plan.first.append(sql)
-    current.change(sql)
+    plan.current.change(sql)
 
 
-def _plan_creation(plan: UndoPlan, current: CurrentDatabase, definition: UndoneRow, sql: str) -> None:
+def _plan_creation(plan: UndoPlan, definition: UndoneRow, sql: str) -> None:
     if _kind(definition) != "table":
         plan.last.append(sql)  # after the rows, so that no trigger runs for them
         return
     name = str(definition.key)
     plan.created.add(name)
     plan.first.append(sql)
-    current.change(sql)
+    plan.current.change(sql)
     # The table comes back with its counter, so that AUTOINCREMENT does not give out an old id again.
     if count := plan.undone.counters.get(name):
         plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
@@ -299,9 +288,7 @@ def _is_used(name: str, current: CurrentDatabase, new_names: Container[object]) 
     return any(reference.parent == name and reference.child not in new_names for reference in current.references)
 
 
-def _classify_tables(
-    plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]]
-) -> tuple[dict[str, CurrentTable], set[str]]:
+def _classify_tables(plan: UndoPlan, rows: dict[str, list[UndoneRow]]) -> tuple[dict[str, CurrentTable], set[str]]:
     """Return the tables whose rows statements can undo, and the names of the virtual tables that were changed.
 
     Any other table becomes a conflict in the plan.
@@ -309,14 +296,14 @@ def _classify_tables(
     tables = {}
     virtual = set()
     for name, table_rows in rows.items():
-        table = current.table(name)
-        if owner := _virtual_owner(name, current):  # to change only some of these rows would damage it
+        table = plan.current.table(name)
+        if owner := _virtual_owner(name, plan.current):  # to change only some of these rows would damage it
             virtual.add(owner)
             if table and name.endswith(_COMPARED_SUFFIXES):
                 plan.shadows.append(TablePlan(table, table_rows))
         elif table is None:
             plan.conflicts.append((name, "a later transaction dropped or renamed the table"))
-        elif gone := _missing_column(table, table_rows, current):
+        elif gone := _missing_column(table, table_rows, plan.current):
             plan.conflicts.append((name, f"the table has no column {gone} any more"))
         else:
             tables[name] = table

@@ -45,14 +45,12 @@ _EVENTS = {"INSERT": [("new", 1)], "DELETE": [("old", -1)], "UPDATE": [("old", -
 class ResultCheck:
     """Writes these parts of a script: `watch_tables` before the changes, and `check` and `clean_up` after them."""
 
-    def __init__(self, plan: UndoPlan, merges: Mapping[UndoneRow, MergedColumns], *, partial: bool) -> None:
+    def __init__(self, plan: UndoPlan, merges: Mapping[UndoneRow, MergedColumns]) -> None:
         self._merges = merges
         self._plan = plan
-        self._partial = partial
-        self._watched = {table.name for table in plan.watched}
-        self._noted = list(plan.watched)  # the tables in undo_written
-        if partial:  # `has_restored` must see the writes to all undone tables
-            self._noted += [one.table for one in plan.changed if one.table.name not in self._watched]
+        self._noted = list(plan.watched.values())  # the tables in undo_written
+        if plan.is_partial:  # `has_restored` must see the writes to all undone tables
+            self._noted += [one.table for one in plan.changed if one.table.name not in self._plan.watched]
 
     def watch_tables(self) -> Iterator[str]:
         """Create the triggers that note in undo_written each row that comes or goes in a watched table.
@@ -67,7 +65,7 @@ class ResultCheck:
 
         A table that `_is_counted` also gets a row without a version, whose `count` is its number of rows at the start.
         """
-        if not (self._noted or self._partial):
+        if not (self._noted or self._plan.is_partial):
             return
         yield "-- The table undo_written notes each row that the undo writes, so that step 3 can find side effects."
         yield "CREATE TEMP TABLE undo_written(name, what, stamp, version, count);"
@@ -77,7 +75,7 @@ class ResultCheck:
                 rows = [
                     f"({name}, {label_in_trigger(table, side)}, {version}, {count})"
                     for side, count in sides
-                    for version in _versions(table, side, self._plan.timestamps[table.name].moving)
+                    for version in _versions(table, side, self._plan.later.timestamps[table.name].moving)
                 ]
                 trigger = f"undo_{event.lower()}_{number} AFTER {event} ON main.{identifier(table.name)}"
                 yield f"CREATE TEMP TRIGGER {trigger} BEGIN INSERT INTO undo_written VALUES {', '.join(rows)}; END;"
@@ -101,10 +99,10 @@ class ResultCheck:
         for table_plan in plan.changed:
             table = table_plan.table
             why = "a trigger, a constraint or a column's type keeps this row from getting its old values"
-            moving = plan.timestamps[table.name].moving
+            moving = plan.later.timestamps[table.name].moving
             for row in table_plan.rows:
                 back = self._is_restored(table, row)
-                if self._partial and row.after is None:  # a deleted row may have come back with another rowid
+                if self._plan.is_partial and row.after is None:  # a deleted row may have come back with another rowid
                     back = exists(table.name, has_values(table, without(row.before, moving)) or "1")
                 else:
                     yield from self._check_triggered_columns(table, row)
@@ -116,7 +114,7 @@ class ResultCheck:
         for sql in plan.last:
             missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
             yield with_reason(expression(" ".join(sql.split())), "this statement failed", missing)
-        for table in plan.watched:
+        for table in plan.watched.values():
             if self._is_counted(table):
                 yield with_reason(
                     expression(table.name),
@@ -126,7 +124,7 @@ class ResultCheck:
 
     def _is_restored(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that a row has the old values that it was to get."""
-        back = is_back(table, row, apart_from=self._plan.timestamps[table.name].moving)
+        back = is_back(table, row, apart_from=self._plan.later.timestamps[table.name].moving)
         if merge := self._merges.get(row):
             has_old_values = exists(table.name, is_row(table, row, only(row.before, merge.columns)))
             return f"{back} OR {is_merged(table, row)} AND {has_old_values}"
@@ -137,7 +135,7 @@ class ResultCheck:
 
         That concerns each column that triggers set, such as a version, unless it is a moving timestamp.
         """
-        for column in self._plan.timestamps[table.name].others:
+        for column in self._plan.later.timestamps[table.name].others:
             if row.before and column in row.before:
                 why = f"a trigger keeps the column {identifier(column)} from getting its old value"
                 differs = _is_not_reset(table, row, column)
@@ -147,7 +145,7 @@ class ResultCheck:
 
     def _check_others(self) -> Iterator[str]:
         """Yield the statement that finds rows which have changed, although they are no part of the undo."""
-        if not self._watched:
+        if not self._plan.watched:
             return
         # A moving timestamp may change, but not from or to NULL: a NULL in deleted_at says that a row is not deleted.
         kind = "(stamp IS NULL OR version = 'NULL')"
@@ -162,14 +160,14 @@ class ResultCheck:
 
         `kind` is a condition on undo_written. By default, it leaves out the moving timestamps.
         """
-        watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._watched]
+        watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._plan.watched]
         ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
-        names = ", ".join(map(expression, sorted(self._watched)))
+        names = ", ".join(map(expression, sorted(self._plan.watched)))
         return _net_versions(f"{kind} AND name IN ({names}) AND what NOT IN ({', '.join(ours)})")
 
     def _growing(self) -> str:
         """The names of the growing tables, as a list for SQL's IN; "" if there are none."""
-        return ", ".join(map(expression, sorted(self._plan.growing & self._watched)))
+        return ", ".join(map(expression, sorted(self._plan.growing.intersection(self._plan.watched))))
 
     def _notices(self) -> Iterator[str]:
         """Name the tables that have more rows than before the transactions, because triggers keep a log in them."""
@@ -180,7 +178,7 @@ class ResultCheck:
         if self._growing():
             # The gain of an updated row is 0. A row that REPLACE has written seems new, so those are subtracted.
             gains = f"SELECT name, sum(net) gain FROM ({self._other_rows()}) GROUP BY name, what"
-            tables = [table for table in self._plan.watched if table.name in self._plan.growing]
+            tables = [table for table in self._plan.watched.values() if table.name in self._plan.growing]
             replaced = " ".join(f"WHEN {expression(table.name)} THEN {_replaced_rows(table)}" for table in tables)
             added = f"SELECT name, sum(gain) - CASE name {replaced} END n FROM ({gains}) WHERE gain > 0 GROUP BY name"
             notice = f"'notice: triggers have added ' || {_rows('n')} || ' to ' || name"
@@ -188,8 +186,8 @@ class ResultCheck:
 
     def _timestamp_notices(self) -> Iterator[str]:
         """Name the timestamps that do not have their old values, in any row."""
-        timestamps = self._plan.timestamps
-        names = [*self._watched, *(one.table.name for one in self._plan.changed)]
+        timestamps = self._plan.later.timestamps
+        names = [*self._plan.watched, *(one.table.name for one in self._plan.changed)]
         if not any(timestamps[name].moving for name in names):
             return
         findings = []
@@ -202,7 +200,7 @@ class ResultCheck:
                     findings.append(make_finding(label(table, row), _column_name(table, column), differs))
         yield "CREATE TEMP TABLE undo_stamped AS SELECT * FROM undo_stays LIMIT 0;"  # fails after a rollback
         yield from record("undo_stamped", findings)
-        if self._watched:
+        if self._plan.watched:
             others = self._other_rows("stamp NOT NULL")
             yield f"INSERT INTO undo_stamped SELECT what, stamp FROM ({others}) WHERE net < 0;"
         notice = f"'notice: ' || why || ' differs from before in ' || {_rows('count(*)')} || ': a trigger sets it'"
@@ -217,7 +215,7 @@ class ResultCheck:
         names = [
             expression(one.table.name)
             for one in plan.changed
-            if not one.is_log and not all(row.changes_only(plan.timestamps[row.table].moving) for row in one.rows)
+            if not one.is_log and not all(row.changes_only(plan.later.timestamps[row.table].moving) for row in one.rows)
         ]
         # If the transactions have changed nothing but logs and timestamps, then those count.
         where = f"stamp IS NULL AND name IN ({', '.join(names)})" if names else "1"
@@ -233,7 +231,7 @@ class ResultCheck:
         yield "DROP TABLE temp.undo_differs;"
         if self._merges:
             yield "DROP TABLE temp.undo_merged;"
-        if self._noted or self._partial:
+        if self._noted or self._plan.is_partial:
             yield "DROP TABLE temp.undo_written;"
 
 

@@ -41,14 +41,13 @@ from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
 from ..log import Log, open_rest
-from ..selection import application_of
 from .checks import Checks
 from .current_schema import CurrentDatabase, CurrentTable, open_copy
 from .findings import THE_SCHEMA, make_finding, record, verdict, with_reason
-from .identity import RowIdentity, may_be_another
+from .identity import may_be_another
 from .later import LaterEntries
 from .merges import MergeFinder, is_merged
-from .parents import Check, ParentChecks
+from .parents import Check
 from .plan import TablePlan, UndoPlan, make_plan
 from .result import ResultCheck
 from .rows import UndoneChanges, UndoneRow
@@ -93,44 +92,32 @@ def write_script(log: Log, undone: UndoneChanges, *, partial: bool = False, may_
         closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
     ):
         current = CurrentDatabase(copy.connection)
-        later = LaterEntries(rest, undone, current, signed)
-        identity = RowIdentity(later, current)
-        plan = make_plan(undone, current, later, identity, partial=partial)
+        plan = make_plan(undone, current, LaterEntries(rest, undone, current, signed), partial=partial)
         _log.debug(
             "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
-            plan.log_end,
+            rest.last,
             len(plan.changed),
             len(plan.conflicts),
         )
-        application = application_of(undone.tables)
-        parents = ParentChecks(identity, current, application)
-        merges = MergeFinder(plan, current, later, application, is_on=may_merge)
-        checks = Checks(plan, current, identity, parents, merges, partial=partial)
-        return _ScriptWriter(plan, current, checks, merges, partial=partial).write()
+        return _ScriptWriter(plan, MergeFinder(plan, is_on=may_merge)).write()
 
 
 class _ScriptWriter:
     """Writes the SQL script for a plan, line by line.
 
-    `current` describes the present schema, `checks` makes the conditions under which a row cannot be undone, and
-    `merges.rows` are the *merged* rows, in which later transactions have changed only other columns.
+    `merges.rows` are the rows that may be *merged*, because later transactions have changed only other columns.
 
     The undo changes rows in the tables of `plan.changed`, and drops the tables of `plan.dropped`. `plan.first` and
     `plan.last` are the statements that change the schema before and after the rows.
     """
 
-    def __init__(
-        self, plan: UndoPlan, current: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
-    ) -> None:
+    def __init__(self, plan: UndoPlan, merges: MergeFinder) -> None:
         self._plan = plan
-        self._current = current
-        self._checks = checks
+        self._current = plan.current
+        self._checks = Checks(plan, merges)
         self._merges = merges
-        self._partial = partial
         self._uncertain: list[str] = []  # the findings of uncertain checks
-        self._watched = {table.name for table in plan.watched}
-        self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
-        self._result = ResultCheck(plan, merges.rows, partial=partial)
+        self._result = ResultCheck(plan, merges.rows)
 
     def write(self) -> UndoScript:
         checks = list(self._checks_before())  # this fills `_uncertain`
@@ -139,7 +126,7 @@ class _ScriptWriter:
             list(self._doubts()),
             list(self._changes()),
             [*self._result.clean_up(), "COMMIT;"],
-            self._result.has_restored() if self._partial else None,
+            self._result.has_restored() if self._plan.is_partial else None,
             may_merge=bool(self._merges.rows),
         )
 
@@ -149,9 +136,9 @@ class _ScriptWriter:
         subject = f"entry {entries[0]}"
         if len(entries) > 1:
             subject = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
-        extent = "skipping rows that cannot be undone" if self._partial else "all or nothing"
+        extent = "skipping rows that cannot be undone" if plan.is_partial else "all or nothing"
         yield f"-- This undoes {subject} of {sanitize(plan.undone.database)}, {extent}."
-        yield f"-- The log ends with entry {plan.log_end}. Only the current values can reveal later changes."
+        yield f"-- The log ends with entry {plan.later.last}. Only the current values can reveal later changes."
         yield "BEGIN IMMEDIATE;"
         # While the rows come back one by one, a child may be there before its parent.
         yield "PRAGMA defer_foreign_keys=ON;"
@@ -190,7 +177,7 @@ class _ScriptWriter:
 
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
         """Return the finding that `subject` cannot be undone if the condition holds."""
-        if self._partial:
+        if self._plan.is_partial:
             return make_finding(subject, f" stays as it is: {why}", condition)
         return with_reason(subject, why, condition)
 
@@ -211,9 +198,9 @@ class _ScriptWriter:
     def _check_schema(self) -> Iterator[str]:
         """Check that the tables, triggers and foreign keys are those for which the plan was made."""
         plan = self._plan
-        names = {fold(name) for name in [*self._tables, *self._watched]}
+        names = {fold(name) for name in [*plan.tables, *plan.watched]}
         # A new foreign key to a table that loses or changes rows could cascade. So check the referring tables, too.
-        losing = set(self._watched)
+        losing = set(plan.watched)
         for table_plan in plan.changed:
             if any(row.after for row in table_plan.rows):
                 losing.add(table_plan.table.name)
@@ -240,7 +227,7 @@ class _ScriptWriter:
     def _find_merged(self) -> Iterator[str]:
         findings = []
         for row in self._merges.rows:
-            table = self._tables[row.table]
+            table = self._plan.tables[row.table].table
             findings.append(make_finding(label(table, row), "", self._merges.condition(table, row)))
         if findings:
             yield "-- The table undo_merged notes the rows in which later transactions changed only other columns."
@@ -276,7 +263,7 @@ class _ScriptWriter:
 
     def _hold_dependents(self) -> Iterator[str]:
         """In a partial undo, also skip each row that depends on a skipped one, such as the books of an author."""
-        if self._partial and (needs := self._checks.needs()):
+        if self._plan.is_partial and (needs := self._checks.needs()):
             pairs = ", ".join(f"({row}, {other})" for row, other in needs)
             yield "-- The next statement also skips the rows that depend on a skipped row, such as its child rows."
             yield (
@@ -297,10 +284,12 @@ class _ScriptWriter:
         """
         table = plan.table
         policy = self._conflict_policy(table)
-        if not self._partial:  # a partial undo commits even if the result differs, and so might keep a random value
+        if (
+            not self._plan.is_partial
+        ):  # a partial undo commits even if the result differs, and so might keep a random value
             yield from self._put_aside(plan, policy)
         is_parent = any(reference.parent == table.name for reference in self._current.references)
-        may_skip = self._partial and not self._current.triggered_tables(table, updates=table.columns)
+        may_skip = self._plan.is_partial and not self._current.triggered_tables(table, updates=table.columns)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
             if row.before is None:
@@ -321,7 +310,7 @@ class _ScriptWriter:
         any OR clause overrides the clauses inside triggers. That matters in a partial undo, which commits even if the
         result differs. So a partial undo gets a clause only where the table's own ON CONFLICT must be overridden.
         """
-        if not self._partial:
+        if not self._plan.is_partial:
             return " OR IGNORE"
         if table.has_conflict_clause:
             return " OR ABORT"
@@ -348,10 +337,10 @@ class _ScriptWriter:
           exception does not apply in a watched table, because a trigger may have brought that very row back.
         """
         condition = self._may_change(table, row)
-        may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
-        if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
+        may_get_another_rowid = self._plan.is_partial and table.rowid in key_of(table, row)
+        if self._plan.is_partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
             condition += f" AND NOT {is_back(table, row)}"
-        elif not may_get_another_rowid or table.name in self._watched:
+        elif not may_get_another_rowid or table.name in self._plan.watched:
             condition += f" AND NOT {exists(table.name, has_key(table, row))}"
         values = _old_values(table, row)
         if table.rowid:  # if the old rowid is taken, the subquery gives NULL, and SQLite chooses a new rowid
@@ -370,7 +359,9 @@ class _ScriptWriter:
         if not values:
             return
         condition = self._may_change(table, row)
-        if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have set the row back
+        if (
+            table.name in self._plan.watched or self._plan.is_partial
+        ):  # a trigger or an earlier undo may have set the row back
             condition += f" AND NOT {is_back(table, row)}"
         if merge := self._merges.rows.get(row):
             for column in values.keys() - merge.columns:
@@ -387,8 +378,8 @@ class _ScriptWriter:
         Those are the `resettable` columns. A column in `row.kept` was set by a later entry, and gets that later time.
         """
         table = plan.table
-        moving, resettable, _ = self._plan.timestamps[table.name]
-        if table.name not in self._watched:
+        moving, resettable, _ = self._plan.later.timestamps[table.name]
+        if table.name not in self._plan.watched:
             return
         for column, row in product(resettable, plan.rows):
             if row.before and column in row.before:
@@ -404,7 +395,7 @@ class _ScriptWriter:
 
     def _may_change(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that the checks allow a row to be changed."""
-        if self._partial:
+        if self._plan.is_partial:
             return f"NOT EXISTS (SELECT 1 FROM undo_stays WHERE what = {label(table, row)})"
         return "NOT EXISTS (SELECT 1 FROM undo_stays)"
 
