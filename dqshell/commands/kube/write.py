@@ -19,7 +19,7 @@ from ...errors import InterfaceError, ProgrammingError
 from ...tools.backups import backup
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.kine import Kine
-from ...tools.kube.sources import HistoryLimits
+from ...tools.kube.sources import HistoryLimits, KineSource
 from ...tools.kube.writing.deletion import deletion
 from ...tools.kube.writing.draft import Draft
 from ...tools.kube.writing.restoration import restoration
@@ -107,7 +107,8 @@ def undelete(call: Call, *words: str) -> CommandResult:
     directory = options.chosen_path(call)
     with options.cluster_table(call) as kine:
         if directory is None:
-            return carry_out(call, kine, lambda: undeletion(kine, kine, _key(call, kine, words), kine.mark))
+            source = KineSource(kine, is_running=True)
+            return carry_out(call, kine, lambda: undeletion(kine, source, _key(call, kine, words)))
         return carry_out(call, kine, lambda: _undeletion_from(call, kine, directory, words))
 
 
@@ -115,26 +116,14 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
     """Plan to undelete from a path. An archive may hold weeks, so read its end first, and more only if needed.
 
     If the object is missing or incomplete in the entries that were read, and the archive has earlier ones
-    (`has_earlier`), the next attempt reads four times as many. `is_last` tells `undeletion` that none will follow.
-    ProgrammingError also leads to another attempt, because `_key` raises it for a resource that the source lacks.
-
-    Kubernetes' compaction removes old rows from the table. `removals` has the removed rows that were recovered from the
-    log. `complete_after` returns the revision (the id of a row) after which no row is missing. For a running cluster,
-    `undelete` passes `kine.mark` in its place.
+    (`has_earlier`), the next attempt reads four times as many. ProgrammingError also leads to another attempt, because
+    `_key` raises it for a resource that the source lacks.
     """
     entries = _RECENT_ARCHIVE_ENTRIES
     while True:
         with options.file_source(call, path, HistoryLimits(entries=entries), is_for_writing=True) as source:
             try:
-                name = _key(call, source.kine, words)
-                return undeletion(
-                    kine,
-                    source.kine,
-                    name,
-                    source.complete_after,
-                    is_last=not source.has_earlier,
-                    removals=source.removals,
-                )
+                return undeletion(kine, source, _key(call, source.kine, words))
             except (NotInSource, PartlyInSource, ProgrammingError):
                 if not source.has_earlier:
                     raise

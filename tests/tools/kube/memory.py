@@ -8,11 +8,13 @@ from types import SimpleNamespace
 
 from dqshell.applications import PLAIN
 from dqshell.tools.kube.kine import Kine
+from dqshell.tools.kube.sources import KineSource
 from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.draft import Draft
 from dqshell.tools.kube.writing.statements import WriteResult, write
+from dqshell.tools.kube.writing.undeletion import undeletion
 from tests.tools.kube.table import OLD_PAIR, Table, encode, key_of, thing
 
 CAT = "example.com/v1/Cat"
@@ -81,6 +83,12 @@ def table_with(*objects):
     for obj in objects:
         table.put(obj)
     return table
+
+
+def undeleting(table, obj, source=None, **facts):
+    """The draft of `kube undelete`. `facts` are those of its KineSource."""
+    origin = KineSource((source or table).kine, is_running=source is None, **facts)
+    return undeletion(table.kine, origin, key_of(obj))
 
 
 def state(obj):

@@ -19,9 +19,9 @@ from dqshell.tools.kube.writing import plans, second_look
 from dqshell.tools.kube.writing.old_policies import policy_advice
 from dqshell.tools.kube.writing.ownership import adoption
 from dqshell.tools.kube.writing.restoration import restoration
-from dqshell.tools.kube.writing.undeletion import undeletion
 from tests.cli.program import within
 from tests.facts import Facts
+from tests.tools.kube import memory
 from tests.tools.kube.memory import CATS, as_json, config, keys, made_again, table_with, with_metadata
 from tests.tools.kube.table import BEGUN, ENCRYPTED, key_of, lease, owned_by, terminating, thing
 from tests.tools.kube.test_controllers import DB, SHOP, claim, policy, stored, volume
@@ -49,7 +49,7 @@ def with_pod(table, pod=POD):
 
 
 def undeleting(table, obj):
-    return plans.plan(undeletion(table.kine, table.kine, key_of(obj), table.kine.mark), may_erase=False)
+    return plans.plan(memory.undeleting(table, obj), may_erase=False)
 
 
 # Claims that are being deleted.

@@ -14,9 +14,9 @@ from dqshell.tools.kube.writing.declared import ObjectState, is_derived
 from dqshell.tools.kube.writing.deletion import deletion
 from dqshell.tools.kube.writing.editing import with_field_of, without_deletion
 from dqshell.tools.kube.writing.restoration import restoration
-from dqshell.tools.kube.writing.undeletion import NotInSource, PartlyInSource, undeletion
+from dqshell.tools.kube.writing.undeletion import NotInSource, PartlyInSource
 from tests.facts import Facts
-from tests.tools.kube.memory import CAT, CATS, config, made_again, state, table_with, with_metadata
+from tests.tools.kube.memory import CAT, CATS, config, made_again, state, table_with, undeleting, with_metadata
 from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, stamp, terminating, thing
 from tests.tools.kube.test_controllers import DB, SHOP, claim, deployment, volume
 
@@ -344,11 +344,6 @@ def after(*history):
     return table
 
 
-def undeleting(table, obj, source=None, **options):
-    kine = (source or table).kine
-    return undeletion(table.kine, kine, key_of(obj), kine.mark, **options)
-
-
 def ending(obj, seconds):
     return with_metadata(obj, deletionTimestamp=stamp(seconds))
 
@@ -448,7 +443,7 @@ def test_a_part_is_enough_for_what_is_urgent_or_useful_unless_an_older_source_ma
     draft = undeleting(table, obj)
     assert (len(draft.steps), draft.is_partial) == (1, True)
     with pytest.raises(PartlyInSource):
-        undeleting(table, obj, is_last=False)
+        undeleting(table, obj, has_earlier=True)
 
 
 def test_an_encrypted_namespace_is_refused_but_not_an_encrypted_definition():

@@ -7,8 +7,8 @@ import pytest
 from dqshell.tools.kube.writing.old_policies import policy_advice
 from dqshell.tools.kube.writing.ownership import adoption
 from dqshell.tools.kube.writing.restoration import restoration
-from dqshell.tools.kube.writing.undeletion import undeletion
 from tests.facts import Facts
+from tests.tools.kube import memory
 from tests.tools.kube.memory import CATS, config, keys, made_again, table_with, with_metadata
 from tests.tools.kube.table import BEGUN, key_of, lease, owned_by, terminating, thing
 from tests.tools.kube.test_advice import ITS_CLAIM, KEEP_CLAIM, OPERATED, POD, REVISION, undeleting, with_pod
@@ -221,4 +221,4 @@ def test_from_a_backup_a_missing_claim_is_named_but_nothing_that_was_deleted_bef
     backup = table_with(SHOP, CATS, RETAINED, DATA, A, cat("tom", claimName="data-db-0"))
     backup.delete(A)
     table = table_with(CATS, RETAINED, *[SHOP] * (wanted is TOM))
-    assert undeletion(table.kine, backup.kine, key_of(wanted), table.kine.mark).warnings == warnings
+    assert memory.undeleting(table, wanted, backup).warnings == warnings

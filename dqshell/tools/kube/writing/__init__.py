@@ -7,7 +7,9 @@ which the user confirms. The plan is then written, and its objects are read once
 Controllers act within a second on whatever state lies between two of our statements. So a plan protects volumes first,
 follows the references between objects, and leaves to the controllers what they derive.
 
-    deletion, undeletion, restoration   choose the steps of a command
+    deletion     chooses the step of `kube delete`
+    undeletion   finds one object and what went with it, as they were before its deletion, and restores them
+    restoration  chooses the steps of a restore
     omissions    names what an undeletion leaves out
     plans        completes and sorts the steps
     obstacles    warns of what admission would have refused

@@ -12,14 +12,16 @@ Only what users declare is restored. Derived objects, such as the pods of a Depl
 (see declared.py). Revisions, such as ReplicaSets, come back only with their owner. Nodes are neither added nor removed,
 and a volume that may hold data is not deleted. The steps are collected in a Draft, which plans.py completes.
 
+`kube undelete` is a restore of one object. It takes its objects from the history, and gives them to `restore_declared`.
+
 An ObjectState is an object as one of the two tables has it. Its `object` is empty if its value cannot be decoded,
 because it is encrypted or damaged.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from functools import cached_property, partial
 from heapq import merge
 from itertools import groupby
@@ -36,7 +38,6 @@ from .editing import OWNERS, STATUS, Path, with_field, with_field_of
 from .pods import stuck_pods
 from .references import claim_of
 from .steps import RETAIN, policy_of
-from .volumes import named_volumes
 
 _AUTOSCALERS = BUILT_IN["horizontalpodautoscalers"]
 _OWN_NAMESPACE = "kube-system"  # its uid identifies the cluster
@@ -49,16 +50,28 @@ _ENDING = (
     "deletion, use an older backup"
 )
 _MACHINE = "a restore neither adds nor removes Kubernetes nodes"
+_HAS_DATA = "a volume that is not in the backup may hold data"
 
 
-@dataclass(frozen=True)
-class _Pair:
-    """A key in the cluster and in the backup. At least one of them has it."""
+Restorable = tuple[ObjectState, Callable[[], None]]  # a wanted object, and the function that adds its step to the draft
 
-    key: ObjectKey
-    present: ObjectState | None
-    wanted: ObjectState | None
-    load: Callable[[], bytes]  # reads the wanted value again when it is written, so that the plan holds no values
+
+def restore_declared(draft: Draft, source: Kine, objects: Iterable[Restorable]) -> None:
+    """Restore those of the objects that controllers would not make again. Raises Error.
+
+    A revision, such as an old ReplicaSet, is derived, but its controller cannot make it again. So it is restored if the
+    draft creates that controller.
+    """
+    revisions = []
+    for wanted, restore in objects:
+        if not is_derived(wanted, source):
+            restore()
+        elif wanted.key.path in REVISIONS and not wanted.is_terminating:
+            revisions.append((wanted.controller.get("uid"), restore))
+    uids = draft.new_uids()
+    for controller, restore in revisions:
+        if controller in uids:
+            restore()
 
 
 def restoration(kine: Kine, source: Kine, namespace: str | None) -> Draft:
@@ -75,23 +88,11 @@ class _Restoration:
         self._draft = Draft(kine)
         self._present_namespaces = _namespaces(kine)
         self._wanted_namespaces = _namespaces(source)
-        self._revisions: list[_Pair] = []  # those that only the backup has; they come back only with their owner
         self._left: dict[str, list[str]] = {}  # the objects that stay as they are, by the reason
-        self._kept_volumes: list[str] = []  # those that are not in the backup, but may hold data
 
     def run(self) -> Draft:
         draft = self._draft
-        source_has_objects = False
-        for pair in _side_by_side(self._kine, self._source, self._is_in_scope):
-            if pair.key.path == VOLUMES.path and not self._is_own_volume(pair):
-                continue
-            source_has_objects = source_has_objects or pair.wanted is not None
-            if not (pair.present and pair.wanted and pair.present.value == pair.wanted.value):
-                self._add(pair)
-        if not source_has_objects:
-            missing = f"no namespace {self._namespace}" if self._namespace else "no objects"
-            raise Refused(f"the backup has {missing}, so restoring it would only delete objects")
-        self._add_revisions()
+        restore_declared(draft, self._source, self._compare())
         ours, theirs = self._present_namespaces.get(_OWN_NAMESPACE), self._wanted_namespaces.get(_OWN_NAMESPACE)
         if ours and theirs and ours.uid != theirs.uid:
             draft.warnings.append(
@@ -100,18 +101,34 @@ class _Restoration:
             )
         for reason, names in self._left.items():
             draft.warnings.append(f"the restore skips {listed(names, _MAX_NAMED_OBJECTS)}, because {reason}")
-        if self._kept_volumes:
-            draft.warnings.append(
-                f"the backup does not have {named_volumes(self._kept_volumes)}. The restore does not delete such a "
-                "PersistentVolume object, because the volume may hold data"
-            )
         return draft
+
+    def _compare(self) -> Iterator[Restorable]:
+        """Yield the objects of the backup that differ from the cluster's. Remove those that only the cluster has."""
+        source_has_objects = False
+        for key, present, wanted, load in _side_by_side(self._kine, self._source, self._is_in_scope):
+            if key.path == VOLUMES.path and not self._is_own_volume(present, wanted):
+                continue
+            if wanted:
+                source_has_objects = True
+                if not present or self._differs(present, wanted):
+                    yield wanted, partial(self._restore, wanted, present, load)
+            elif present:
+                self._remove(present)
+        if not source_has_objects:
+            missing = f"no namespace {self._namespace}" if self._namespace else "no objects"
+            raise Refused(f"the backup has {missing}, so restoring it would only delete objects")
+
+    def _differs(self, present: ObjectState, wanted: ObjectState) -> bool:
+        """Whether an existing object is to be restored. It is not if it is derived, now or in the backup."""
+        is_equal = present.value == wanted.value
+        return not (is_equal or is_derived(present, self._kine) or is_derived(wanted, self._source))
 
     def _is_in_scope(self, key: ObjectKey) -> bool:
         """Whether a key is to be compared. All volumes are, because only their values tell their namespace."""
         return self._namespace in (None, _namespace_of(key)) or key.path == VOLUMES.path
 
-    def _is_own_volume(self, pair: _Pair) -> bool:
+    def _is_own_volume(self, present: ObjectState | None, wanted: ObjectState | None) -> bool:
         """Whether a volume belongs to what is restored.
 
         If only one namespace is restored, the volume must have a claim of that namespace in the backup, and must not
@@ -120,33 +137,26 @@ class _Restoration:
         if self._namespace is None:
             return True
         own = f"{CLAIMS.prefix}{self._namespace}/"
-        if pair.wanted is None or not claim_of(pair.wanted).startswith(own):
+        if wanted is None or not claim_of(wanted).startswith(own):
             return False
-        return pair.present is None or (claim_of(pair.present) or own).startswith(own)
+        return present is None or (claim_of(present) or own).startswith(own)
 
     def _leave(self, key: ObjectKey, reason: str) -> None:
         self._left.setdefault(reason, []).append(str(key))
 
-    def _add(self, pair: _Pair) -> None:
-        if pair.wanted:
-            self._restore(pair, pair.wanted)
-        elif pair.present:
-            self._remove(pair.present)
+    def _restore(self, wanted: ObjectState, present: ObjectState | None, load: Callable[[], bytes]) -> None:
+        """Choose the step, if any, for an object of the backup that is missing or different in the cluster.
 
-    def _restore(self, pair: _Pair, wanted: ObjectState) -> None:
-        """Choose the step, if any, for an object of the backup that is missing or different in the cluster."""
-        key, present = pair.key, pair.present
-        if is_derived(wanted, self._source) or (present and is_derived(present, self._kine)):
-            if key.path in REVISIONS and not present and not wanted.is_terminating:
-                self._revisions.append(pair)
-        elif wanted.is_terminating or self._is_in_ending_namespace(key):
-            self._leave(key, _ENDING)
+        `load` reads the wanted value again when it is written, so that the plan holds no values.
+        """
+        if wanted.is_terminating or self._is_in_ending_namespace(wanted.key):
+            self._leave(wanted.key, _ENDING)
         elif present and _is_same_object(present, wanted):
-            self._change(present, wanted, pair.load)
-        elif key.path == NODES.path:
-            self._leave(key, _MACHINE)
+            self._change(present, wanted, load)
+        elif wanted.key.path == NODES.path:
+            self._leave(wanted.key, _MACHINE)
         else:
-            self._draft.create(wanted, present, pair.load)
+            self._draft.create(wanted, present, load)
 
     def _remove(self, present: ObjectState) -> None:
         """Delete an object that only the cluster has, unless there is a reason to leave it."""
@@ -161,7 +171,7 @@ class _Restoration:
         elif key.path == NODES.path:
             self._leave(key, _MACHINE)
         elif key.path == VOLUMES.path and (claim_of(present) or not present.object):
-            self._kept_volumes.append(key.name)  # one that cannot be decoded may have a claim, too
+            self._leave(key, _HAS_DATA)  # one that cannot be decoded may have a claim, too
         else:
             self._draft.delete(present)
 
@@ -169,12 +179,6 @@ class _Restoration:
         """Whether the backup was made while the namespace of this key was being deleted."""
         namespace = self._wanted_namespaces.get(key.namespace)
         return namespace is not None and namespace.is_terminating
-
-    def _add_revisions(self) -> None:
-        uids = self._draft.new_uids()
-        for pair in self._revisions:
-            if pair.wanted and pair.wanted.controller.get("uid") in uids:
-                self._draft.create(pair.wanted, None, pair.load)
 
     def _change(self, present: ObjectState, wanted: ObjectState, load: Callable[[], bytes]) -> None:
         """Set an object back that is in both tables. An `edit` makes the new value from the present one.
@@ -274,10 +278,12 @@ def _set_back(load: Callable[[], bytes], kept: tuple[Path, ...], present: bytes)
     return value
 
 
-def _side_by_side(kine: Kine, source: Kine, is_in_scope: Callable[[ObjectKey], bool]) -> Iterator[_Pair]:
-    """Yield each key that either table has, except for leases and events, which `lasting` leaves out.
+def _side_by_side(
+    kine: Kine, source: Kine, is_in_scope: Callable[[ObjectKey], bool]
+) -> Iterator[tuple[ObjectKey, ObjectState | None, ObjectState | None, Callable[[], bytes]]]:
+    """Yield each key that either table has, with its present state, its wanted state, and the `load` of the latter.
 
-    A `head` is the newest row of a key.
+    Leases and events are left out by `lasting`. A `head` is the newest row of a key.
     """
 
     def rows(table: Kine) -> Iterator[tuple[Kine, NewestRow, ObjectState]]:
@@ -292,7 +298,7 @@ def _side_by_side(kine: Kine, source: Kine, is_in_scope: Callable[[ObjectKey], b
         sides = list(group)
         found = {table: state for table, _, state in sides}
         _, head, state = sides[-1]  # the source's, if it has the key
-        yield _Pair(state.key, found.get(kine), found.get(source), partial(_load, source, head))
+        yield state.key, found.get(kine), found.get(source), partial(_load, source, head)
 
 
 def _load(source: Kine, head: NewestRow) -> bytes:

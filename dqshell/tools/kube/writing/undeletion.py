@@ -1,4 +1,4 @@
-"""Choose the steps of `kube undelete`, which brings a Kubernetes object back, with all that was deleted because of it.
+"""Choose the objects of `kube undelete`, which restores one Kubernetes object from just before its deletion.
 
 In the table `kine`, each write adds a row, whose id is the revision, and which also keeps the value before it. So a
 deleted object can be read until compaction removes its rows. Its deletion may take several of them:
@@ -8,8 +8,9 @@ deleted object can be read until compaction removes its rows. Its deletion may t
     96             the tombstone, which marks shop as deleted
 
 The object comes back as it was before revision 80, and so do its companions: the objects that it owned, and the
-contents of a container, which is a namespace or a CustomResourceDefinition. Claims bring their volumes back. What
-controllers derive, such as pods, is left to them. A deletion that is still in progress is cancelled instead.
+contents of a container, which is a namespace or a CustomResourceDefinition. Claims bring their volumes back. As in any
+restore, what controllers derive is left to them (see restoration.py). Unlike `kube restore`, this changes no object
+that exists, except to cancel a deletion that is still in progress.
 
 `kine` is the cluster's table. `source` is the one that has the old rows: the same table, a backup, or one that was
 rebuilt from a raft log. The steps are collected in a Draft, which plans.py completes.
@@ -22,7 +23,7 @@ in the cluster now, or None. `draft.returning` has the steps that bring an objec
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -31,18 +32,17 @@ from ....shell_command import shell_command
 from ....wording import listed
 from ..kine import Kine, NewestRow, Row
 from ..resources import DEFINITIONS, NAMESPACES, ROOT, ObjectKey, split
-from ..sources import Removal
+from ..sources import KineSource, Removal
 from ..values import dig, is_being_deleted, peek
-from .declared import CLAIMS, PODS, REVISIONS, ObjectState, is_derived, lasting, states
+from .declared import CLAIMS, PODS, ObjectState, is_derived, lasting, states
 from .draft import Draft
 from .editing import FINALIZERS, with_field_of, without_deletion
 from .omissions import omissions, recently_deleted
 from .plans import CONTAINERS
 from .references import stem_of, volume_of
+from .restoration import restore_declared
 from .steps import WriteAction
 
-_FURTHER_BACK = "To undelete from older data, use --directory with a node's data directory, an archive or a backup."
-_EARLIER = "Use data from before the deletion: give an earlier time with --at, or an older backup with --directory."
 _MAX_NAMED_OBJECTS = 20
 # Finalizers that only wait, and so have done nothing yet.
 _PROTECTION_FINALIZERS = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
@@ -64,59 +64,38 @@ class _Former:
     since: int = 0  # the revision with which its deletion began; 0 if the source still has the object
 
 
-def undeletion(
-    kine: Kine,
-    source: Kine,
-    name: str,
-    complete_after: Callable[[], int],
-    is_last: bool = True,
-    removals: Mapping[int, Removal] | None = None,
-) -> Draft:
-    """Bring back an object from `source`, which may be `kine` itself, or cancel its deletion.
-
-    `complete_after` returns the revision after which the source has all rows. `is_last` is False if the caller can try
-    again with a source that reaches further back. An incomplete container is then always refused.
-
-    A source that was rebuilt from a raft log also has rows that have since left the table. `removals` says, by
-    revision, how each has left: by compaction, or by an SQL DELETE. Raises Error.
-    """
-    draft = Draft(kine)
+def undeletion(kine: Kine, origin: KineSource, name: str) -> Draft:
+    """Bring back an object from `origin`, which may be the cluster itself, or cancel its deletion. Raises Error."""
+    draft, source = Draft(kine), origin.kine
     key, present = split(name), draft.present(name)
     assert key is not None
     _check_present(key, present)
-    advice = _FURTHER_BACK if source is kine else _EARLIER
     former = _former(kine, source, name, present)
     if former is None:
-        raise NotInSource(f"no deletion of {key} was found", advice=advice)
+        raise NotInSource(f"no deletion of {key} was found", advice=_other_source(origin))
     if key.namespace:
         _check_namespace(draft, source, key.namespace)
     # A raft log may show an object, but lack its tombstone. The key has then `vanished`: it looks alive in the source,
     # although its newest row has left the table. If compaction has removed that row, the key is also in `compacted`,
     # and the object must have been deleted.
-    vanished = _vanished(source, removals) if removals else {}
+    vanished = _vanished(origin)
     compacted = {other for other, removal in vanished.items() if removal.is_compaction}
-    # A source from after the deletion of a container may have lost some of the contents to compaction.
-    is_source_after_deletion = bool(former.since) or name in compacted
-    if key.path in CONTAINERS and is_source_after_deletion:
-        _check_readable(former.state)
-        if former.since <= complete_after() or former.state.is_terminating:  # early rows of the deletion are gone
-            kind = "namespace" if key.path == NAMESPACES.path else "CustomResourceDefinition"
-            what = (
-                f"dqshell cannot find all objects of the {kind} {key.name!r}, because Kubernetes' compaction has "
-                "removed a part of their history"
-            )
-            if not (is_last and _is_useful_in_part(key, present)):
-                raise PartlyInSource(what, advice=advice)
-            draft.leave_out(f"{what}. {advice}")
-    _bring_back(draft, former.state)
-    earlier = _bring_back_companions(draft, source, former, compacted)  # those that were deleted before the object
-    if present and present.is_terminating:
-        _cancel_all(draft, present)
-    _bring_back_claims_of_sets(draft, source)
-    _bring_back_volumes(draft, source)
-    draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *earlier])
+    if key.path in CONTAINERS and (former.since or name in compacted):  # the source is from after the deletion
+        _check_contents(draft, origin, former)
+    # If the log has this object's tombstone, then the deletions whose tombstones it lacks came earlier.
+    earlier = set() if name in compacted else compacted
+    companions = _companions(kine, source, former)
+    _restore(draft, source, former.state, [state for state in companions if state.name not in earlier])
+    left_out = [state.name for state in companions if state.name in earlier]
+    draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *left_out])
     draft.warnings += _missing_tombstone_warnings(draft, name, vanished)
     return draft
+
+
+def _other_source(origin: KineSource) -> str:
+    if origin.is_running:
+        return "To undelete from older data, use --directory with a node's data directory, an archive or a backup."
+    return "Use data from before the deletion: give an earlier time with --at, or an older backup with --directory."
 
 
 def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
@@ -139,21 +118,29 @@ def _check_present(key: ObjectKey, present: ObjectState | None) -> None:
         )
 
 
-def _is_useful_in_part(container: ObjectKey, present: ObjectState | None) -> bool:
-    """Whether to go on although some contents of the container cannot be brought back.
+def _check_contents(draft: Draft, origin: KineSource, container: _Former) -> None:
+    """Raise Refused if the source may lack some of what a container had before its deletion.
 
-    That is so for a definition, which is of use by itself, and for a deletion in progress, which is urgent to cancel.
+    A part is enough for a definition, which is of use by itself, and for a deletion in progress, which is urgent to
+    cancel. These get only a warning, unless the caller can try again with more of an archive (`has_earlier`).
     """
-    return container.path != NAMESPACES.path or (present is not None and present.is_terminating)
-
-
-def _check_readable(container: ObjectState) -> None:
-    if container.key.path == NAMESPACES.path and not container.object:
-        restore = shell_command("dqshell", "kube", "restore", "FILE", "-n", container.key.name)
+    state, key = container.state, container.state.key
+    if key.path == NAMESPACES.path and not state.object:
+        restore = shell_command("dqshell", "kube", "restore", "FILE", "-n", key.name)
         raise Refused(
-            f"{container.key} is encrypted or damaged, so it is not known when its deletion began",
+            f"{key} is encrypted or damaged, so it is not known when its deletion began",
             advice=f"Take it from a backup, or from a directory with --at:\n  {restore}",
         )
+    if container.since > origin.complete_after() and not state.is_terminating:
+        return  # the source has all rows of the deletion
+    what = (
+        f"dqshell cannot find all objects of the {key.resource.kind} {key.name!r}, because Kubernetes' compaction has "
+        "removed a part of their history"
+    )
+    present = draft.present(state.name)
+    if origin.has_earlier or (key.path == NAMESPACES.path and not (present and present.is_terminating)):
+        raise PartlyInSource(what, advice=_other_source(origin))
+    draft.leave_out(f"{what}. {_other_source(origin)}")
 
 
 def _check_namespace(draft: Draft, source: Kine, namespace: str) -> None:
@@ -197,9 +184,14 @@ def _former(kine: Kine, source: Kine, name: str, present: ObjectState | None) ->
     return former
 
 
-def _vanished(source: Kine, removals: Mapping[int, Removal]) -> dict[str, Removal]:
-    """Return the keys that look alive in the source, although their newest row has left the table."""
-    return {head.name: removals[head.id] for head in source.heads(ROOT) if not head.deleted and head.id in removals}
+def _vanished(origin: KineSource) -> dict[str, Removal]:
+    """Return the keys that look alive in the source, although their newest row has left the table.
+
+    Only a source that was rebuilt from a raft log has such rows. Its `removals` say, by revision, how each has left:
+    by compaction, or by an SQL DELETE.
+    """
+    heads = origin.kine.heads(ROOT) if origin.removals else ()
+    return {head.name: origin.removals[head.id] for head in heads if not head.deleted and head.id in origin.removals}
 
 
 def _missing_tombstone_warnings(draft: Draft, name: str, vanished: Mapping[str, Removal]) -> Iterator[str]:
@@ -299,6 +291,40 @@ def _owned(owners: list[ObjectState], candidates: Iterable[ObjectState]) -> Iter
             yield owned
 
 
+def _ending_contents(kine: Kine, container: ObjectState) -> Iterator[ObjectState]:
+    """Yield what the cluster is deleting because of a container. The source may not know these objects."""
+    heads = [head for head, key in lasting(kine.heads(ROOT)) if _contains(container.key, key)]
+    begun = dig(container.object, "metadata", "deletionTimestamp", of=str)
+    for state in states(kine, heads):
+        # Skip what is not being deleted, and what was already being deleted before the container's deletion began.
+        if dig(state.object, "metadata", "deletionTimestamp", of=str) >= begun and not is_derived(state, kine):
+            yield state
+
+
+def _claims_of_sets(draft: Draft, source: Kine) -> Iterator[ObjectState]:
+    """Yield the lost claims of each returning StatefulSet, which would otherwise make empty ones in their place.
+
+    A `stem` is the key of such a claim without the number of its pod. A claim comes back only if its volume exists.
+    """
+    for stem in [stem for step in draft.returning() for stem in step.references.claim_stems]:
+        for head in source.heads(stem):
+            present = draft.present(head.name)
+            if stem_of(head.name) != stem or (present and not present.is_terminating):
+                continue
+            former = _former(draft.kine, source, head.name, present)
+            if former and not is_derived(former.state, source) and draft.present(volume_of(former.state)):
+                yield former.state
+
+
+def _volumes_of_claims(draft: Draft, source: Kine) -> Iterator[ObjectState]:
+    """Yield the volume of each claim that comes back: as it is in the cluster, or else as it was."""
+    for name in [volume_of(state) for state in draft.written.values() if state.key.path == CLAIMS.path]:
+        if present := draft.present(name):
+            yield present
+        elif former := _former(draft.kine, source, name, None) or _before_deletion(draft.kine, name):
+            yield former.state
+
+
 def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
     """Yield the keys that the user may expect to come back, too, so that a warning can name those that do not.
 
@@ -314,56 +340,45 @@ def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
 # Steps.
 
 
-def _bring_back_companions(draft: Draft, source: Kine, former: _Former, compacted: set[str]) -> list[str]:
-    """Bring back what the object contained or owned, and return the keys among these that stay deleted.
-
-    `compacted` has the keys whose tombstones the log lacks.
-    """
-    companions = _companions(draft.kine, source, former)
-    # If the log has this object's tombstone, then the deletions whose tombstones it lacks came earlier.
-    earlier = set() if former.state.name in compacted else compacted
-    _bring_back_declared(draft, source, [state for state in companions if state.name not in earlier])
-    return [state.name for state in companions if state.name in earlier]
-
-
-def _bring_back_declared(draft: Draft, source: Kine, formers: list[ObjectState]) -> None:
-    """Bring back those of these objects that controllers would not make again.
-
-    A `revision` is here not a row's id, but an object such as a ReplicaSet. It comes back only with its controller.
-    """
-    revisions = []
-    for former in formers:
-        if not is_derived(former, source):
-            _bring_back(draft, former)
-        elif former.key.path in REVISIONS:  # such as old ReplicaSets, which their controller cannot make again
-            revisions.append(former)
-    uids = draft.new_uids()
-    for revision in revisions:
-        if revision.controller.get("uid") in uids:
-            _bring_back(draft, revision)
+def _restore(draft: Draft, source: Kine, named: ObjectState, companions: list[ObjectState]) -> None:
+    """Bring back the named object, even if it is derived, then its companions, and then what these need."""
+    _bring_back(draft, named)
+    restore_declared(draft, source, ((state, partial(_bring_back, draft, state)) for state in companions))
+    present = draft.present(named.name)
+    if present and present.is_terminating:
+        _bring_back(draft, present)  # the source may know only an earlier object of this name
+        if present.key.path in CONTAINERS:
+            _bring_back(draft, *_ending_contents(draft.kine, present))
+    _bring_back(draft, *_claims_of_sets(draft, source))
+    _bring_back(draft, *_volumes_of_claims(draft, source))
 
 
-def _bring_back(draft: Draft, former: ObjectState) -> None:
-    """Add the step that one object needs, which depends on what the cluster has under its key.
+def _bring_back(draft: Draft, *formers: ObjectState) -> None:
+    """Add the steps that these objects need, unless the draft has a step for their key already.
 
     If the key is free, the object is created. If the same object is being deleted, that deletion is cancelled. An
     object with another uid stays as it is.
     """
-    present = draft.present(former.name)
-    if present is None:
-        if former.is_terminating:
-            former = replace(former, value=without_deletion(former.value))
-            warning = (
-                f"{former.key} may come back without some of its finalizers, because dqshell has found only a version "
-                "from after its deletion began. Check the finalizers afterwards"
-            )
-            draft.warnings.append(warning)
-        draft.create(former)
-    elif present.uid != former.uid:
-        if not present.is_terminating:
+    for former in formers:
+        if former.name in draft.steps:
+            continue
+        present = draft.present(former.name)
+        if present is None:
+            _create(draft, former)
+        elif present.uid == former.uid and present.is_terminating:
+            _cancel(draft, present, former)
+        elif present.uid != former.uid and not present.is_terminating:
             draft.warnings.append(f"{former.key} exists, and stays as it is")
-    elif present.is_terminating:
-        _cancel(draft, present, former)
+
+
+def _create(draft: Draft, former: ObjectState) -> None:
+    if former.is_terminating:
+        former = replace(former, value=without_deletion(former.value))
+        draft.warnings.append(
+            f"{former.key} may come back without some of its finalizers, because dqshell has found only a version "
+            "from after its deletion began. Check the finalizers afterwards"
+        )
+    draft.create(former)
 
 
 def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
@@ -377,48 +392,3 @@ def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
             f"these finalizers of {present.key} may already have begun their clean-up: {', '.join(finalizers)}. "
             "dqshell cannot undo a clean-up, so check the resources that these finalizers manage"
         )
-
-
-def _cancel_all(draft: Draft, present: ObjectState) -> None:
-    """Cancel the deletion of the object and of its contents, as far as the draft has no step for them yet.
-
-    This covers the objects that the source does not know.
-    """
-    ending = [present]
-    if present.key.path in CONTAINERS:
-        heads = [head for head, key in lasting(draft.kine.heads(ROOT)) if _contains(present.key, key)]
-        ending += [state for state in states(draft.kine, heads) if not is_derived(state, draft.kine)]
-    begun = dig(present.object, "metadata", "deletionTimestamp", of=str)
-    for state in ending:
-        # Skip what is not being deleted, and what was already being deleted before the object's deletion began.
-        if state.name not in draft.steps and dig(state.object, "metadata", "deletionTimestamp", of=str) >= begun:
-            _cancel(draft, state, state)
-
-
-def _bring_back_claims_of_sets(draft: Draft, source: Kine) -> None:
-    """Bring back the claims of each returning StatefulSet, which would otherwise make empty ones in their place.
-
-    A `stem` is the key of such a claim without the number of its pod. A claim comes back only if its volume exists.
-    """
-    for stem in [stem for step in draft.returning() for stem in step.references.claim_stems]:
-        for head in source.heads(stem):
-            present = draft.present(head.name)
-            if stem_of(head.name) != stem or head.name in draft.steps or (present and not present.is_terminating):
-                continue
-            former = _former(draft.kine, source, head.name, present)
-            if former and not is_derived(former.state, source) and draft.present(volume_of(former.state)):
-                _bring_back(draft, former.state)
-
-
-def _bring_back_volumes(draft: Draft, source: Kine) -> None:
-    """Bring back the volume of each claim that comes back, or cancel its deletion."""
-    claims = [state for state in draft.written.values() if state.key.path == CLAIMS.path]
-    for name in map(volume_of, claims):
-        if not name or name in draft.steps:
-            continue
-        present = draft.present(name)
-        if present is None:
-            if former := _former(draft.kine, source, name, None) or _before_deletion(draft.kine, name):
-                _bring_back(draft, former.state)
-        elif present.is_terminating:
-            _cancel(draft, present, present)
