@@ -38,14 +38,13 @@ from ...system.deadline import Deadline
 from ...tools.archive.accepted_gaps import accept, lacking
 from ...tools.archive.checking import ArchiveProblems, check_archive
 from ...tools.archive.copying import ArchiveRun, copy_new
-from ...tools.archive.member import FlawedMember, LiveMember
+from ...tools.archive.member import FlawedMember, LiveMember, MemberNotes, notes_on_flaws
 from ...tools.archive.retention import remove_old, why_too_seldom
 from ...tools.archive.store import MOVE_IT, ArchiveStore, note_run
 from ...tools.archive.summary import ArchiveSummary, summarize_archive
 from ...tools.history.log import caveats_about
 from ...tools.history.reach import shown_time
 from ...tools.recovery.data_places import DataPlace, find_data
-from ...tools.recovery.member_flaws import Grade
 from ...tools.recovery.packed import PackedFolder, is_packed
 from ...tools.recovery.saved_member import SavedMember, UnusableMember, lacking_files, read_member
 from ...wording import counted, listed, readable_size
@@ -255,9 +254,8 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
             console.tell("warning", why, shown=not copied.lacks)
         with explained("write", to):
             store.tidy()
-            if keep is not None:
-                for note in remove_old(store, oldest, keep):
-                    console.notice(note)
+            if keep is not None and (removal := remove_old(store, oldest, keep)):
+                console.notice(removal)
         _keep_member(console, LiveMember(place.path, call.application), to, call.values["with_keys"])
     if not copied.is_stalled:
         note_run(to)
@@ -288,7 +286,11 @@ def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool)
         if with_keys or isinstance(error, FlawedMember):
             raise Error(problem, advice=error.advice) from None
         console.reminder(problem, error.advice)
-        return
+    else:
+        _tell_notes(console, notes)
+
+
+def _tell_notes(console: Console, notes: MemberNotes) -> None:
     for warning in notes.warnings:
         console.warning(warning)
     for reminder in notes.reminders:
@@ -492,7 +494,7 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
     advice = "Archive a current member, using --with-keys and naming the application with -C."
     if set(lacks).difference(withheld, flawed):
         problems.texts.append(f"{problem}. {advice}")
-    elif lacks:  # they were left out on purpose, or `_verify_contents` has judged them
+    elif lacks:  # they were left out on purpose, or `_read_and_verify` has judged them
         call.console.reminder(problem, f"{advice} Or back up the member's certificates and settings separately.")
     elif not problems.texts:
         _tell_member_is_saved(call, path, application, address)
@@ -500,32 +502,20 @@ def _verify_member(call: Call, path: str, problems: ArchiveProblems) -> Row | No
 
 
 def _read_and_verify(console: Console, path: str, problems: ArchiveProblems) -> SavedMember | None:
-    saved = None
+    """Read the member's files in an archive, and report their flaws. Raises OSError."""
     try:
-        if saved := read_member(path):
-            _verify_contents(console, saved, problems)
+        saved = read_member(path)
     except UnusableMember as error:
         problems.texts.append(
             f"{error}. That file holds the member's own files, such as certificates. To write it again, archive the "
             "node once more"
         )
+        return None
+    if saved:
+        notes = notes_on_flaws(saved)
+        problems.texts += notes.faults
+        _tell_notes(console, notes)
     return saved
-
-
-def _verify_contents(console: Console, saved: SavedMember, problems: ArchiveProblems) -> None:
-    """Report the flaws of the saved files.
-
-    A flaw is a problem only in a file that the member needs (`is_vital`), and only if its grade is below UNKNOWN: the
-    file is missing, empty or damaged. A file in a form that we do not know gets only a warning.
-    """
-    for name, flaw in saved.flaws().items():
-        problem = f"the saved {name} {flaw.text}"
-        if not saved.is_vital(name):
-            console.reminder(f"{problem}. You can ignore this warning if the member does not use {name}")
-        elif flaw.grade < Grade.UNKNOWN:
-            problems.texts.append(problem)
-        else:
-            console.warning(problem)
 
 
 def _read_duration(text: str) -> float:

@@ -314,18 +314,13 @@ class _Copier:
             self.is_checked = True
             self.check_cluster()
             first, last = self.mark.entry + 1, index - 1
+            missing = entries(first, last)
+            lack = f"the node has removed {missing} before this run. To avoid such gaps, archive more often"
             if any(snapshot.index == last for snapshot in self.snapshots):
-                reason = (
-                    "never reached this node, which received a snapshot instead. To fill the gap, archive another "
-                    "node, too"
-                )
-            elif first == last:
-                reason = "was removed by the node before it was copied. To avoid such gaps, archive more often"
-            else:
-                reason = "were removed by the node before they were copied. To avoid such gaps, archive more often"
+                lack = f"{missing} never reached this node, which received a snapshot instead"
             _log.info("the archive gets a gap from entry %d to %d", first, last)
             self.copied.gap = first
-            self.copied.lacks.append(f"{entries(first, last)} {reason}")
+            self.copied.lacks.append(lack)
         if terms := elections(self.files):
             self.store.write_term(max(terms), terms[max(terms)])
 

@@ -18,7 +18,7 @@ files of two members are never mixed.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from glob import glob
@@ -48,10 +48,25 @@ class FlawedMember(Error):
 
 @dataclass
 class MemberNotes:
-    """What the user should know after the member's files were saved."""
+    """What the user should know about the member's saved files."""
 
-    warnings: list[str] = field(default_factory=list)  # --with-keys has not saved usable keys
+    faults: list[str] = field(default_factory=list)  # a file that the member needs is empty or damaged
+    warnings: list[str] = field(default_factory=list)  # such a file has an unknown form, or no keys were saved
     reminders: list[str] = field(default_factory=list)  # lasting conditions that the user may have chosen
+
+
+def notes_on_flaws(saved: SavedMember) -> MemberNotes:
+    """Sort the flaws of the saved files by how much they matter. Raises OSError, MachineError."""
+    notes = MemberNotes()
+    for name, flaw in saved.flaws().items():
+        problem = f"the saved {name} {flaw.text}"
+        if not saved.is_vital(name):
+            notes.reminders.append(f"{problem}. You can ignore this warning if the member does not use {name}")
+        elif flaw.grade < Grade.UNKNOWN:
+            notes.faults.append(problem)
+        else:
+            notes.warnings.append(f"{problem}. Check the member's files")
+    return notes
 
 
 class LiveMember:
@@ -171,30 +186,23 @@ class LiveMember:
         return SavedFile(content, status.st_mode & 0o777, owner_name(status))
 
     def _notes(self, old: SavedMember | None, new: SavedMember, with_keys: bool, path: str) -> MemberNotes:
-        """Say what the saved files lack. Raises FlawedMember if `with_keys` has saved a damaged one.
-
-        A grade below UNKNOWN means that a file is missing, empty or damaged, and not merely of an unknown format.
-        """
-        notes = MemberNotes()
+        """Say what the saved files lack. Raises FlawedMember if `with_keys` has saved a damaged one."""
         if not new.files:
-            if with_keys:
-                notes.warnings.append(f"no keys were kept: {self._directory} has no files of a known application")
-            return notes
-        if unusable := new.unusable():
-            problem = (
-                f"in {self._root}, {_in_words(unusable)}. The archive has no better version, so restoring this member "
-                "from the archive may fail"
-            )
-            if with_keys and any(flaw.grade < Grade.UNKNOWN for flaw in unusable.values()):
-                raise FlawedMember(problem, advice="Repair the member's files, and run this command again.")
-            (notes.warnings if with_keys else notes.reminders).append(f"{problem}. Check the member's files")
-        if others := {name: flaw for name, flaw in new.flaws().items() if name not in unusable}:
-            notes.reminders.append(
-                f"in {self._root}, {_in_words(others)}. You can ignore this warning if the member uses none of the "
-                "files named here"
+            no_keys = f"no keys were kept: {self._directory} has no files of a known application"
+            return MemberNotes(warnings=[no_keys] if with_keys else [])
+        notes = notes_on_flaws(new)
+        if not with_keys:  # the user does not rely on the archive alone to bring the member back
+            notes = MemberNotes(reminders=[*notes.faults, *notes.warnings, *notes.reminders])
+        if notes.faults:
+            raise FlawedMember(
+                f"{listed(notes.faults)}. The archive has no better version, so restoring this member from it may fail",
+                advice=f"Repair the member's files in {self._root}, and run this command again.",
             )
         if new.withheld and with_keys:
-            notes.reminders.extend(self._why_left_out(new.withheld))
+            notes.reminders.append(
+                f"files that this user cannot read, or that are larger than {readable_size(_MAX_FILE_BYTES)}, were "
+                f"left out of the archive: {listed(new.withheld)}. If the member needs them, save them elsewhere"
+            )
         elif new.withheld and (old is None or old.withheld != new.withheld):
             notes.reminders.append(
                 f"{new.application.title} cannot be brought back from the archive alone, because the archive lacks "
@@ -206,18 +214,6 @@ class LiveMember:
                 f"an archive without secrets, move {path} to a safe place"
             )
         return notes
-
-    def _why_left_out(self, names: Sequence[str]) -> Iterator[str]:
-        """Say why --with-keys has not saved these files."""
-        unreadable = [name for name in names if self._is_forbidden(name)]
-        large = [name for name in names if name not in unreadable]
-        too_large = f"are larger than {readable_size(_MAX_FILE_BYTES)}"
-        for group, why in (unreadable, "are unreadable for this user"), (large, too_large):
-            if group:
-                yield (
-                    f"files that {why} were left out of the archive: {listed(group)}. If the member needs them, save "
-                    "them elsewhere"
-                )
 
 
 def _matching(root: str, pattern: str, data: str) -> Iterator[str]:

@@ -39,40 +39,27 @@ def why_too_seldom(node: Folder, every: int | None, last: int, before: int | Non
         if count < _MAX_TRAILING_ENTRIES:  # at the same rate, so many entries last longer
             seconds *= _MAX_TRAILING_ENTRIES / count
             count = _MAX_TRAILING_ENTRIES
-    if every is not None and 2 * every > seconds:
+    is_interval_too_long = every is not None and 2 * every > seconds
+    were_too_many_new = before is not None and 2 * (last - before) > count
+    if is_interval_too_long or were_too_many_new:
         return (
-            f"--every {every} is too long an interval, so the archive may get gaps. The node keeps its entries for "
-            f"only about {duration(seconds)}"
-        )
-    if before is not None and 2 * (last - before) > count:
-        return (
-            f"archive more often, or the archive may get gaps. {last - before} entries were new in this run, and the "
-            f"node keeps only about {count} entries"
+            f"archive more often, or the archive may get gaps. The node keeps only about {count} entries, which last "
+            f"about {duration(seconds)}"
         )
     return ""
 
 
-def remove_old(store: ArchiveStore, oldest: float, keep: float) -> list[str]:
+def remove_old(store: ArchiveStore, oldest: float, keep: float) -> str:
     """Remove what is before the time `oldest`, which is `keep` seconds ago.
 
-    If anything went, returns notices of what went and what is left. Raises OSError.
+    Returns a notice of what is left, or "" if nothing went. Raises OSError.
     """
-    before = summarize_archive(store.files).parts[0]
     if not store.remove_before(oldest):
-        return []
+        return ""
     parts = summarize_archive(store.files).parts
     first = parts[0].base or parts[0].first
     _log.info("removed the entries before %d from the archive", first)
-    since = parts[0].since
-    gone = entries(min(before.base or before.first, first - 1), first - 1)
-    removed = (
-        f"removed the history that is older than {duration(keep)} from the archive ({gone}). The removed history "
-        f"began at {shown_time(before.since)}"
+    return (
+        f"removed what is older than {duration(keep)} from the archive. It has kept {entries(first, parts[-1].last)}, "
+        f"from {shown_time(parts[0].since)} to {shown_time(parts[-1].until)}"
     )
-    if first == 1:
-        removed = f"removed snapshots that are older than {duration(keep)} from the archive, but no entries"
-    return [
-        removed,
-        f"the archive has kept {entries(first, parts[-1].last)}. Its history now reaches from {shown_time(since)} to "
-        f"{shown_time(parts[-1].until)}",
-    ]

@@ -146,7 +146,7 @@ def campaign(directory: Path, transactions: int, seed: int, threshold: int, trai
         leader = next(one.number for one in sandbox.status() if one.is_leader)
         assert archiver.copy(sandbox.nodes[leader - 1].home, kill=False) == 0, archiver.said[-1]
     print(*sorted({line for said in archiver.said for line in said.splitlines()}), sep="\n")
-    assert not any("removed by the node before" in said for said in archiver.said)
+    assert not any("the node has removed" in said for said in archiver.said)
     files = PackedFolder(str(to))
     (run,) = files.runs()
     numbers = {compare(to, str(chance.randint(8, run[-1].last)), client) for _ in range(50)}

@@ -68,7 +68,7 @@ def test_a_gap_is_reported_and_both_sides_are_whole(node: RecordedNode, to: Path
     node.fill(40)
     node.save(31)
     done = copy(node, to)
-    assert (done.code, done.stderr) == (1, Facts("entries 23 to 30 were removed"))
+    assert (done.code, done.stderr) == (1, Facts("removed entries 23 to 30"))
     assert rows_at(to, 22) == node.states[22]
     assert rows_at(to, 15) == node.states[15]
     check(node, to, first=50)

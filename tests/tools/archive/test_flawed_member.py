@@ -262,7 +262,6 @@ def test_leftover_keys_are_named_but_fail_no_run(tmp_path: Path) -> None:
     write(root, "old.key", pem_pair("renewed")[1])
     for done in shop.archive("--with-keys"), shop.verify():
         assert (done.code, done.stderr) == (0, Facts("license.key", "old.key", "ignore this warning if the member"))
-        assert "uses none of the files" in done.stderr or "does not use old.key" in done.stderr
     assert shop.verify().stdout == Facts("can be brought back")
     assert shop.archive("-q", "--with-keys").stderr == shop.verify("-q").stderr == ""
 

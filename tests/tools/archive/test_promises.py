@@ -90,7 +90,7 @@ def test_what_is_removed_is_said(node: RecordedNode, to: Path, age: str, is_kept
     done = copy(node, to, "--keep", "1M")
     assert (done.code, done.stderr) == (2, Facts("1mo", "1m"))
     done = copy(node, to, "--keep", age)
-    assert (done.code, done.stderr) == (0, "" if is_kept else Facts("removed", "entries 1", "kept", 42))
+    assert (done.code, done.stderr) == (0, "" if is_kept else Facts("removed", "kept", 42))
     assert (within("--directory", str(to), "--at", "5", "library", "SELECT 1").code == 0) == is_kept
 
 
@@ -154,9 +154,9 @@ def test_an_interval_that_is_too_long_for_the_node_is_warned_of(node: RecordedNo
     os.utime(min(node.path.glob("0*")), (time() - 300, time() - 300))
     files = Folder(str(node.path))
     assert why_too_seldom(files, 60, node.last, node.last - 2) == ""
-    assert why_too_seldom(files, 600, node.last, None) == Facts("--every 600", "minutes")
+    assert why_too_seldom(files, 600, node.last, None) == Facts("more often", "minutes")
     done = copy(node, to)
-    assert (done.code, done.stderr) == (0, Facts("more often", 20, 22))
+    assert (done.code, done.stderr) == (0, Facts("more often", 22))
 
 
 def test_the_last_change_of_a_row_is_found_far_back(node: RecordedNode, to: Path) -> None:
