@@ -116,19 +116,19 @@ class Checks:
         A *break* is a reason why the key may not have meant the same row all the time, such as a later deletion. It is
         looked for up to the end of the log, or for a row that the transactions have deleted, up to that deletion.
         """
-        until = self._identity.end if row.after else row.changes[-1][0]  # `changes` has (entry, change) pairs
-        found = self._identity.row_break(table, row, row.entry, until)
+        until = self._identity.end if row.after else row.last_entry
+        found = self._identity.row_break(table, row, row.first_entry, until)
         if found:
             yield Check(found.why, self._unless_back(table, row, "1"), found.is_uncertain)
         if found is None or found.is_uncertain:
-            self._parents.depend_on_parents(self._label(row), table, row, row.entry)
+            self._parents.depend_on_parents(self._label(row), table, row, row.first_entry)
 
     def _check_as_left(self, table: CurrentTable, row: UndoneRow) -> Iterator[Check]:
         """Check that a row is still as the transactions left it; or if they have deleted it, that its key is free."""
         taken = exists(table.name, has_key(table, row))
         if row.after:
             changed = self._unless_merged(table, row, f"NOT {exists(table.name, is_as_left(table, row))}")
-            if self._plan.tables[table.name].is_log:  # triggers have added these rows, so one may be gone already
+            if self._plan.tables[table.name].is_audit:  # triggers have added these rows, so one may be gone already
                 changed += f" AND {taken}"
             yield Check("a later transaction changed or deleted this row", self._unless_back(table, row, changed))
             if row in self._merges.rows:
@@ -198,14 +198,14 @@ class Checks:
         if undone_parents:  # the parent is undone, too, but its key may have changed hands between the two changes
             self._depend(row, undone_parents)
             parent = undone_parents[0]
-            if lost := self._identity.parent_break(reference, parent, row.entry, parent.entry):
+            if lost := self._identity.parent_break(reference, parent, row.first_entry, parent.first_entry):
                 yield Check(
                     f"this row refers to {name}, which may be a different row now: {lost.why}",
                     is_uncertain=lost.is_uncertain,
                 )
             return
         goes = self._rows_with(table.name, reference.to, key, after=True)  # the undo takes this key from its row
-        if goes or not self._parents.depend_on(self._label(row), reference, key, row.entry):
+        if goes or not self._parents.depend_on(self._label(row), reference, key, row.first_entry):
             yield Check(f"this row refers to {name}, which would not exist after the undo")
 
     def _check_children(self, table: CurrentTable, reference: Reference, row: UndoneRow) -> Iterator[Check]:

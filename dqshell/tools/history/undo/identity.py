@@ -99,7 +99,7 @@ class RowIdentity:
 
     def is_gone(self, row: UndoneRow) -> bool:
         """Whether a later entry has deleted this row, after the last undone transaction that changed it."""
-        steps = self._later.table(row.table).of(row, row.changes[-1][0], self.end)
+        steps = self._later.table(row.table).of(row, row.last_entry, self.end)
         return any(change.after is None for _, change in steps)
 
     def parent_break(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> IdentityBreak | None:
@@ -145,12 +145,12 @@ class RowIdentity:
     def may_replace(self, table: CurrentTable, update: Change) -> bool:
         """Whether what looks like an update may have been a DELETE, and an INSERT that reused the id.
 
-        That needs a table without AUTOINCREMENT, and values that allow it (`may_be_another`). Timestamps that are set
-        whenever the row changes (`moving`) are left out of the comparison. Then, for a row with natural keys, the
-        answer is yes, because all of them have changed. For a row without any, the answer is yes unless a row with a
-        greater id has been there all the time.
+        That needs a table without AUTOINCREMENT, and values that allow it (`may_be_another`). Update times such as
+        updated_at are left out of the comparison. Then, for a row with natural keys, the answer is yes, because all of
+        them have changed. For a row without any, the answer is yes unless a row with a greater id has been there all
+        the time.
         """
-        before = without(update.before, self._later.timestamps[table.name].moving)
+        before = without(update.before, self._later.trigger_columns[table.name].update_times)
         if table.has_autoincrement or not may_be_another(table, before, update.after):
             return False
         return bool(natural_keys(table, before)) or not self._is_below_another(table, before[table.keys[0]])

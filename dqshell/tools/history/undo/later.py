@@ -10,8 +10,8 @@ Entry 10 can still be undone, although row 7 seems to be a new row. So a change 
 both are left out. That needs certainty that it is the same row: either the reversing entry is *signed*, which means
 that it is recognizable as an undo (signature.py), or it inserts an id that AUTOINCREMENT would not give out again.
 
-A *step* is a change of one row, with the index of its entry. When two versions of a row are compared, *moving*
-timestamps such as updated_at are ignored, because triggers set them anew (timestamps.py). The main user is identity.py.
+A *step* is a change of one row, with the index of its entry. When two versions of a row are compared, *update
+times* such as updated_at are ignored, because triggers set them anew (timestamps.py). The main user is identity.py.
 
 A *child* is a row that refers to a *parent* row by a foreign key, which is called a `Reference`. `loosely` turns the
 values of such a key into a form in which they can be compared.
@@ -36,7 +36,7 @@ from .current_schema import CurrentDatabase, Reference, open_copy
 from .rows import UndoneChanges, UndoneRow, identity_of
 from .signature import Signatures
 from .terms import loosely, values_of
-from .timestamps import find_timestamps
+from .timestamps import find_trigger_columns
 
 _Step = tuple[int, Change]  # with its entry
 _Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
@@ -108,7 +108,7 @@ class LaterEntries:
 
     def __init__(self, log: Log, undone: UndoneChanges, current: CurrentDatabase, signed: Signatures) -> None:
         self.last = log.last
-        self.timestamps = find_timestamps(current)
+        self.trigger_columns = find_trigger_columns(current)
         self._signed = signed
         self._undone_in_order = [0, *undone.entries]  # with 0, every later entry has one before it
         self._log = log
@@ -158,11 +158,11 @@ class LaterEntries:
                 _note_renumbering(tables, entry, step.changes)
 
     def _ignored(self, name: str) -> set[str]:
-        """The moving timestamps of a table, and its generated columns, which may depend on them."""
-        moving, table = self.timestamps[name].moving, self._current.table(name)
-        if not (moving and table):
+        """The update times of a table, and its generated columns, which may depend on them."""
+        times, table = self.trigger_columns[name].update_times, self._current.table(name)
+        if not (times and table):
             return set()
-        return {column.name for column in self._current.schema.columns(name)} - (table.columns.keys() - moving)
+        return {column.name for column in self._current.schema.columns(name)} - (table.columns.keys() - times)
 
     def _note(self, table: LaterTable, entry: int, change: Change) -> None:
         """Record a change of a later entry in the LaterTable that it concerns."""
@@ -204,7 +204,7 @@ class LaterEntries:
         reversal of the third.
         """
         table = self.table(row.table)
-        steps = sorted([*row.changes, *table.of(row, row.entry, self.last + 1)], key=lambda step: step[0])
+        steps = sorted([*row.changes, *table.of(row, row.first_entry, self.last + 1)], key=lambda step: step[0])
         steps = [step for step in steps if not table.is_same(step[1].before, step[1].after)]
         if row.before is None:  # we delete the row, which always reverses its newest insertion
             return True

@@ -77,17 +77,16 @@ class MergeFinder:
         Only a row that was merely updated can be merged, and only if the log shows no later change of the `columns`
         that are set back. These are the columns that the undone transactions have updated, with two exceptions:
 
-        - Columns like updated_at, which triggers set to the time (`timestamps.moving`), are left out.
-        - Other columns that triggers set (`timestamps.others`), such as a version, go into `triggered`, so a later
-          change of them does not prevent a merge. But if the transactions have updated nothing else, they are the
-          `columns`.
+        - Columns like updated_at, which triggers set to the time, are left out.
+        - Other columns that triggers set, such as a version, go into `triggered`, so a later change of them does not
+          prevent a merge. But if the transactions have updated nothing else, they are the `columns`.
         """
         ours = [change for _, change in row.changes]
         if not all(change.before and change.after for change in ours):
             return None
-        timestamps = self._later.timestamps[table.name]
-        changed = _updated_by(ours).intersection(row.changed, table.columns).difference(timestamps.moving)
-        columns = changed.difference(timestamps.others) or changed
+        by_triggers = self._later.trigger_columns[table.name]
+        changed = _updated_by(ours).intersection(row.changed, table.columns).difference(by_triggers.update_times)
+        columns = changed.difference(by_triggers.others) or changed
         later = self._later_changes(row)
         if table.rowid in key_of(table, row) and any(entry in self._later.schema_changes for entry in later):
             return None  # a copy of the table may have moved another row here
@@ -98,7 +97,7 @@ class MergeFinder:
         return MergedColumns(columns, changed - columns - touched)
 
     def _later_changes(self, row: UndoneRow) -> dict[int, Change]:
-        return dict(self._later.table(row.table).of(row, row.entry, self._later.last + 1))
+        return dict(self._later.table(row.table).of(row, row.first_entry, self._later.last + 1))
 
     def condition(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that one of the `rows` has changed since, but only in other columns.
@@ -178,7 +177,7 @@ class MergeFinder:
 
         Each natural key that no other row shares is such a sign. If there is none, all other values must be unchanged.
         """
-        ignored = {column, *self.rows[row].columns, *self._later.timestamps[table.name].moving}
+        ignored = {column, *self.rows[row].columns, *self._later.trigger_columns[table.name].update_times}
         others = only(row.before, table.columns.keys() - ignored)
         if not others:
             return

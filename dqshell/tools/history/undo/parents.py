@@ -121,4 +121,4 @@ class ParentChecks:
 def _as_row(table: CurrentTable, rowid: int | None, fields: Fields) -> UndoneRow:
     """Wrap a row of the current database in an UndoneRow without changes, as identity.py and terms.py expect."""
     key = tuple([fields[name] for name in table.keys]) or (rowid,)
-    return UndoneRow(table.name, key if len(key) > 1 else key[0], rowid, fields, fields, entry=0)
+    return UndoneRow(table.name, key if len(key) > 1 else key[0], rowid, fields, fields, first_entry=0)

@@ -3,16 +3,16 @@
 The plan is made from the net changes of the undone transactions (rows.py), and script.py turns it into SQL. For an undo
 of `DROP TABLE tags`, it has:
 
-    first     CREATE TABLE tags(name)
-    changed   the rows of tags, to be inserted
-    last      CREATE INDEX by_name ON tags(name)
+    schema_first   CREATE TABLE tags(name)
+    changed        the rows of tags, to be inserted
+    schema_last    CREATE INDEX by_name ON tags(name)
 
 What cannot be undone at all, such as a change of a table that was dropped since, goes into `conflicts`.
 
 The statements of an undo fire triggers and foreign key actions like any others. The tables that these may write to are
-*watched*: the script checks that none of their other rows change. A *log* is a table like `audit`, which triggers write
-to, and in which the transactions have only added rows. A *moving* timestamp is a column like updated_at, which a
-trigger keeps up to date (timestamps.py).
+*watched*: the script checks that none of their other rows change. An *audit table* is one that triggers write to,
+and in which the transactions have only added rows. An *update time* is a column like updated_at, which a trigger keeps
+up to date (timestamps.py).
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class TablePlan:
     table: CurrentTable
     rows: list[UndoneRow]  # in the order of their statements
     aside: list[UndoneRow] = field(default_factory=list)  # rows whose unique values must first be freed for other rows
-    is_log: bool = False  # whether triggers of other tables write to it, and all these rows are new
+    is_audit: bool = False  # whether triggers of other tables write to it, and all these rows are new
 
 
 @dataclass
@@ -59,15 +59,15 @@ class UndoPlan:
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
     is_signed: bool = False  # whether future undos can recognize this one as an undo (see signature.py)
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be undone, and why
-    first: list[str] = field(default_factory=list)  # statements that change the schema before the rows are undone
-    last: list[str] = field(default_factory=list)  # statements that change the schema after that
+    schema_first: list[str] = field(default_factory=list)  # changes of the schema before the rows are undone
+    schema_last: list[str] = field(default_factory=list)  # changes of the schema after that
     changed: list[TablePlan] = field(default_factory=list)  # tables whose rows are undone, in order
     dropped: list[TablePlan] = field(default_factory=list)  # new tables, which must have just these rows
     created: set[str] = field(default_factory=set)  # tables that come back
     shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
     watched: dict[str, CurrentTable] = field(default_factory=dict)  # those that triggers or foreign keys may write to
-    growing: set[str] = field(default_factory=set)  # watched tables to which triggers may add rows
-    kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
+    may_gain_rows: set[str] = field(default_factory=set)  # watched tables to which triggers may add rows
+    kept_audits: list[str] = field(default_factory=list)  # audit tables whose new rows stay, as a trigger demands
 
     @cached_property
     def tables(self) -> dict[str, TablePlan]:
@@ -83,12 +83,12 @@ def make_plan(undone: UndoneChanges, current: CurrentDatabase, later: LaterEntri
     definitions = current.schema.objects("table", "trigger")
     plan = UndoPlan(undone, current, later, RowIdentity(later, current), partial, definitions)
     rows: dict[str, list[UndoneRow]] = {}
-    is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
+    is_only_time = all(row.changes_only(later.trigger_columns[row.table].update_times) for row in undone.rows)
     for row in undone.rows:
         rows.setdefault(row.table, []).append(_with_current_timestamps(row, later, is_only_time))
     _plan_schema(plan, rows)
     tables, virtual = _classify_tables(plan, rows)
-    logs = _plan_logs(plan, tables, rows)
+    audits = _plan_audits(plan, tables, rows)
     _check_unchanged(plan)
     by_triggers = {}
     reached: set[str] = set()
@@ -97,7 +97,7 @@ def make_plan(undone: UndoneChanges, current: CurrentDatabase, later: LaterEntri
         reached |= by_triggers[name] | by_foreign_keys
     for name in order_tables({name: rows[name] for name in tables}, by_triggers, current.references):
         ordered, aside = order_rows(tables[name], rows[name], current.references)
-        plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
+        plan.changed.append(TablePlan(tables[name], ordered, aside, is_audit=name in audits))
     # Only triggers can undo the changes of a virtual table. So the virtual tables that the transactions have changed
     # (`virtual`) must be exactly those that the undo may write to as a side effect (`reached`).
     for name in sorted(virtual - reached):
@@ -108,7 +108,7 @@ def make_plan(undone: UndoneChanges, current: CurrentDatabase, later: LaterEntri
     plan.watched = {table.name: table for table in watched if table}
     # Triggers may not add rows to a table that gets old rows back, because an added row might duplicate one of them.
     restored = {name for name in tables if any(row.before for row in rows[name])}
-    plan.growing = {other for name in tables for other in by_triggers[name] - {name}} - restored
+    plan.may_gain_rows = {other for name in tables for other in by_triggers[name] - {name}} - restored
     plan.is_signed = all(_may_sign(plan, table, row) for table in tables.values() for row in rows[table.name])
     return plan
 
@@ -117,26 +117,26 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
     """Return the row with its latest timestamps in `after`, if later entries have changed nothing else in it.
 
     So a newer updated_at alone does not prevent the undo. The timestamps that a later entry has set are listed in
-    `kept`, and are not set back.
+    `later_times`, and are not set back.
 
     `is_only_time` says that the undone transactions have changed nothing but timestamps. To keep the later ones would
     then leave nothing to undo, so such a row is returned as it is.
 
-    `row.changes` and `table.newest` have pairs of an entry and its change. `is_same` ignores the moving timestamps.
+    `row.changes` and `table.newest` have pairs of an entry and its change. `is_same` ignores the update times.
     """
-    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]  # `last`: its last undone entry
-    if not (moving and row.after):
+    times = later.trigger_columns[row.table].update_times
+    if not (times and row.after):
         return row
     table = later.table(row.table)
     entry, newest = table.newest.get(identity_of(row), row.changes[-1])
-    if entry <= last or not newest.after or not table.is_same(row.after, newest.after):
+    if entry <= row.last_entry or not newest.after or not table.is_same(row.after, newest.after):
         return row
     after = {name: newest.after.get(name, value) for name, value in row.after.items()}
-    is_set_since = bool(table.of(row, last, later.last + 1))  # a later entry that is no undo has changed the row
+    is_set_since = bool(table.of(row, row.last_entry, later.last + 1))  # by a later entry that is no undo
     if is_set_since and is_only_time:
         return row
-    kept = tuple(name for name in moving if is_set_since and after.get(name) != row.after.get(name))
-    return replace(row, after=after, kept=kept)
+    kept = tuple(name for name in times if is_set_since and after.get(name) != row.after.get(name))
+    return replace(row, after=after, later_times=kept)
 
 
 def _may_sign(plan: UndoPlan, table: CurrentTable, row: UndoneRow) -> bool:
@@ -151,23 +151,23 @@ def _may_sign(plan: UndoPlan, table: CurrentTable, row: UndoneRow) -> bool:
     return not may_get_another_rowid and plan.later.is_unmistakable(row)
 
 
-def _plan_logs(plan: UndoPlan, tables: dict[str, CurrentTable], rows: dict[str, list[UndoneRow]]) -> set[str]:
-    """Return the *logs*: the tables that triggers of other tables write to, and that have only got new rows.
+def _plan_audits(plan: UndoPlan, tables: dict[str, CurrentTable], rows: dict[str, list[UndoneRow]]) -> set[str]:
+    """Return the audit tables: those that triggers of other tables write to, and that have only got new rows.
 
-    If a trigger forbids deleting from a log, that table is removed from `tables`. For any other log, the rows that a
-    later entry has deleted are removed from `rows`.
+    If a trigger forbids deleting from one, that table is removed from `tables`. For any other, the rows that a later
+    entry has deleted are removed from `rows`.
     """
     triggered: set[str] = set()
     for table in tables.values():
         triggered |= plan.current.triggered_tables(table, deletes=True, inserts=True, updates=table.columns)
-    logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
-    for name in sorted(logs):
+    audits = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
+    for name in sorted(audits):
         if plan.current.forbids_deleting(name):
-            plan.kept_logs.append(name)
+            plan.kept_audits.append(name)
             del tables[name]
-        else:  # programs often prune their logs, so a row that is already gone is no conflict
+        else:  # programs often prune such tables, so a row that is already gone is no conflict
             rows[name] = [row for row in rows[name] if not plan.identity.is_gone(row)]
-    return logs
+    return audits
 
 
 def _check_unchanged(plan: UndoPlan) -> None:
@@ -177,7 +177,7 @@ def _check_unchanged(plan: UndoPlan) -> None:
     """
     for row in plan.undone.unchanged:
         table = plan.current.table(row.table)
-        if table and (found := plan.identity.row_break(table, row, row.entry, row.changes[-1][0])):
+        if table and (found := plan.identity.row_break(table, row, row.first_entry, row.last_entry)):
             plan.conflicts.append((row.table, f"a row of this table seems to be as it was, but {found.why}"))
 
 
@@ -263,21 +263,21 @@ def _plan_drop(plan: UndoPlan, definition: UndoneRow, rows: dict[str, list[Undon
     if kind == "table" and (table := plan.current.table(name)):
         plan.dropped.append(TablePlan(table, rows.pop(name, [])))
     sql = f"DROP {kind.upper()} {identifier(name)}"
-    plan.first.append(sql)
+    plan.schema_first.append(sql)
     plan.current.change(sql)
 
 
 def _plan_creation(plan: UndoPlan, definition: UndoneRow, sql: str) -> None:
     if _kind(definition) != "table":
-        plan.last.append(sql)  # after the rows, so that no trigger runs for them
+        plan.schema_last.append(sql)  # after the rows, so that no trigger runs for them
         return
     name = str(definition.key)
     plan.created.add(name)
-    plan.first.append(sql)
+    plan.schema_first.append(sql)
     plan.current.change(sql)
     # The table comes back with its counter, so that AUTOINCREMENT does not give out an old id again.
     if count := plan.undone.counters.get(name):
-        plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
+        plan.schema_first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
 
 
 def _is_used(name: str, current: CurrentDatabase, new_names: Container[object]) -> bool:

@@ -10,13 +10,12 @@ To notice side effects, temporary triggers record each change of the *watched* t
 foreign keys may write to. An UPDATE adds two rows to undo_written: the old version with the count -1, and the new one
 with +1. If the counts of each version add up to 0, the row is as it was.
 
-Two side effects get only a notice. Triggers may add rows to *growing* tables, such as an audit log. And *moving*
-timestamps, such as updated_at, may get a new time. Each of these has its own rows in undo_written, with the column's
-name in `stamp`. script.py calls this module, and describes the other temporary tables.
+Two side effects get only a notice. Triggers may add rows to tables such as an audit table. And update times, such as
+updated_at, may get a new time. Each of these has its own rows in undo_written, with the column's name in `stamp`.
 
 In those tables, `what` names a row, and `why` is the finding about it. undo_stays has the findings from before the
 changes, and undo_differs those from after them. `plan.changed` has the tables whose rows are undone, and `plan.shadows`
-those in which virtual tables store their data. `plan.first` and `plan.last` are the statements that change the schema
+those in which virtual tables store their data. `plan.schema_first` and `plan.schema_last` change the schema
 before and after the rows.
 
 Helpers such as `label`, `exists` and `is_back` (terms.py) return SQL. `with_reason` makes a finding from a row's name,
@@ -59,7 +58,7 @@ class ResultCheck:
 
             name     the table
             what     the row, such as 'users 7'
-            stamp    the name of a moving timestamp, or NULL for all other columns of the row together
+            stamp    the name of an update time, or NULL for all other columns of the row together
             version  the value of that timestamp, or the values of those columns, as text
             count    +1 if this version came, and -1 if it went
 
@@ -75,7 +74,7 @@ class ResultCheck:
                 rows = [
                     f"({name}, {label_in_trigger(table, side)}, {version}, {count})"
                     for side, count in sides
-                    for version in _versions(table, side, self._plan.later.timestamps[table.name].moving)
+                    for version in _versions(table, side, self._plan.later.trigger_columns[table.name].update_times)
                 ]
                 trigger = f"undo_{event.lower()}_{number} AFTER {event} ON main.{identifier(table.name)}"
                 yield f"CREATE TEMP TRIGGER {trigger} BEGIN INSERT INTO undo_written VALUES {', '.join(rows)}; END;"
@@ -87,7 +86,7 @@ class ResultCheck:
 
         That is needed where REPLACE may delete a row, because such a deletion fires no trigger.
         """
-        return bool(table.uniques) or table.name in self._plan.growing
+        return bool(table.uniques) or table.name in self._plan.may_gain_rows
 
     def check(self) -> Iterator[str]:
         yield from record("undo_differs", self._check_result())
@@ -99,11 +98,11 @@ class ResultCheck:
         for table_plan in plan.changed:
             table = table_plan.table
             why = "a trigger, a constraint or a column's type keeps this row from getting its old values"
-            moving = plan.later.timestamps[table.name].moving
+            times = plan.later.trigger_columns[table.name].update_times
             for row in table_plan.rows:
                 back = self._is_restored(table, row)
                 if self._plan.is_partial and row.after is None:  # a deleted row may have come back with another rowid
-                    back = exists(table.name, has_values(table, without(row.before, moving)) or "1")
+                    back = exists(table.name, has_values(table, without(row.before, times)) or "1")
                 else:
                     yield from self._check_triggered_columns(table, row)
                 yield with_reason(label(table, row), why, f"NOT ({back})")
@@ -111,7 +110,7 @@ class ResultCheck:
             for row in table_plan.rows:
                 why = "the triggers of the virtual table do not undo the change of this row"
                 yield with_reason(label(table_plan.table, row), why, f"NOT ({is_back(table_plan.table, row)})")
-        for sql in plan.last:
+        for sql in plan.schema_last:
             missing = f"NOT EXISTS (SELECT 1 FROM sqlite_master WHERE sql = {expression(sql)})"
             yield with_reason(expression(" ".join(sql.split())), "this statement failed", missing)
         for table in plan.watched.values():
@@ -124,7 +123,7 @@ class ResultCheck:
 
     def _is_restored(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that a row has the old values that it was to get."""
-        back = is_back(table, row, apart_from=self._plan.later.timestamps[table.name].moving)
+        back = is_back(table, row, apart_from=self._plan.later.trigger_columns[table.name].update_times)
         if merge := self._merges.get(row):
             has_old_values = exists(table.name, is_row(table, row, only(row.before, merge.columns)))
             return f"{back} OR {is_merged(table, row)} AND {has_old_values}"
@@ -133,9 +132,9 @@ class ResultCheck:
     def _check_triggered_columns(self, table: CurrentTable, row: UndoneRow) -> Iterator[str]:
         """Yield a finding for each column of a row that a trigger may keep from getting its old value.
 
-        That concerns each column that triggers set, such as a version, unless it is a moving timestamp.
+        That concerns each column that triggers set, such as a version, unless it is an update time.
         """
-        for column in self._plan.later.timestamps[table.name].others:
+        for column in self._plan.later.trigger_columns[table.name].others:
             if row.before and column in row.before:
                 why = f"a trigger keeps the column {identifier(column)} from getting its old value"
                 differs = _is_not_reset(table, row, column)
@@ -147,7 +146,7 @@ class ResultCheck:
         """Yield the statement that finds rows which have changed, although they are no part of the undo."""
         if not self._plan.watched:
             return
-        # A moving timestamp may change, but not from or to NULL: a NULL in deleted_at says that a row is not deleted.
+        # A update time may change, but not from or to NULL: a NULL in deleted_at says that a row is not deleted.
         kind = "(stamp IS NULL OR version = 'NULL')"
         # A version that went (`net` < 0) is always a finding. A version that came is allowed in a growing table.
         yield (
@@ -158,7 +157,7 @@ class ResultCheck:
     def _other_rows(self, kind: str = "stamp IS NULL") -> str:
         """The query for the versions of rows that have come (`net` > 0) or gone, except the rows that the undo is for.
 
-        `kind` is a condition on undo_written. By default, it leaves out the moving timestamps.
+        `kind` is a condition on undo_written. By default, it leaves out the update times.
         """
         watched = [table_plan for table_plan in self._plan.changed if table_plan.table.name in self._plan.watched]
         ours = [label(table_plan.table, row) for table_plan in watched for row in table_plan.rows]
@@ -167,18 +166,18 @@ class ResultCheck:
 
     def _growing(self) -> str:
         """The names of the growing tables, as a list for SQL's IN; "" if there are none."""
-        return ", ".join(map(expression, sorted(self._plan.growing.intersection(self._plan.watched))))
+        return ", ".join(map(expression, sorted(self._plan.may_gain_rows.intersection(self._plan.watched))))
 
     def _notices(self) -> Iterator[str]:
         """Name the tables that have more rows than before the transactions, because triggers keep a log in them."""
-        for name in self._plan.kept_logs:
+        for name in self._plan.kept_audits:
             notice = f"notice: the new rows of {identifier(name)} stay: a trigger forbids deleting them"
             # The FROM clause makes the statement fail after a rollback, so that the notice is not shown then.
             yield f"SELECT {expression(notice)} AS notice FROM (SELECT count(*) FROM undo_stays);"
         if self._growing():
             # The gain of an updated row is 0. A row that REPLACE has written seems new, so those are subtracted.
             gains = f"SELECT name, sum(net) gain FROM ({self._other_rows()}) GROUP BY name, what"
-            tables = [table for table in self._plan.watched.values() if table.name in self._plan.growing]
+            tables = [table for table in self._plan.watched.values() if table.name in self._plan.may_gain_rows]
             replaced = " ".join(f"WHEN {expression(table.name)} THEN {_replaced_rows(table)}" for table in tables)
             added = f"SELECT name, sum(gain) - CASE name {replaced} END n FROM ({gains}) WHERE gain > 0 GROUP BY name"
             notice = f"'notice: triggers have added ' || {_rows('n')} || ' to ' || name"
@@ -186,15 +185,15 @@ class ResultCheck:
 
     def _timestamp_notices(self) -> Iterator[str]:
         """Name the timestamps that do not have their old values, in any row."""
-        timestamps = self._plan.later.timestamps
+        timestamps = self._plan.later.trigger_columns
         names = [*self._plan.watched, *(one.table.name for one in self._plan.changed)]
-        if not any(timestamps[name].moving for name in names):
+        if not any(timestamps[name].update_times for name in names):
             return
         findings = []
         for plan in self._plan.changed:
             table = plan.table
-            moving = timestamps[table.name].moving
-            for column, row in product(moving, plan.rows):
+            times = timestamps[table.name].update_times
+            for column, row in product(times, plan.rows):
                 if row.before and column in row.before:
                     differs = f"{_is_not_reset(table, row, column)} AND ({self._is_restored(table, row)})"
                     findings.append(make_finding(label(table, row), _column_name(table, column), differs))
@@ -210,12 +209,13 @@ class ResultCheck:
     def has_restored(self) -> str:
         """The condition that a partial undo has changed more than the logs and timestamps that triggers keep."""
         plan = self._plan
-        if plan.first or plan.last:  # it undoes a change of the schema, which counts even without rows
+        if plan.schema_first or plan.schema_last:  # it undoes a change of the schema, which counts even without rows
             return "1"
         names = [
             expression(one.table.name)
             for one in plan.changed
-            if not one.is_log and not all(row.changes_only(plan.later.timestamps[row.table].moving) for row in one.rows)
+            if not one.is_audit
+            and not all(row.changes_only(plan.later.trigger_columns[row.table].update_times) for row in one.rows)
         ]
         # If the transactions have changed nothing but logs and timestamps, then those count.
         where = f"stamp IS NULL AND name IN ({', '.join(names)})" if names else "1"
@@ -262,10 +262,10 @@ def _replaced_rows(table: CurrentTable) -> str:
     return f"(({expected}) - (SELECT count(*) FROM {identifier(table.name)}))"
 
 
-def _versions(table: CurrentTable, side: str, moving: Sequence[str]) -> Iterator[str]:
-    """Yield `stamp` and `version` for a row in a trigger: for each moving timestamp, and for all other values."""
+def _versions(table: CurrentTable, side: str, times: Sequence[str]) -> Iterator[str]:
+    """Yield `stamp` and `version` for a row in a trigger: for each update time, and for all other values."""
     values = {column: f"quote({side}.{identifier(column)})" for column in table.columns}
-    for column in moving:
+    for column in times:
         yield f"{expression(_column_name(table, column))}, {values.pop(column)}"
     yield "NULL, " + joined(" || ',' || ", list(values.values()) or ["''"])
 

@@ -38,11 +38,16 @@ class UndoneRow:
     rowid: int | None
     before: Fields | None  # before the first of the transactions; None if they have inserted it
     after: Fields | None  # after the last of them; None if they have deleted it
-    entry: int  # the first one that changed it
+    first_entry: int  # the first of them that changed it
     conflict: str = ""  # why it cannot be undone, if the log already shows that
     is_replaced: bool = False  # whether it was deleted, and another row got its key
     changes: list[tuple[int, Change]] = field(default_factory=list)  # by these transactions, each with its entry
-    kept: tuple[str, ...] = ()  # timestamps that a later entry has set, and that therefore are not set back
+    later_times: tuple[str, ...] = ()  # update times that a later entry has set, and that therefore are not set back
+
+    @property
+    def last_entry(self) -> int:
+        """The last of the transactions that changed it."""
+        return self.changes[-1][0]
 
     @property
     def changed(self) -> list[str]:
@@ -50,7 +55,8 @@ class UndoneRow:
         before = self.before or {}
         if not self.after:
             return list(before)
-        return [name for name in changed_columns(before, self.after) if name in before and name not in self.kept]
+        differing = changed_columns(before, self.after)
+        return [name for name in differing if name in before and name not in self.later_times]
 
     def changes_only(self, columns: Sequence[str]) -> bool:
         return bool(self.before and self.after) and set(self.changed) <= set(columns)
@@ -246,7 +252,7 @@ def _counter_of(log: Log, database: str, dropped: UndoneRow) -> Iterator[tuple[s
 
     The counter is read from sqlite_sequence as it was before the first undone entry that changed the definition.
     """
-    with closing(Moment(log, dropped.entry - 1, database)) as moment, closing(rows_at(moment, database)) as rows:
+    with closing(Moment(log, dropped.first_entry - 1, database)) as moment, closing(rows_at(moment, database)) as rows:
         if counters := rows.schema.all.get(("table", "sqlite_sequence")):
             # SQLite reserves the name sqlite_sequence, so the decoder gets a table of the same shape.
             decoder = rows.table("counters", "CREATE TABLE counters(name, seq)")

@@ -12,14 +12,14 @@ still safe, in plain SQL. Much shortened, it looks like this:
 
 A *whole* undo changes all rows or none. In a *partial* undo, a row that fails a check *stays* as it is, and the others
 are undone. A check is *uncertain* if the log cannot tell whether an id still means the same row. The *watched* tables
-are those that triggers or foreign keys may write to. A *moving* timestamp is a column like updated_at that a trigger
+are those that triggers or foreign keys may write to. An *update time* is a column like updated_at that a trigger
 sets. The script keeps its findings in temporary tables:
 
     undo_stays    what cannot be undone, found before anything is changed
     undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
     undo_written  each version of a row that went (-1) or came (+1), in the watched tables, and in all tables that a
-                  partial undo changes. The versions of each moving timestamp are recorded separately.
+                  partial undo changes. The versions of each update time are recorded separately.
     undo_stamped  the timestamps that do not have their old values in the end
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
@@ -106,9 +106,6 @@ class _ScriptWriter:
     """Writes the SQL script for a plan, line by line.
 
     `merges.rows` are the rows that may be *merged*, because later transactions have changed only other columns.
-
-    The undo changes rows in the tables of `plan.changed`, and drops the tables of `plan.dropped`. `plan.first` and
-    `plan.last` are the statements that change the schema before and after the rows.
     """
 
     def __init__(self, plan: UndoPlan, merges: MergeFinder) -> None:
@@ -163,14 +160,14 @@ class _ScriptWriter:
     def _changes(self) -> Iterator[str]:
         plan = self._plan
         yield from self._hold_dependents()
-        yield from map(_with_semicolon, plan.first)
+        yield from map(_with_semicolon, plan.schema_first)
         yield from self._result.watch_tables()
         yield "-- 2. Undo the changes, unless an obstacle prevents it."
         for table_plan in plan.changed:
             yield from self._change_rows(table_plan)
         for table_plan in plan.changed:
             yield from self._reset_timestamps(table_plan)
-        yield from map(_with_semicolon, plan.last)
+        yield from map(_with_semicolon, plan.schema_last)
         yield "-- 3. Check that the rows have their old values, and that no other rows have changed."
         yield from self._result.check()
         yield "-- 4. List the obstacles, and commit or roll back."
@@ -375,18 +372,18 @@ class _ScriptWriter:
     def _reset_timestamps(self, plan: TablePlan) -> Iterator[str]:
         """Set back the timestamps that triggers have just overwritten, if that does not fire them again.
 
-        Those are the `resettable` columns. A column in `row.kept` was set by a later entry, and gets that later time.
+        A column in `row.later_times` was set by a later entry, and gets that later time.
         """
         table = plan.table
-        moving, resettable, _ = self._plan.later.timestamps[table.name]
+        times, resettable, _ = self._plan.later.trigger_columns[table.name]
         if table.name not in self._plan.watched:
             return
         for column, row in product(resettable, plan.rows):
             if row.before and column in row.before:
-                old = row.after[column] if row.after and column in row.kept else row.before[column]
-                found = is_row(table, row, without(row.before, moving + resettable))
+                old = row.after[column] if row.after and column in row.later_times else row.before[column]
+                found = is_row(table, row, without(row.before, times + resettable))
                 where = f"{found} AND NOT ({equals(table, column, old)}) AND {self._may_change(table, row)}"
-                if column in row.kept:  # a row that somebody has put back since has a newer time than the log
+                if column in row.later_times:  # a row that somebody has put back since has a newer time than the log
                     where += f" AND EXISTS (SELECT 1 FROM undo_written WHERE what = {label(table, row)})"
                 if row in self._merges.rows:  # a merged row keeps later changes, so its old time would be wrong
                     where += f" AND NOT {is_merged(table, row)}"
