@@ -55,7 +55,7 @@ from .arguments import only_one
 from .fetching import check_one_cluster, from_leader
 
 
-class _Copy(NamedTuple):
+class _Backup(NamedTuple):
     """A backup that was made, and what is to be said after its result."""
 
     manifest: Manifest
@@ -121,9 +121,9 @@ def make(
     content = _Content()
     remove_abandoned_folders()  # those of killed runs; `backup` may be the only command that runs regularly
 
-    def copy_to(path: str) -> _Copy:
+    def copy_to(path: str) -> _Backup:
         if directory is None:
-            return _Copy(from_cluster(call, database, path, node, content.examine, is_named))
+            return _Backup(from_cluster(call, database, path, node, content.examine, is_named))
         if at is None:
             return _extract(console, directory, database, path, content.examine)
         return _extract_past(console, directory, database, path, at, content.examine)
@@ -165,7 +165,7 @@ def _new_path_in(folder: str, database: str) -> str:
     return path
 
 
-def _to_stdout(call: Call, copy_to: Callable[[str], _Copy], content: _Content) -> _Copy:
+def _to_stdout(call: Call, copy_to: Callable[[str], _Backup], content: _Content) -> _Backup:
     """Make the backup in a temporary file, and then write it to standard output.
 
     Nothing is written before the copy is whole and checked, so a slow reader costs the node nothing. If `copy_to` fails
@@ -285,7 +285,7 @@ def from_cluster(
     return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
 
-def _extract(console: Console, directory: str, database: str, path: str, examine: Examine) -> _Copy:
+def _extract(console: Console, directory: str, database: str, path: str, examine: Examine) -> _Backup:
     """Make a backup from a node's data directory."""
     from ...tools.recovery.data_places import find_data
     from ...tools.recovery.inspect import has_several_voters
@@ -302,10 +302,10 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
             "changes that the cluster has not committed"
         )
     caveats += unused_files(inspection, database)
-    return _Copy(manifest, caveats)
+    return _Backup(manifest, caveats)
 
 
-def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Copy:
+def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Backup:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
     from ...tools.history.log import open_newest
     from ...tools.history.opened import write_moment
@@ -326,7 +326,7 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         manifest = publish(
             main, note, console.progress, database, log.place.shown, role=f"entry {index}", at=written, examine=examine
         )
-        return _Copy(manifest, log.left_out())
+        return _Backup(manifest, log.left_out())
 
 
 def _result(console: Console, title: str, path: str, manifest: Manifest) -> CommandResult:

@@ -58,8 +58,8 @@ def leader_for(follower: Connection) -> str:
 class Followers:
     """Waits for followers, once for each command. It calls the roll only if it is given the `cluster`."""
 
-    def __init__(self, listener: Listener | None = None, cluster: Target | None = None) -> None:
-        self._listener = listener or Listener()
+    def __init__(self, listener: Listener, cluster: Target | None) -> None:
+        self._listener = listener
         self._cluster = cluster
         # Both are kept for each database and schema version, because a VACUUM raises that version.
         self._present: set[tuple[str, int, str]] = set()  # with the follower's address

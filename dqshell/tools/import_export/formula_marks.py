@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from ...render.formulas import marked
 
-__all__ = ["marked", "unmarked"]
-
 
 def unmarked(text: str) -> str:
     """The text from which `marked` makes this one. Any other text stays as it is."""
