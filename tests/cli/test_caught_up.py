@@ -224,7 +224,7 @@ def test_health_does_not_take_earlier_test_writes_for_its_own(pair, monkeypatch)
 def test_health_says_if_it_cannot_read_the_log(fresh_cluster, monkeypatch):
     cluster = fresh_cluster(1)
     assert within("-s", cluster.addresses[0], "shop", "CREATE TABLE t (a)").code == 0
-    monkeypatch.setattr(finding, "_open_files", lambda _: {})  # as for another user
+    monkeypatch.setattr(finding, "open_files", lambda _: {})  # as for another user
     done = within("-s", cluster.addresses[0], "health", "--write", "shop")
     assert (done.code, done.stdout) == (0, Facts("not checked: whether the node of this machine", "directory")), done
 

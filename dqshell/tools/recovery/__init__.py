@@ -5,7 +5,7 @@ after a majority is lost. Both read the files through the package data_directory
 
     Finding directories
     data_places                            at a path, or in a tar file
-    local_directories, running_directory   those of this machine's nodes
+    local_directories, running_directory   those of this machine's nodes; processes reads /proc for them
     data_owner, spares                     whose directory it is, whether that node runs, and whether it gets entries
 
     Inspecting

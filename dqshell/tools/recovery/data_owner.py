@@ -20,7 +20,7 @@ import json
 import os
 import socket
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -30,6 +30,7 @@ from ...data_directory.files import Folder, HeldFolder
 from ...data_directory.names import LOCK
 from ...system import small_files
 from ...system.atomic_file import lock
+from .processes import open_files, process_ids
 
 if TYPE_CHECKING:
     from ...data_directory.description import DataDirectory
@@ -193,17 +194,11 @@ def _is_locked(path: str) -> bool:
 
 
 def _writer_of(directory: str) -> int | None:
-    """The pid of another process that has a file open-* of this directory open.
-
-    Only root can see the processes of other users.
-    """
-    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
-        with suppress(OSError):
-            for descriptor in os.listdir(f"/proc/{pid}/fd"):
-                with suppress(FileNotFoundError):  # it was closed in the meantime
-                    path = os.readlink(f"/proc/{pid}/fd/{descriptor}")
-                    if path.startswith(f"{directory}/open-") and pid != os.getpid():
-                        return pid
+    """The pid of another process that has a file open-* of this directory open."""
+    for pid in process_ids():
+        paths = open_files(f"/proc/{pid}").values()
+        if pid != os.getpid() and any(path.startswith(f"{directory}/open-") for path in paths):
+            return pid
     return None
 
 

@@ -18,9 +18,9 @@ from contextlib import suppress
 
 from ...cluster.status.node import View
 from ...data_directory.files import Folder
-from ...data_directory.names import LOCK
 from ...driver import ServerInfo
 from .data_owner import INFO, Owner, owner_of
+from .processes import directories_in_use
 
 
 def likely_directories(servers: str) -> list[str]:
@@ -70,13 +70,4 @@ def _locked_directories() -> Iterator[str]:
         with suppress(OSError):
             # Skip processes in another network namespace, where the same address is another node.
             if os.path.samefile(f"/proc/{pid}/ns/net", "/proc/thread-self/ns/net"):
-                yield from _locked_by(pid)
-
-
-def _locked_by(pid: str) -> Iterator[str]:
-    for descriptor in os.listdir(f"/proc/{pid}/fd"):
-        link = f"/proc/{pid}/fd/{descriptor}"
-        with suppress(OSError):
-            path = os.readlink(link)
-            if os.path.basename(path) == LOCK and os.path.samefile(link, path):  # a container has its own paths
-                yield os.path.dirname(path)
+                yield from directories_in_use(f"/proc/{pid}")

@@ -24,10 +24,11 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 
 from ...cluster.status.node import Node, View
 from ...cluster.status.this_machine import is_on_this_machine
-from ...data_directory.names import LOCK, METADATA, open_segments
+from ...data_directory.names import METADATA
 from ...driver.transport.dial import split_address
 from .data_owner import why_running
 from .local_directories import directory_of_application, folder_of_servers, owner_at
+from .processes import directories_in_use, open_files, process_ids
 
 _LISTENING = "0A"  # a state in /proc/net/tcp
 
@@ -57,7 +58,7 @@ def _candidates(view: View, node: Node, servers: str, given: str) -> Iterator[st
     """
     of_application = directory_of_application(view)
     if process := _process_at(node.address):
-        in_use = _directories_in_use(process)
+        in_use = directories_in_use(process)
         if len(in_use) == 1:
             yield from in_use
             return
@@ -84,8 +85,8 @@ def _process_at(address: str) -> str:
         return ""
     if sockets := set(_listening_sockets(*split_address(address))):
         # The newest comes first, because systemd keeps the sockets that it has passed to a service.
-        for pid in sorted(map(int, filter(str.isdigit, os.listdir("/proc"))), reverse=True):
-            if sockets.intersection(_open_files(f"/proc/{pid}").values()):
+        for pid in reversed(process_ids()):
+            if sockets.intersection(open_files(f"/proc/{pid}").values()):
                 return f"/proc/{pid}"
     return ""
 
@@ -106,25 +107,3 @@ def _decode_ip(digits: str) -> IPv4Address | IPv6Address:
     """Decode an address in /proc/net/tcp, where the kernel prints each four bytes as one number."""
     words = [int(digits[start : start + 8], 16) for start in range(0, len(digits), 8)]
     return ip_address(b"".join(word.to_bytes(4, sys.byteorder) for word in words))
-
-
-def _open_files(process: str) -> dict[str, str]:
-    """The open files of a process, by the path of their descriptors. Only root can see those of other users."""
-    files = {}
-    with suppress(OSError), os.scandir(f"{process}/fd") as descriptors:
-        for descriptor in descriptors:
-            with suppress(FileNotFoundError):  # it was closed in the meantime
-                files[descriptor.path] = os.readlink(descriptor.path)
-    return files
-
-
-def _directories_in_use(process: str) -> list[str]:
-    """The directories in which a process has dqlite's lock file or an open segment open."""
-    directories = set()
-    for descriptor, path in _open_files(process).items():
-        directory, name = os.path.split(path)
-        with suppress(OSError):
-            # In a container, the path may mean another file than it does for us. `samefile` rules that out.
-            if (name == LOCK or open_segments([name])) and os.path.samefile(descriptor, path):
-                directories.add(directory)
-    return sorted(directories)
