@@ -246,8 +246,8 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
     advice = "If kubectl shows that ownerReferences are missing, add them by hand."
     with _after_the_controllers(console, written, "giving the restored objects their ownerReferences back", advice):
         write(kine, adoption(kine, written.without_owners), adopted, console.progress)
-    if left := adopted.skipped | adopted.held_back:  # changed meanwhile, or dependent on such an object
-        _warn_of_missing_owners(console, left.values())
+    if adopted.skipped:
+        _warn_of_missing_owners(console, adopted.skipped.values())
 
 
 def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> None:
@@ -258,7 +258,7 @@ def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> Non
     )
 
 
-def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[str]:
+def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[WriteStep]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
     console = call.console
     by_hand = "To make that check yourself, look at the objects of the plan with kubectl."
@@ -273,32 +273,22 @@ def _report(call: Call, kine: Kine, written: WriteResult, retained: list[Retaine
     return reaction.undone
 
 
-def _check_complete(written: WriteResult, undone: Sequence[str]) -> None:
+def _check_complete(written: WriteResult, undone: Sequence[WriteStep]) -> None:
     """Raise an error if steps were left out, or if Kubernetes has `undone` any."""
     problems = []
+    advice = "Run the command again, which makes a new plan."
     if written.skipped:
         problems.append(
-            f"dqshell has skipped {counted(len(written.skipped), 'object')} that changed after the plan was made: "
+            "dqshell has skipped what changed after the plan was made, and what depends on a changed object: "
             f"{_keys(written.skipped.values())}"
         )
-    if written.held_back:
-        problems.append(
-            f"dqshell has {'also ' if written.skipped else ''}skipped what depends on a changed object: "
-            f"{_keys(written.held_back.values())}"
-        )
     if undone:
-        shown = list(undone[:_MAX_SHOWN_PLAN_LINES])
-        if len(undone) > len(shown):
-            shown.append(f"and {len(undone) - len(shown):,} more")
-        problems.append(f"Kubernetes has undone {len(undone):,} of the changes that dqshell wrote: {'; '.join(shown)}")
-    if not problems:
-        return
-    advice = "Run the command again, which makes a new plan."
-    if undone:
+        problems.append(f"Kubernetes has undone what dqshell wrote for {_keys(undone)}")
         events = kubectl("get", "events", "-A")
         advice = f"A controller probably manages what was undone. To find that controller, read the events:\n  {events}"
-    kind = PartlyDone if written.done else Refused
-    raise kind(". ".join(problems), advice=advice)
+    if problems:
+        kind = PartlyDone if written.done else Refused
+        raise kind(". ".join(problems), advice=advice)
 
 
 def _keys(steps: Iterable[WriteStep]) -> str:

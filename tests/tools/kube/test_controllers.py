@@ -17,6 +17,7 @@ from dqshell.output.console import Console
 from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.values import decode, dig
 from dqshell.tools.kube.writing import second_look, statements
+from tests.facts import Facts
 from tests.tools.kube.conftest import Running
 from tests.tools.kube.table import ENCRYPTED, OLD_PAIR, encode, key_of, owned_by, stamp, terminating, thing
 from tests.tools.kube.test_stall import renew, workload
@@ -340,9 +341,7 @@ def test_a_stateful_set_does_not_come_back_without_its_claim(live, file, after_t
     file.put(SHOP, DB, claim(), volume(claim()))
     after_the_plan(lambda: live.put(claim(uid="theirs", disk="theirs")))
     done = live.kube("restore", file.path, code=1)
-    assert "depends on a changed object: persistentvolumes disk and statefulsets shop/db" in " ".join(
-        done.stderr.split()
-    )
+    assert done.stderr == Facts("skipped", "shop/data-db-0", "persistentvolumes disk", "statefulsets shop/db")
     assert (stored(live, DB), stored(live, volume(claim()))) == (None, None)
 
 
@@ -492,12 +491,7 @@ def test_only_what_still_stands_is_called_done(live, file, while_it_waits):
     done = live.kube("restore", file.path, "-y", code=1)
     assert done.stdout.endswith("\ncreated 2 objects\n")
     said = " ".join(done.stderr.split())
-    for words in (
-        "shop/removed has been deleted",
-        "shop/fought has been changed back",
-        "shop/edited was written, but another",
-    ):
-        assert words in said
+    assert said == Facts("undone", "shop/removed", "shop/fought", "shop/edited was written, but another")
     assert "shop/kept" not in said
 
 

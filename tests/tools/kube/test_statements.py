@@ -163,17 +163,16 @@ def test_a_key_that_is_rewritten_all_the_time_is_given_up_and_named(rewrites, is
     assert (done(written), list(written.skipped)) == ((keys(A), []) if is_written else ([], keys(A)))
 
 
-def test_what_depends_on_a_skipped_step_is_held_back_until_a_later_plan_writes_it():
+def test_what_depends_on_a_skipped_step_is_skipped_until_a_later_plan_writes_it():
     child = config("child", owned_by(OWNER))
     grandchild = config("grandchild", owned_by(child))
     table = table_with()
     plan = table.plan(create=[grandchild, child, OWNER, A])
     table.put(made_again(OWNER))
     written = table.carry_out(plan)
-    assert (done(written), list(written.skipped)) == (keys(A), keys(OWNER))
-    assert list(written.held_back) == keys(child, grandchild)
+    assert (done(written), list(written.skipped)) == (keys(A), keys(OWNER, child, grandchild))
     table.carry_out(table.plan(create=[OWNER, child]), written)
-    assert (written.skipped, list(written.held_back)) == ({}, keys(grandchild))
+    assert list(written.skipped) == keys(grandchild)
 
 
 def test_a_skipped_key_holds_back_no_other_whose_name_only_lacks_its_number():
@@ -187,7 +186,7 @@ def test_a_stateful_set_is_held_back_with_any_of_its_claims():
     table = table_with()
     plan = table.plan(create=[DB, claim("data-db-12")])
     table.put(made_again(claim("data-db-12")))
-    assert list(table.carry_out(plan).held_back) == keys(DB)
+    assert list(table.carry_out(plan).skipped) == keys(claim("data-db-12"), DB)
 
 
 def test_nothing_is_written_after_a_volume_could_not_be_protected():
@@ -195,15 +194,16 @@ def test_nothing_is_written_after_a_volume_could_not_be_protected():
     plan = table.plan(delete=[claim(), A])
     table.write(key_of(DISK), ENCRYPTED)
     written = table.carry_out(plan)
-    assert (table.statements, list(written.skipped), list(written.held_back)) == ([], keys(DISK), keys(claim(), A))
+    assert (table.statements, list(written.skipped)) == ([], keys(DISK, claim(), A))
 
 
-def test_a_volume_that_could_not_be_protected_is_named_once():
+def test_a_later_plan_does_not_forget_that_a_volume_could_not_be_protected():
     table = table_with(DISK)
     plan = table.plan(delete=[DISK])
     table.write(key_of(DISK), ENCRYPTED)
     written = table.carry_out(plan)
-    assert (list(written.skipped), written.held_back) == (keys(DISK), {})
+    table.carry_out(table.plan(create=[made_again(DISK), *many(20)]), written)
+    assert table.statements == []
 
 
 @pytest.mark.parametrize("theirs", [None, volume(claim(), "Retain")])
@@ -362,7 +362,7 @@ def test_the_second_look_counts_only_what_still_stands(present, action, obj, the
     table.write(key_of(obj), theirs and encode(theirs))
     look = second_look(table.kine, written.done)
     assert counts(look) == end
-    assert all(line == Facts("shop/a") for line in look.remarks + look.undone)
+    assert all(line == Facts("shop/a") for line in look.remarks)
 
 
 def test_a_deletion_stands_if_a_new_object_was_deleted_too():
@@ -379,7 +379,7 @@ def test_the_second_look_sees_what_was_written_between_our_statements():
     table.delete(A)
     table.carry_out(table.plan(create=[B]), written)
     look = second_look(table.kine, written.done)
-    assert ([step.name for step in look.in_effect], look.undone) == (keys(B), [Facts("shop/a")])
+    assert [[step.name for step in steps] for steps in (look.in_effect, look.undone)] == [keys(B), keys(A)]
 
 
 def test_only_the_last_step_of_a_key_counts_and_its_protection():
@@ -440,25 +440,6 @@ def test_a_field_that_is_left_to_a_controller_changes_no_verdict(ours, end):
     written = table.carry_out(plans.plan(draft, may_erase=False))
     table.put(cat("white" if ours else "black", 3))
     assert counts(second_look(table.kine, written.done)) == end
-
-
-@pytest.mark.parametrize(
-    ("present", "action", "obj", "theirs", "words"),
-    [
-        ([A], "delete", A, made_again(A), "created again"),
-        ([A], "change", EDITED, THEIRS, "has changed it since"),
-        ([A], "change", EDITED, A, "changed back"),
-        ([], "create", A, None, "has been deleted"),
-        ([], "create", A, terminating(A), "being deleted"),
-        ([], "create", A, made_again(A), "replaced"),
-    ],
-)
-def test_the_second_look_says_what_kubernetes_has_done(present, action, obj, theirs, words):
-    table = table_with(*present)
-    written = table.carry_out(table.plan(**{action: [obj]}))
-    table.write(key_of(obj), theirs and encode(theirs))
-    look = second_look(table.kine, written.done)
-    assert look.remarks + look.undone == [Facts(words)]
 
 
 def test_the_second_look_reads_only_what_others_have_written_since():

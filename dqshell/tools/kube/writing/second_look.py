@@ -32,7 +32,7 @@ class SecondLook:
     """What has become of the steps that were written."""
 
     in_effect: list[WriteStep] = field(default_factory=list)
-    undone: list[str] = field(default_factory=list)  # a sentence for each of the other steps
+    undone: list[WriteStep] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)  # about steps that are still in effect
 
 
@@ -52,8 +52,8 @@ def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
             look.in_effect.append(one.step)
             continue
         present = ObjectState.of(kine.latest(name))
-        if reversal := _reversal(one, present):
-            look.undone.append(f"{one.step.key} {reversal}")
+        if _is_undone(one.step, present):
+            look.undone.append(one.step)
             continue
         look.in_effect.append(one.step)
         if present and (remark := _remark(kine, one, present)):
@@ -62,22 +62,16 @@ def second_look(kine: Kine, done: Sequence[WrittenStep]) -> SecondLook:
     return look
 
 
-def _reversal(done: WrittenStep, present: ObjectState | None) -> str:
-    """Say how the step was undone; "" if it is still in effect."""
-    step = done.step
+def _is_undone(step: WriteStep, present: ObjectState | None) -> bool:
+    """Whether the object that a step has written is gone, is being deleted, or has been replaced or changed back."""
     if step.action is WriteAction.DELETE:
-        return ""
+        return False
     if present is None:
-        return "has been deleted"
+        return True
     if step.action is WriteAction.RETAIN:
-        return "" if policy_of(present) == RETAIN else f"has the policy {policy_of(present)} again"
-    if present.is_terminating:
-        return "is being deleted"
-    if present.uid != step.references.uid:
-        return "has been replaced by another object"
-    if step.action is WriteAction.CHANGE and present.fingerprint(step.ignored) == step.seen:  # as before our step
-        return "has been changed back"
-    return ""
+        return policy_of(present) != RETAIN
+    is_changed_back = step.action is WriteAction.CHANGE and present.fingerprint(step.ignored) == step.seen
+    return is_changed_back or present.is_terminating or present.uid != step.references.uid
 
 
 def _remark(kine: Kine, done: WrittenStep, present: ObjectState) -> str:

@@ -8,8 +8,8 @@ commits by itself, and the lock is never held across a round trip:
     we insert     the new row, but only if 57 is still the highest id of that key
 
 A statement has the rows of several steps. It inserts all of them, or none if one of their keys has been written since
-we read it. Then we read them again. A step is skipped if its object is no longer as the plan has found it, and the
-steps that need it are held back. The groups come from order.py: their steps share a statement if they fit.
+we read it. Then we read them again. A step is skipped if its object is no longer as the plan has found it, and so are
+the steps that need it. The groups come from order.py: their steps share a statement if they fit.
 
 In _INSERT, each row of `wanted` has a `kind`: create, change, delete, or recreate. A "recreate" directly follows the
 *tombstone* of the same key, which is the row that deletes the old object. `place` numbers the rows from 0.
@@ -76,8 +76,7 @@ class WriteResult:
     """The result of writing one or more plans."""
 
     done: list[WrittenStep] = field(default_factory=list)
-    skipped: dict[str, WriteStep] = field(default_factory=dict)  # their keys had changed in the meantime
-    held_back: dict[str, WriteStep] = field(default_factory=dict)  # they need a step that was skipped
+    skipped: dict[str, WriteStep] = field(default_factory=dict)  # changed in the meantime, or in need of such a step
     longest: float = 0.0  # the seconds of the slowest statement
 
     @property
@@ -104,7 +103,7 @@ def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: C
     total = len(written.done) + sum(step.is_shown for group in groups for step, _ in group)
     _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
     waiting = deque(groups)
-    missing: set[str] = set()  # the keys of the steps that were skipped or held back
+    missing: set[str] = set()  # the keys of the steps that this plan has skipped
     limit = _MIN_STATEMENT_BYTES * 2
     try:
         while waiting:
@@ -122,12 +121,7 @@ def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: C
     except Error as error:
         raise _error_for_plan(error, written, total) from None
     finally:
-        _log.info(
-            "%d steps are known to be written, %d were skipped, and %d held back",
-            len(written.done),
-            len(written.skipped),
-            len(written.held_back),
-        )
+        _log.info("%d steps are known to be written, and %d were skipped", len(written.done), len(written.skipped))
         progress("")
 
 
@@ -169,14 +163,14 @@ def _write_batch(kine: Kine, batch: Group, written: WriteResult, missing: set[st
         if not ready or _insert(kine, ready, written):
             return clock.monotonic() - begun
     for one in ready:
-        _skip(one.step, written.skipped, missing)
+        _skip(one.step, written, missing)
     return 0.0
 
 
 def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) -> list[_Ready]:
     """Read the keys, and return the steps that have rows to write. Notes the steps that must be left out.
 
-    `missing` has the keys of the steps that were left out so far. A step that needs one of them is held back, and so is
+    `missing` has the keys of the steps that were left out so far. A step that needs one of them is skipped, and so is
     every step once the protection of a volume was skipped. A step that `defers_owners` is written without its owners at
     first (see ownership.py).
     """
@@ -187,14 +181,14 @@ def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) 
         if step.name in missing:
             continue
         if is_unprotected or missing.intersection(needs):
-            _skip(step, written.held_back, missing)
+            _skip(step, written, missing)
             continue
         row = rows.get(step.name)
         present = ObjectState.of(row)
         try:
             new_rows = step.rows(present, kine)
         except Conflict:
-            _skip(step, written.skipped, missing)
+            _skip(step, written, missing)
             continue
         if new_rows:
             value = new_rows[-1].value or b""
@@ -206,12 +200,12 @@ def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) 
     return ready
 
 
-def _skip(step: WriteStep, among: dict[str, WriteStep], missing: set[str]) -> None:
+def _skip(step: WriteStep, written: WriteResult, missing: set[str]) -> None:
     """Note a step that is left out, and add its key to `missing`.
 
     A StatefulSet names the claims that it needs by their *stem*, which is their key without the number at its end.
     """
-    among[step.name] = step
+    written.skipped.setdefault(step.name, step)  # a later plan must not hide that a protection was skipped
     missing.add(step.name)
     if (stem := stem_of(step.name)).endswith("-"):  # it may be the claim of a StatefulSet
         missing.add(stem)
@@ -234,7 +228,6 @@ def _insert(kine: Kine, ready: Sequence[_Ready], written: WriteResult) -> bool:
     for step, _, _, fingerprint, _ in ready:
         written.done.append(WrittenStep(step, result.last_insert_id or 0, fingerprint))
         written.skipped.pop(step.name, None)  # an earlier plan may have left this key out
-        written.held_back.pop(step.name, None)
     return True
 
 
