@@ -83,6 +83,11 @@ class DataDirectory:
         return self.configuration.members if self.configuration else ()
 
     @property
+    def voters(self) -> set[int]:
+        """The ids of the voters among the `members`."""
+        return self.configuration.voters if self.configuration else set()
+
+    @property
     def snapshot(self) -> Snapshot | None:
         """The snapshot from which the databases are rebuilt: the newest undamaged one.
 

@@ -16,7 +16,7 @@ from time import process_time
 from typing import TYPE_CHECKING
 
 from dqshell.data_directory.segments import COMMAND
-from dqshell.tools.archive.copying import ArchiveRun, copy_new
+from dqshell.tools.archive.copying import CopyReport, copy_new
 from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, segment
@@ -107,7 +107,7 @@ def measure(
             (home.path / "open-1").write_bytes(segment(waiting) + bytes(SIZE))
             started = process_time()
             with ArchiveStore(str(to)) as store:
-                copy_new(DataPlace(str(path), "node"), store, ArchiveRun())
+                copy_new(DataPlace(str(path), "node"), store, CopyReport())
                 store.tidy()
                 size = sum(store.size_of(one.file) for one in store.files.segments())  # without what was merged
             if run:

@@ -13,7 +13,7 @@ import tempfile
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from dqshell.tools.archive.copying import ArchiveRun, copy_new
+from dqshell.tools.archive.copying import CopyReport, copy_new
 from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
@@ -49,7 +49,7 @@ def build(path: Path, count: int) -> None:
     for first in range(2, count, _EACH):
         home.write(first, [database.run(statement(at)) or b"" for at in range(first, first + _EACH)])
         with ArchiveStore(str(path / "archive")) as store:
-            copy_new(DataPlace(str(home), "node"), store, ArchiveRun())
+            copy_new(DataPlace(str(home), "node"), store, CopyReport())
         for old in [*sorted(home.path.glob("0*"))[:-1], *home.path.glob("snapshot*")]:
             old.unlink()
         home.snapshot(1).rename(snapshot := home.path / f"snapshot-1-{first + _EACH - 1}-77")

@@ -17,7 +17,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from random import Random
 
-from dqshell.tools.archive.copying import ArchiveRun, copy_new
+from dqshell.tools.archive.copying import CopyReport, copy_new
 from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
@@ -118,7 +118,7 @@ def build(path: Path, application: str, count: int) -> None:
     for left in path.glob("library*"):
         left.unlink()
     with ArchiveStore(str(path / "archive")) as store:
-        copy_new(DataPlace(str(home), "node"), store, ArchiveRun())
+        copy_new(DataPlace(str(home), "node"), store, CopyReport())
 
 
 def cpu_until_first_line(command: Sequence[str]) -> float:

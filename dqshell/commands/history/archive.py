@@ -37,7 +37,7 @@ from ...system.atomic_file import explained
 from ...system.deadline import Deadline
 from ...tools.archive.accepted_gaps import accept, lacking
 from ...tools.archive.checking import ArchiveProblems, check_archive
-from ...tools.archive.copying import ArchiveRun, copy_new
+from ...tools.archive.copying import CopyReport, copy_new
 from ...tools.archive.member import FlawedMember, LiveMember, MemberNotes, notes_on_flaws
 from ...tools.archive.retention import remove_old, why_too_seldom
 from ...tools.archive.store import MOVE_IT, ArchiveStore, note_run
@@ -215,7 +215,7 @@ def _archive_regularly(
         clock.sleep(next_run.left)
 
 
-def _archive(call: Call, directory: str, to: str, keep: float | None, every: int | None) -> ArchiveRun:
+def _archive(call: Call, directory: str, to: str, keep: float | None, every: int | None) -> CopyReport:
     """Copy what is new, and remove what is older than `keep` seconds. Raises Error.
 
     `note_run` records the time of the run in the archive, for monitoring. The result, `copied`, has these attributes:
@@ -235,7 +235,7 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
                 "outside the data directory"
             )
         store = stack.enter_context(ArchiveStore(to))
-        copied = ArchiveRun()
+        copied = CopyReport()
         previous_last = store.last.entry if store.last else None
         oldest = 0.0 if keep is None else time() - keep
         try:
@@ -326,7 +326,7 @@ def _advise_on_gaps(console: Console, to: str, overview: ArchiveSummary) -> None
         )
 
 
-def _describe(console: Console, to: str, form: str | None, copied: ArchiveRun | None) -> ExitCode:
+def _describe(console: Console, to: str, form: str | None, copied: CopyReport | None) -> ExitCode:
     """Describe an archive, after a run or by itself. Returns FAILED if it lacks something. Raises Error."""
     with explained("read", to):
         overview = summarize_archive(PackedFolder(to))

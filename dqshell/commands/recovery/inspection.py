@@ -329,15 +329,15 @@ def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
 
     These attributes of an inspection decide what is said:
 
-        parting  where its log has parted from another at a recovery; `own_part` describes what follows there
-        strange  it has no member in common with the newest directory
-        alone    the first and the last of its entries that the newest directory lacks
+        parting     where its log has parted from another at a recovery; `own_part` describes what follows there
+        is_foreign  it has no member in common with the newest directory
+        alone       the first and the last of its entries that the newest directory lacks
     """
     for inspection in inspections:
         shown = inspection.place.shown
         if inspection.parting:
             yield f"{shown} {'has' if inspection.parting.is_certain else 'may have'} {inspection.own_part}"
-        elif inspection.strange:
+        elif inspection.is_foreign:
             yield f"{shown} may belong to another cluster: it has no member in common with {newest}"
         elif inspection.alone:
             own = entries(*inspection.alone)

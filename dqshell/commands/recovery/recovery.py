@@ -50,7 +50,13 @@ from ...tools.recovery import recover_directory
 from ...tools.recovery.data_owner import application_of
 from ...tools.recovery.data_places import DataPlace, find_data
 from ...tools.recovery.inspect import election_rank
-from ...tools.recovery.node_directory import NodeDirectory, as_before_its_recovery, read_home, running, unchanged
+from ...tools.recovery.node_directory import (
+    NodeDirectory,
+    as_before_its_recovery,
+    read_node_directory,
+    running,
+    unchanged,
+)
 from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
 from ...tools.recovery.plan_lines import Weight, plan_lines
@@ -132,7 +138,7 @@ def recover(
         for directory in paths:
             recover_directory.put_back(directory)
     with find_data(paths) as places:
-        homes = [_read_settled_home(console, place, dry_run) for place in places]
+        homes = [_read_settled(console, place, dry_run) for place in places]
         homes = [as_before_its_recovery(home, console.progress) for home in homes]
         _check_application(homes, call.application, force)
         recovery = plan(homes, nodes, moves, call.application, installed_version, call.environment.variables)
@@ -250,25 +256,25 @@ def _parse_move(text: str) -> tuple[str, str]:
     return node, address
 
 
-def _read_home(console: Console, place: DataPlace) -> NodeDirectory:
+def _read(console: Console, place: DataPlace) -> NodeDirectory:
     console.progress(f"reading {place.shown}")
-    return read_home(place, console.progress)
+    return read_node_directory(place, console.progress)
 
 
-def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> NodeDirectory:
+def _read_settled(console: Console, place: DataPlace, dry_run: bool) -> NodeDirectory:
     """Read a directory, but first finish an interrupted undo of it, or take back an interrupted recovery.
 
     An interrupted recovery is taken back because a second one on top of it would know neither the lost members nor the
     losses. It stays if the node has run since then. A dry run changes nothing.
     """
-    home = _read_home(console, place)
+    home = _read(console, place)
     if not place.path or running([home]):  # a tar file or a running node: nothing may be changed
         return home
     if recovered := recover_directory.interrupted_undo(place.path):
         if not dry_run:
             _put_old_back(console, home, recovered)
             console.notice(f"an interrupted undo of {place.shown} is finished now")
-            return _read_home(console, place)  # the application's files may name other members now
+            return _read(console, place)  # the application's files may name other members now
         return home
     last = recover_directory.unreported(place.path)  # the last entry of a recovery that never printed its steps
     copies = recover_directory.copies_before(place.path)  # the old directories DIR.before-TIME
@@ -292,7 +298,7 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
         console.notice(
             f"the earlier recovery is undone; the directory that it wrote is kept as {_as_named(place.shown, undone)}"
         )
-        return _read_home(console, DataPlace(place.path, place.shown))
+        return _read(console, DataPlace(place.path, place.shown))
     return home
 
 
@@ -372,11 +378,11 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     copies = recover_directory.copies_before(directory)
     if not (recovered or copies) or (dry_run and recover_directory.is_half_exchanged(directory)):
         raise _nothing_to_undo(directory)
-    now = _read_home(console, DataPlace(directory, directory))
+    now = _read(console, DataPlace(directory, directory))
     call.tell(f"now: {now.shown}, {now.position}", wraps=True)
     other = recovered or copies[0]
     shown = _as_named(directory, other)
-    old = now if recovered else _read_home(console, DataPlace(other, shown))
+    old = now if recovered else _read(console, DataPlace(other, shown))
     if recovered:
         call.tell(
             "an earlier undo was interrupted when the old directory was already back in place; this command finishes "

@@ -11,8 +11,7 @@ archive ends with a *mark* (`TimeMark`): its last entry, with the term and a che
     other entries in place of committed ones       an error: this is another cluster, or a restored one
 
 store.py writes the files. A *run* is a sequence of the archive's segments without a gap: `store.files.runs()` lists
-them, and `store.files.bases(run)` are the snapshots from which one can be rebuilt. Despite their names, `ArchiveRun`
-and `_Copier.run` are about a pass, and not about such a run.
+them, and `store.files.bases(run)` are the snapshots from which one can be rebuilt.
 
 "Ours" means the archive's, and "theirs" the node's. `shown` is the name of the node's directory in messages. "Format 1"
 is the older format of the archive's files (see recovery/packed_file.py).
@@ -63,7 +62,7 @@ class _Diverged(Exception):
 
 
 @dataclass
-class ArchiveRun:
+class CopyReport:
     """What one pass of `dqshell archive` has done, and what the user should be told about it."""
 
     new: int = 0  # the number of entries that it has copied
@@ -81,7 +80,7 @@ class ArchiveRun:
 def copy_new(
     directory: DataPlace,
     store: ArchiveStore,
-    copied: ArchiveRun,
+    copied: CopyReport,
     oldest: float = 0.0,
     progress: ReportProgress = ignore,
 ) -> None:
@@ -91,11 +90,11 @@ def copy_new(
     """
     with explained("copy", directory.shown, sudo=True), closing(HeldFolder(directory.path)) as files:
         try:
-            _Copier(directory.shown, files, store, copied, oldest, progress).run()
+            _Copier(directory.shown, files, store, copied, oldest, progress).copy()
         except _Diverged:
             _log.info("the node's log does not continue the archive; comparing them entry by entry")
             if _remove_uncommitted(directory.shown, files, store, copied):
-                _Copier(directory.shown, files, store, copied, oldest, progress, is_compared=True).run()
+                _Copier(directory.shown, files, store, copied, oldest, progress, is_compared=True).copy()
 
 
 class _Copier:
@@ -114,7 +113,7 @@ class _Copier:
         shown: str,
         files: Folder,
         store: ArchiveStore,
-        copied: ArchiveRun,
+        copied: CopyReport,
         oldest: float,
         progress: ReportProgress,
         is_compared: bool = False,
@@ -138,7 +137,7 @@ class _Copier:
         self.waiting: list[Entry] = []  # new entries of the segment that is being read, until `flush` copies them
         self.source: ByteSource | None = None  # that segment
 
-    def run(self) -> None:
+    def copy(self) -> None:
         """Make the attempt: copy the new entries, fill gaps, and copy a snapshot if one is due.
 
         The new entries are copied while the node's log is read, because the reader passes each entry to `take`. That
@@ -413,7 +412,7 @@ class _Copier:
             self.store.last = mark
 
 
-def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: ArchiveRun) -> bool:
+def _remove_uncommitted(shown: str, files: Folder, store: ArchiveStore, copied: CopyReport) -> bool:
     """Remove entries that were never committed, if the node has later ones instead.
 
     Returns whether the node's log continues the archive now. Raises Error.

@@ -1,4 +1,4 @@
-"""Find dqlite's data directories at a path, below it, or in a tar archive, without unpacking that if possible.
+"""Find dqlite's data directories at a path, below it, or in a tar file, without unpacking that if possible.
 
 Users name whatever they have: a data directory, the folder of an application, or a tar file with the directories of
 several machines. `find_data` recognises a directory by names such as metadata1 and open-1, and returns a DataPlace for
@@ -8,8 +8,8 @@ each:
     all.tar.gz                all.tar.gz/node1, all.tar.gz/node2, ...
     all.tar.gz/node1          only that one
 
-The commands read through `DataPlace.files`, and need not know which case it is. In this module, "archive" means a tar
-file. A folder that `dqshell archive` has written is called "packed" (see packed.py).
+The commands read through `DataPlace.files`, and need not know which case it is. A folder that `dqshell archive` has
+written is called "packed" (see packed.py).
 """
 
 from __future__ import annotations
@@ -52,10 +52,10 @@ _SPARE_DISK_BYTES = 1 << 24
 
 
 class DataPlace:
-    """Where a data directory is: on the disk, or in an archive."""
+    """Where a data directory is: on the disk, or in a tar file."""
 
     def __init__(self, path: str, shown: str, files: Folder | None = None) -> None:
-        self.path = path  # "" if it is in a tar archive
+        self.path = path  # "" if it is in a tar file
         self.shown = shown  # its name in messages
         if files is None:
             files = PackedFolder(path) if is_packed(path) else Folder(path)
@@ -64,15 +64,15 @@ class DataPlace:
 
 @contextmanager
 def find_data(paths: Sequence[str]) -> Iterator[list[DataPlace]]:
-    """Find all data directories at or below these paths, or in these archives, which stay open until the end.
+    """Find all data directories at or below these paths, or in these tar files, which stay open until the end.
 
     Raises Error if a path has no data.
     """
     with ExitStack() as stack:
         places: dict[str, DataPlace] = {}
         for path in paths:
-            if archive := _archive_of(path):
-                at_path = _places_inside(_Archive(archive, stack), archive, path)
+            if tar_file := _tar_file_of(path):
+                at_path = _places_inside(_TarContents(tar_file, stack), tar_file, path)
             else:
                 at_path = _places_below(path)
             # Several paths may lead to the same directory, which must count only once.
@@ -107,8 +107,8 @@ def _places_below(top: str) -> list[DataPlace]:
     return places
 
 
-def _archive_of(path: str) -> str:
-    """The archive that a path names, or leads into, as in all.tar.gz/node1; "" for others."""
+def _tar_file_of(path: str) -> str:
+    """The tar file that a path names, or leads into, as in all.tar.gz/node1; "" for others."""
     while path and not os.path.lexists(path):
         path = os.path.dirname(path.rstrip("/"))
     if os.path.isfile(path):
@@ -116,21 +116,21 @@ def _archive_of(path: str) -> str:
     return ""
 
 
-def _places_inside(archive: _Archive, shown: str, wanted: str) -> list[DataPlace]:
-    """The data directories in an archive, at or below the path `wanted`, the outermost ones first. Raises Error."""
-    folders = {folder for folder, name in map(split, archive.parts) if _DATA.fullmatch(name)}
+def _places_inside(tar: _TarContents, shown: str, wanted: str) -> list[DataPlace]:
+    """The data directories in a tar file, at or below the path `wanted`, the outermost ones first. Raises Error."""
+    folders = {folder for folder, name in map(split, tar.parts) if _DATA.fullmatch(name)}
     paths = {shown + folder.rstrip("/"): folder for folder in sorted(folders, key=lambda one: (one.count("/"), one))}
     matching = [path for path in paths if f"{path}/".startswith(f"{wanted.rstrip('/')}/")]
     if not matching:
         raise _no_data(wanted)
     # Leave out a folder that has no metadata files, if it lies inside one that has them. It is no data directory: its
     # files were moved there from the outer folder.
-    whole = {folder for folder, name in map(split, archive.parts) if name in METADATA}
+    whole = {folder for folder, name in map(split, tar.parts) if name in METADATA}
     around = tuple(f"{path}/" for path in matching if paths[path] in whole)
     matching = [path for path in matching if paths[path] in whole or not path.startswith(around)]
     # The copies that recoveries keep count only if there is nothing else.
     present = [path for path in matching if not any(map(is_put_aside, paths[path].split("/")))]
-    return [DataPlace("", path, _ArchivedFolder(archive, paths[path])) for path in present or matching]
+    return [DataPlace("", path, _FolderInTar(tar, paths[path])) for path in present or matching]
 
 
 def _may_be_data(name: str) -> bool:
@@ -145,11 +145,11 @@ def _no_data(shown: str) -> Error:
     )
 
 
-class _Archive:
-    """An open tar archive, whose data files can be read in any order.
+class _TarContents:
+    """An open tar file, whose data files can be read in any order.
 
-    An uncompressed archive is read where it is. From a compressed one, the wanted files are copied into a temporary
-    file. The `stack` closes them. Raises Error.
+    An uncompressed one is read where it is. From a compressed one, the wanted files are copied into a temporary file.
+    The `stack` closes them. Raises Error.
     """
 
     def __init__(self, path: str, stack: ExitStack) -> None:
@@ -182,7 +182,7 @@ class _Archive:
             ) from None
 
     def _read(self, tar: tarfile.TarFile, *, is_plain: bool) -> None:
-        """Note where the wanted files are. `is_plain`: the archive is not compressed, so they need no copy."""
+        """Note where the wanted files are. `is_plain`: the tar file is not compressed, so they need no copy."""
         for member in tar:
             raise_if_interrupted()
             path = normpath("/" + member.name)
@@ -214,12 +214,12 @@ class _Archive:
         return start
 
 
-class _ArchivedFolder(Folder):
-    """The files of one directory in an archive."""
+class _FolderInTar(Folder):
+    """The files of one directory in a tar file."""
 
-    def __init__(self, archive: _Archive, folder: str) -> None:
+    def __init__(self, tar: _TarContents, folder: str) -> None:
         super().__init__("")
-        self._archive = archive
+        self._tar = tar
         self._folder = folder
 
     @property
@@ -227,19 +227,19 @@ class _ArchivedFolder(Folder):
         return self._folder.rpartition("/")[2]
 
     def names(self) -> list[str]:
-        paths = self._archive.parts.keys() | self._archive.others
+        paths = self._tar.parts.keys() | self._tar.others
         return sorted(path.rpartition("/")[2] for path in paths if dirname(path) == self._folder)
 
     def names_below(self) -> list[str]:
         top = self._folder.rstrip("/") + "/"
-        inside = [path.removeprefix(top) for path in self._archive.parts if path.startswith(top)]
+        inside = [path.removeprefix(top) for path in self._tar.parts if path.startswith(top)]
         return sorted(path for path in inside if "/" in path and not is_our_copy(dirname(path)))
 
     def open(self, name: str) -> BinaryIO:
-        part = self._archive.parts.get(normpath(join(self._folder, name)))
+        part = self._tar.parts.get(normpath(join(self._folder, name)))
         if part is None:
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
-        return open_part(self._archive.file.fileno(), *part)
+        return open_part(self._tar.file.fileno(), *part)
 
     def modified(self, name: str) -> float:
-        return self._archive.times[normpath(join(self._folder, name))]
+        return self._tar.times[normpath(join(self._folder, name))]

@@ -106,7 +106,7 @@ class Diagnostician:
         self._closed = closed_segments(directory.files.names())
         # The index of the last entry that a sound snapshot includes; 0 if there is no such snapshot.
         self._covered = directory.snapshot.index if directory.snapshot and directory.snapshot.sound else 0
-        self._is_needed = _is_needed_for_majority(member, directory.members)
+        self._is_needed = _is_needed_for_majority(member, len(directory.voters))
 
     @cached_property
     def start(self) -> PredictedStart:
@@ -183,7 +183,7 @@ class Diagnostician:
     @property
     def _would_lead_alone(self) -> bool:
         """Whether the entries that can be read list no other voter."""
-        return self._is_needed and sum(member.role == VOTER for member in self._directory.members) <= 1
+        return self._is_needed and len(self._directory.voters) <= 1
 
     @cached_property
     def _prediction(self) -> str:
@@ -371,19 +371,14 @@ class Diagnostician:
         return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)
 
 
-def _is_needed_for_majority(member: StoredMember | None, members: Sequence[StoredMember]) -> bool:
+def _is_needed_for_majority(member: StoredMember | None, voters: int) -> bool:
     """Whether the other voters are too few to elect a leader without this `member`.
 
-    Without a list of voters, the answer is True. If the member is unknown, it is assumed to be a voter.
+    Without any voters, the answer is True. If the member is unknown, it is assumed to be a voter.
     """
-    voters = [voter for voter in members if voter.role == VOTER]
-    if not voters:
-        return True
-    may_vote = member is None or member in voters
-    others = len(voters)
-    if may_vote:
-        others -= 1
-    return others < majority(len(voters))
+    may_vote = member is None or member.role == VOTER
+    others = voters - 1 if may_vote else voters
+    return others < majority(voters)
 
 
 def _harmless(finding: FileFinding, why: str) -> Diagnosis:

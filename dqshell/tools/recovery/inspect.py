@@ -29,7 +29,7 @@ from ...data_directory.files import Folder
 from ...data_directory.names import LOCK
 from ...data_directory.pages import SizeCollector
 from ...data_directory.start import PredictedStart
-from ...driver import SPARE, VOTER
+from ...driver import SPARE
 from ...driver.quirks.releases import ABORTS_ON_WAL, READS_ONE_COMPRESSION, Releases
 from ...shell_command import shell_command
 from ...system.progress import ReportProgress, ignore
@@ -63,7 +63,7 @@ class Inspection:
     # `compare` fills in the rest.
     newest: bool = False  # no other directory has a newer log, apart from those that it has parted from
     alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
-    strange: bool = False  # it has no member in common with the newest directory
+    is_foreign: bool = False  # it has no member in common with the newest directory
     parting: Parting | None = None  # where it has parted from another side; `alone` then has its entries from there
     own_part: str = ""  # what its log has after the parting, in words
 
@@ -239,7 +239,7 @@ def own_member(directory: DataDirectory, owner: Owner) -> StoredMember | None:
 
 def has_several_voters(directory: DataDirectory) -> bool:
     """Whether the cluster has several voters. If so, the directory does not show if its last entries are committed."""
-    return sum(member.role == VOTER for member in directory.members) > 1
+    return len(directory.voters) > 1
 
 
 def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
@@ -261,10 +261,10 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
     for inspection in inspections:
         inspection.alone = only_in(inspection.directory, newest.directory)
         own = {member.address for member in inspection.directory.members}
-        inspection.strange = bool(own and addresses) and own.isdisjoint(addresses)
+        inspection.is_foreign = bool(own and addresses) and own.isdisjoint(addresses)
         _compare_sides(inspection, inspections)
     # The log of another cluster differs anyway, and must not outvote the others.
-    same_cluster = [inspection for inspection in inspections if not inspection.strange]
+    same_cluster = [inspection for inspection in inspections if not inspection.is_foreign]
     odd_entries = find_odd_entries([inspection.directory for inspection in same_cluster])
     for inspection, odd in zip(same_cluster, odd_entries, strict=True):
         if odd and inspection.parting:

@@ -28,7 +28,7 @@ from ...cluster.status.quorum import majority
 from ...data_directory.damage import FileFinding, entries
 from ...data_directory.description import DataDirectory
 from ...data_directory.misplaced import ASIDE, NEWER
-from ...driver import SPARE, VOTER
+from ...driver import SPARE
 from ...shell_command import shell_command
 from ...wording import listed
 from .app_files import unknown_files
@@ -58,7 +58,7 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     `is_complete` says that they are a majority.
     """
     used = directories[source][1]
-    voters = _voters(used)
+    voters = used.voters
     whole = voters & {id for id, other in directories.values() if _is_whole(other)}
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
     is_complete = len(whole) >= majority(len(voters))
@@ -121,10 +121,6 @@ def _odd_entry(source: str, used: DataDirectory, directories: Sequence[DataDirec
         "perhaps lost: one transaction, because the directories have different contents for the same entry. The "
         f"recovery keeps only the version in {source}"
     ]
-
-
-def _voters(directory: DataDirectory) -> set[int]:
-    return {member.id for member in directory.members if member.role == VOTER}
 
 
 def _about_files(source: str, used: DataDirectory) -> list[str]:

@@ -75,7 +75,7 @@ class NodeDirectory:
         return f"entry {last.index} of term {last.term}"
 
 
-def read_home(place: DataPlace, progress: ReportProgress = ignore) -> NodeDirectory:
+def read_node_directory(place: DataPlace, progress: ReportProgress = ignore) -> NodeDirectory:
     """Read a data directory. Raises Error."""
     owner = owner_of(place.files)
     with explained("read", place.shown, sudo=True), closing(DatabaseCopies()) as copies:
@@ -116,7 +116,7 @@ def as_before_its_recovery(home: NodeDirectory, progress: ReportProgress = ignor
     kept = next(filter(is_packed, recover_directory.copies_before(home.path)), None)
     if not kept:
         return home
-    archive = read_home(DataPlace(kept, kept), progress)
+    archive = read_node_directory(DataPlace(kept, kept), progress)
     if archive.directory.last.index + 1 != present.last.index:
         return home
     with explained("read", kept, sudo=True):

@@ -9,7 +9,7 @@ from dqshell.data_directory.description import DataDirectory
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import compare, find_odd_entries, inspect
-from dqshell.tools.recovery.node_directory import read_home
+from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
@@ -67,8 +67,6 @@ def test_inspect_names_the_odd_one(homes: list[str]) -> None:
 
 
 def test_recover_takes_the_data_that_most_have(homes: list[str]) -> None:
-    recovery = plan(
-        [read_home(DataPlace(home, home)) for home in homes], ["n1.invalid:9", "n2.invalid:9", "n3.invalid:9"], {}
-    )
+    recovery = plan([read_node_directory(DataPlace(home, home)) for home in homes], ["1", "2", "3"], {})
     assert recovery.source.path == homes[1]
     assert not recovery.dangers

@@ -11,7 +11,7 @@ import pytest
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import compare, inspect
-from dqshell.tools.recovery.node_directory import read_home
+from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
 from tests.facts import Facts
@@ -74,7 +74,7 @@ def test_a_log_that_is_only_shorter_has_nothing_of_its_own(tmp_path: Path) -> No
     found = [look(home) for home in (short, long)]
     compare(found)
     assert [one.alone for one in found] == [None, None]
-    assert not found[0].strange
+    assert not found[0].is_foreign
 
 
 def test_directories_of_two_clusters(tmp_path: Path) -> None:
@@ -82,7 +82,7 @@ def test_directories_of_two_clusters(tmp_path: Path) -> None:
     other.snapshot(7, members=RaftConfiguration((StoredMember(1, "other.invalid:9001", 0),), 1))
     found = [look(home) for home in (one, other)]
     compare(found)
-    assert [one.strange for one in found] == [True, False]
+    assert [one.is_foreign for one in found] == [True, False]
 
 
 def test_a_recovered_log_is_newer_than_the_one_that_it_was_made_of(tmp_path: Path) -> None:
@@ -213,7 +213,7 @@ def test_a_database_that_the_node_wrote_wrong_is_found(tmp_path: Path) -> None:
 def test_recover_prefers_a_directory_whose_databases_are_sound(tmp_path: Path) -> None:
     wrong, sound = homes(tmp_path, "wrong", "sound")
     mix_pages(wrong, tmp_path)
-    found = [read_home(DataPlace(str(home), str(home))) for home in (wrong, sound)]
+    found = [read_node_directory(DataPlace(str(home), str(home))) for home in (wrong, sound)]
     recovery = plan(found, ["n1.invalid:9001", "n2.invalid:9001"], {})
     assert recovery.source.path == str(sound)
 
@@ -254,7 +254,7 @@ def test_all_that_is_lost_is_named_before_the_question(tmp_path: Path, damage: s
         path.unlink()
     else:
         os.truncate(path, 0 if how == "empty" else path.stat().st_size - 100)
-    recovery = plan([read_home(DataPlace(str(home), str(home)))], ["1"], {})
+    recovery = plan([read_node_directory(DataPlace(str(home), str(home)))], ["1"], {})
     assert f"lost: {lost}, because of the damage" in recovery.losses.caveats
     assert not recovery.losses.all_clear
     assert not [line for line in recovery.losses.caveats if "perhaps" in line]

@@ -16,7 +16,7 @@ from unittest.mock import patch
 import pytest
 
 from dqshell.tools.recovery.data_places import find_data
-from dqshell.tools.recovery.node_directory import read_home
+from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.other_members import MemberAnswers
 from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, SavedMember
 from tests.cli.program import Finished, within
@@ -333,4 +333,4 @@ def test_the_members_files_are_not_looked_for_beside_a_tar_file(lxd: Machine, tm
     assert lxd.recover().code == 0
     packed = shutil.make_archive(str(tmp_path / "packed"), "tar", lxd.to)
     with find_data([packed]) as [place]:
-        assert read_home(place).archived is None
+        assert read_node_directory(place).archived is None

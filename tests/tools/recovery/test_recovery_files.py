@@ -10,7 +10,7 @@ from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.errors import Error
 from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.node_directory import read_home
+from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from dqshell.tools.recovery.recovery import carry_out
 from tests.config.machines import write
@@ -21,7 +21,7 @@ from tests.tools.recovery.test_recovery_plan import lines_of
 
 
 def read(directory, shown="data"):
-    return read_home(DataPlace(str(directory), shown))
+    return read_node_directory(DataPlace(str(directory), shown))
 
 
 @pytest.mark.parametrize("shown", [".", "inside/..", "data"])

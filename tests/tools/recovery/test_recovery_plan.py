@@ -280,7 +280,7 @@ def test_no_node_is_to_start_from_a_snapshot_with_the_pages_of_a_deleted_databas
     files = build.Home(tmp_path)
     pages = build.first_page(0) + build.page(2)
     files.snapshot(5).write_bytes(build.compress(build.snapshot_data(old=(pages, b""))))
-    assert not node_directory.read_home(DataPlace(str(tmp_path), "dir1")).directory.has_all_pages
+    assert not node_directory.read_node_directory(DataPlace(str(tmp_path), "dir1")).directory.has_all_pages
 
 
 def test_a_directory_is_written_again_only_if_that_would_change_it(monkeypatch):
