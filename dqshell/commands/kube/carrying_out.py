@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 from ...errors import Error, Interrupted, Refused
 from ...errors.classes import Cancelled, PartlyDone, partly_done
@@ -162,11 +162,11 @@ def _write(
         owners_are_set = True
         console.detail(f"the longest write took {written.longest * 1000:.0f} ms")
         undone = _report(call, kine, written, list(retained.values())) if written.done else []
-    except Error as error:
+    except Error:
         if not owners_are_set and written.without_owners:
             _warn_of_missing_owners(console, written.without_owners)
         if changed := {retained[one.step.key] for one in written.done if one.step.key in retained}:
-            _advise(call, _advice_after(error, kine, sorted(changed)))
+            _advise(call, _changed_policies(sorted(changed)))
         raise
     _check_complete(written, undone)
     return plan
@@ -179,16 +179,12 @@ def _advise(call: Call, lines: Iterable[str]) -> None:
         show(line)
 
 
-def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> list[str]:
-    """What to tell about the volumes that were set to Retain, after an error.
+def _changed_policies(volumes: list[RetainedVolume]) -> list[str]:
+    """What to tell about the volumes that were set to Retain, after an error or an interrupt.
 
-    The usual advice has a command that sets their old policy again. To know that this is safe, dqshell must read their
-    claims once more. It tries that only after an interrupt. After another error, or if the read fails, the advice only
-    names the volumes.
+    The usual advice has a command that sets their old policy again. To know that this is safe, dqshell would have to
+    read their claims once more, and the cluster may not answer. So this only names the volumes.
     """
-    if isinstance(error, Interrupted):  # after other errors, the cluster may not answer
-        with suppress(Cancelled, Error):
-            return policy_advice(kine, volumes)
     lines = []
     for policy in dict.fromkeys(volume.old_policy for volume in volumes):
         named = named_volumes([volume.key.name for volume in volumes if volume.old_policy == policy])
@@ -197,10 +193,6 @@ def _advice_after(error: Error, kine: Kine, volumes: list[RetainedVolume]) -> li
             "not change it back."
         )
     return lines
-
-
-def _done_so_far(written: WriteResult) -> str:
-    return _tally((one.step for one in written.done), is_done=True)
 
 
 @contextmanager
@@ -218,7 +210,7 @@ def _after_the_controllers(
         yield
     except (Cancelled, Error) as error:
         is_interrupt = isinstance(error, (Cancelled, Interrupted))
-        partial = Partial(_done_so_far(written), left=purpose)
+        partial = Partial(_tally((one.step for one in written.done), is_done=True), left=purpose)
         raise partly_done(error, partial, advice if is_interrupt else None) from None
     finally:
         console.progress("")

@@ -142,9 +142,6 @@ def _of_claim(claim: EndingClaim) -> Rescue:
     else:
         fate = f"Kubernetes may erase its volume {claim.volume!r}, whose reclaim policy dqshell cannot read."
     command = shell_command("dqshell", "kube", "undelete", "pvc", name, "-n", namespace)
-    if claim.gets_retain:
-        what = f"The claim {namespace}/{name} is being deleted, because of an earlier request. {fate}"
-        return Rescue(what, "To keep the claim, or to bring it back once it is gone:", command, claim.loses_data)
     what = f"The claim {namespace}/{name} is being deleted. {fate}"
     return Rescue(what, "To keep the claim:", command, claim.loses_data)
 

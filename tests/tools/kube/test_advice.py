@@ -107,7 +107,7 @@ def test_no_command_erases_a_volume_that_a_pod_may_have_mounted(pod):
     table.write(key_of(POD), pod)
     plan = table.plan(delete=[DATA])
     table.carry_out(plan)
-    assert policy_advice(table.kine, plan.retained) == [Facts("disk", "pods may still be using")]
+    assert policy_advice(table.kine, plan.retained) == [Facts("disk", "Do not change the policy back")]
 
 
 def test_no_command_sets_the_old_policy_if_the_claim_is_deleted_again():
@@ -116,7 +116,7 @@ def test_no_command_sets_the_old_policy_if_the_claim_is_deleted_again():
     table.carry_out(plan)
     table.put(terminating(DATA))
     assert policy_advice(table.kine, plan.retained) == [
-        Facts("disk", "Do not change the policy back to Delete", "Undelete the claim")
+        Facts("disk", "Do not change the policy back to Delete", "undelete the claim")
     ]
 
 

@@ -503,7 +503,7 @@ def test_an_interrupt_while_it_waits_says_what_was_written(live, while_it_waits)
     while_it_waits(interrupt)
     done = live.kube("delete", "pvc", "data-db-0", "-n", "shop", "-y", code=130)
     assert "set 1 volume to Retain, deleted 1 object" in " ".join(done.stderr.split())
-    assert "kubectl patch pv disk" in done.stdout
+    assert done.stdout == Facts("'disk' from Delete to Retain")
 
 
 @pytest.mark.parametrize(("sound", "answer"), [([DB], "do only a part"), ([], "fail")])

@@ -31,7 +31,7 @@ def owned_by_all(*owners):
     ("data", "warnings", "advice"),
     [
         (DATA, [], "To change the policy"),
-        (terminating(DATA), [Facts("This plan protects", KEEP_CLAIM)], "Undelete the claim"),
+        (terminating(DATA), [Facts("This plan protects", KEEP_CLAIM)], "undelete the claim"),
     ],
 )
 def test_in_a_namespace_that_is_kept_only_a_claims_own_deletion_goes_on(data, warnings, advice):
@@ -43,7 +43,7 @@ def test_in_a_namespace_that_is_kept_only_a_claims_own_deletion_goes_on(data, wa
 
 @pytest.mark.parametrize(
     ("put", "deleted", "advice"),
-    [([], [], "to erase them"), ([terminating(DATA)], [], "Undelete the claim"), ([DISK], [], ""), ([], [DISK], "")],
+    [([], [], "to erase them"), ([terminating(DATA)], [], "undelete the claim"), ([DISK], [], ""), ([], [DISK], "")],
 )
 def test_the_advice_on_the_volume_of_a_deleted_claim_follows_what_has_happened_since(put, deleted, advice):
     table = table_with(DATA, DISK)

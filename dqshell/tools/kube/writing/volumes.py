@@ -41,7 +41,7 @@ class ClaimFate(Enum):
     """What becomes of a volume's claim."""
 
     KEEPS_CLAIM = auto()
-    CLAIM_ENDS = auto()  # somebody else has deleted the claim, and it may still be wanted
+    CLAIM_ENDS = auto()  # the claim is deleted or is being deleted, and its data may still be wanted
     LOSES_CLAIM = auto()  # the claim is gone, or goes because of the plan
 
 
