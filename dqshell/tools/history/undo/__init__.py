@@ -25,7 +25,8 @@ the new email stays.
     checks          the conditions under which a row cannot be undone
     plan            what the script creates, drops and changes
     script          the statements
-    result          the statements that check the result
+    result          the statements that check that the rows have their old values
+    side_effects    the statements that check that no other rows have changed
     findings        the statements that record failed checks, and commit or roll back
     rehearsal       tries a script on a copy of the database, to know what to advise if it fails
 """

@@ -18,9 +18,8 @@ sets. The script keeps its findings in temporary tables:
     undo_stays    what cannot be undone, found before anything is changed
     undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
-    undo_written  each version of a row that went (-1) or came (+1), in the watched tables, and in all tables that a
-                  partial undo changes. The versions of each update time are recorded separately.
-    undo_stamped  the timestamps that do not have their old values in the end
+    undo_written  the rows that were written in the watched tables (side_effects.py)
+    undo_stamped  the update times that do not have their old values in the end (result.py)
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
 trigger rolls back earlier, these tables are gone, and each later change of a row fails, because it mentions them.
@@ -51,6 +50,7 @@ from .parents import Check
 from .plan import TablePlan, UndoPlan, make_plan
 from .result import ResultCheck
 from .rows import UndoneChanges, UndoneRow
+from .side_effects import SideEffectWatch
 from .signature import Signatures, signature
 from .terms import equals, exists, has_key, is_back, is_row, key_of, label, without
 
@@ -115,6 +115,7 @@ class _ScriptWriter:
         self._merges = merges
         self._uncertain: list[str] = []  # the findings of uncertain checks
         self._result = ResultCheck(plan, merges.rows)
+        self._side_effects = SideEffectWatch(plan)
 
     def write(self) -> UndoScript:
         checks = list(self._checks_before())  # this fills `_uncertain`
@@ -122,8 +123,8 @@ class _ScriptWriter:
             checks,
             list(self._doubts()),
             list(self._changes()),
-            [*self._result.clean_up(), "COMMIT;"],
-            self._result.has_restored() if self._plan.is_partial else None,
+            list(self._ending()),
+            self._side_effects.has_restored() if self._plan.is_partial else None,
             may_merge=bool(self._merges.rows),
         )
 
@@ -161,7 +162,7 @@ class _ScriptWriter:
         plan = self._plan
         yield from self._hold_dependents()
         yield from map(_with_semicolon, plan.schema_first)
-        yield from self._result.watch_tables()
+        yield from self._side_effects.start()
         yield "-- 2. Undo the changes, unless an obstacle prevents it."
         for table_plan in plan.changed:
             yield from self._change_rows(table_plan)
@@ -169,8 +170,18 @@ class _ScriptWriter:
             yield from self._reset_timestamps(table_plan)
         yield from map(_with_semicolon, plan.schema_last)
         yield "-- 3. Check that the rows have their old values, and that no other rows have changed."
-        yield from self._result.check()
+        yield from record("undo_differs", self._result.findings())
+        yield from self._side_effects.check()
         yield "-- 4. List the obstacles, and commit or roll back."
+
+    def _ending(self) -> Iterator[str]:
+        yield from self._result.notices(self._side_effects)
+        yield from self._side_effects.stop()
+        yield "DROP TABLE temp.undo_stays;"
+        yield "DROP TABLE temp.undo_differs;"
+        if self._merges.rows:
+            yield "DROP TABLE temp.undo_merged;"
+        yield "COMMIT;"
 
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
         """Return the finding that `subject` cannot be undone if the condition holds."""
