@@ -322,8 +322,7 @@ class Log:
                         "Move the damaged file out of the archive, and try again. dqshell then uses an older "
                         "snapshot, if there is one."
                     )
-                what = finding.what.removeprefix("the file is damaged: ")
-                raise InterfaceError(f"{context}, because {finding.file} is damaged: {what}", advice=advice)
+                raise InterfaceError(f"{context}, because {finding.file} is damaged", advice=advice)
 
     def segment_of(self, index: int) -> int:
         """Return the position in `segments`, `ends` and `times` of the segment with this entry."""
