@@ -19,7 +19,6 @@ values, and any moment can be rebuilt.
 
     changes     the changed rows of a transaction
     touched     the rows on the pages of a transaction, before they are decoded
-    swapped     the rows that a large restore has changed
     sieve       lets a search skip rows whose bytes cannot contain its text
     following   the changes of one table or row, without reading the other entries
     trees       which table or row a page belongs to

@@ -24,7 +24,7 @@ from ...system.interrupts import raise_if_interrupted
 from ...wire.values import Value
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import DatabasePages, Moment, earlier_parents
-from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, UnreadableRows, read_table, version
+from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, TableScan, UnreadableRows, version
 from .touched import Side, TouchedRows, identity_of
 from .trees import OverflowOwners, Trees
 
@@ -114,7 +114,9 @@ class RowChanges:
         if page_format != self._format:
             self.close()
             self._format = page_format
-        return Schema(*read_table(read, SCHEMA_ROOT_PAGE, self.table("objects", OBJECTS)))
+        scan = TableScan(self.table("objects", OBJECTS), SCHEMA_ROOT_PAGE, read)
+        rows = [row for _, row in scan]
+        return Schema(rows, scan.is_whole)
 
     def take(self, written: dict[int, bytes], sift: Sift | None = None) -> list[Change]:
         """Return the rows that a transaction changes by writing these pages, and move `pages` to the state after it.

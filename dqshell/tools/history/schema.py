@@ -31,8 +31,7 @@ from ..backups.unfinished import own_name, staged_among
 from ..recovery.page_file import PageFile, is_machine_failure, scratch_database
 from ..recovery.soundness import is_damaged_page
 from ..recovery.unknown_schema import missing_function
-from .btree import Cell, Read, cells, chain, leaf, next_page
-from .trees import Trees
+from .btree import Cell, Read, cells, chain, children, leaf, next_page
 
 Row = tuple[Value, ...]
 
@@ -248,11 +247,31 @@ def version(first_page: bytes | None) -> bytes | None:
     return None
 
 
-def read_table(read: Read, root: int, table: TableDecoder) -> tuple[list[Row], bool]:
-    """Return the known rows of a small table, and whether these are all of its rows."""
-    tree = Trees()
-    tree.add([root], read)
-    pages = {number: read(number) for number in tree.pages()}
-    all_cells = [cell for number, page in pages.items() if page for cell in cells(page, number)]
-    known = [cell for cell in all_cells if None not in map(read, chain(cell, read))]
-    return list(table.decode(known, read)), all(pages.values()) and len(known) == len(all_cells)
+class TableScan:
+    """Yields each row of the table with this root, with its cell, as far as its pages are known.
+
+    Afterwards, `is_whole` says whether all were known. Raises UnreadableRows, and ValueError for a damaged tree.
+    """
+
+    def __init__(self, decoder: TableDecoder, root: int, read: Read) -> None:
+        self.is_whole = True
+        self.decoder = decoder
+        self._root = root
+        self._read = read
+
+    def __iter__(self) -> Iterator[tuple[Cell, Row]]:
+        waiting, seen = [self._root], set()
+        while waiting:
+            number = waiting.pop()
+            if number in seen:
+                raise ValueError(f"page {number} is in its tree twice")
+            seen.add(number)
+            page = self._read(number)
+            if page is None:
+                self.is_whole = False
+                continue
+            waiting += reversed(children(page, number))
+            found = cells(page, number)
+            known = [cell for cell in found if not cell.overflow or all(map(self._read, chain(cell, self._read)))]
+            self.is_whole &= len(known) == len(found)
+            yield from zip(known, self.decoder.decode(known, self._read), strict=True)

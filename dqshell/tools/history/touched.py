@@ -8,19 +8,20 @@ first collects the encoded rows (*cells*) of both sides here, and then decodes o
 
 A long row *continues* on overflow pages. If one of those was written, the row may have changed although its cell has
 the same bytes. A table is known by its *root* page. It is *swapped* if a large restore has put another table in its
-place (see swapped.py). A page can be *unknown* because the oldest part of a log has no snapshot before it.
+place. A page can be *unknown* because the oldest part of a log has no snapshot before it.
 """
 
 from __future__ import annotations
 
+import marshal
 from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field
+from itertools import zip_longest
 
 from ...sqltext.schema import SchemaObject
 from ...system.interrupts import raise_if_interrupted
 from .btree import Cell, OffsetPair, Read, cells, chain
-from .schema import Schema, TableDecoder, has_rows
-from .swapped import TableScan, differing_cells
+from .schema import Schema, TableDecoder, TableScan, has_rows
 
 
 @dataclass
@@ -85,13 +86,17 @@ class TouchedRows:
     def add_swapped(self, name: str, decoder: Callable[[str, str], TableDecoder], before: Read, after: Read) -> None:
         """Add the rows in which a swapped table differs from the one that had its name. Raises UnreadableRows.
 
+        A large restore fills a table under a temporary name. Then one transaction, the *swap*, drops `users`, and
+        renames the new table to `users`. If only 3 of a million rows differ, `history` should show those 3. But the
+        swap writes none of their pages, so both tables are read whole.
+
         `decoder` makes the decoder for a table from its name and its SQL. A scan or a schema `is_whole` if none of its
         pages is unknown.
         """
         was, now = self.old.all.get(("table", name)), self.swapped[name]
         old = TableScan(decoder(name, was.sql), was.root, before) if was and has_rows(was) else None
         new = TableScan(decoder(name, now.sql), now.root, after)
-        only_old, only_new = differing_cells(old, new)
+        only_old, only_new = _differing_cells(old, new)
         if was and old:
             _add_cells(self.before, name, was, only_old)
             if not old.is_whole:
@@ -121,6 +126,28 @@ class TouchedRows:
                     self.continued.add((name, key))
                     rest -= pages
         return rest
+
+
+def _differing_cells(old: TableScan | None, new: TableScan) -> tuple[list[Cell], list[Cell]]:
+    """The rows that only the old table has, if there is one, and those that only the new one has.
+
+    The tables are read side by side in the order of their keys, and a row is forgotten as soon as it was seen in both.
+    Memory thus grows with the difference, and not with the tables.
+    """
+    only_old: dict[bytes, Cell] = {}
+    only_new: dict[bytes, Cell] = {}
+    for old_row, new_row in zip_longest(old or (), new):
+        # A row waits in the dict of its own table, until the other table yields an equal row.
+        for scan, found, own, other in (old, old_row, only_old, only_new), (new, new_row, only_new, only_old):
+            if scan and found:
+                cell, row = found
+                # Values are compared, not records: a restore fills in the columns that were added after a row was
+                # written. Unlike ==, marshal tells 5 from 5.0. Its format 2 is used, because the bytes of later formats
+                # also depend on the identity of the objects.
+                values = marshal.dumps((cell.rowid, scan.decoder.columns, row), 2)
+                if other.pop(values, None) is None:
+                    own[values] = cell
+    return list(only_old.values()), list(only_new.values())
 
 
 def _add_cells(sides: dict[str, Side], name: str, definition: SchemaObject, rows: Iterable[Cell]) -> None:

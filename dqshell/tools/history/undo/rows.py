@@ -23,7 +23,7 @@ from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_
 from ..history import HistoryEntry, history
 from ..log import Log
 from ..moment import Moment
-from ..schema import read_table
+from ..schema import TableScan
 
 Span = tuple[int, int]
 """The first and the last entry."""
@@ -256,6 +256,6 @@ def _counter_of(log: Log, database: str, dropped: UndoneRow) -> Iterator[tuple[s
         if counters := rows.schema.all.get(("table", "sqlite_sequence")):
             # SQLite reserves the name sqlite_sequence, so the decoder gets a table of the same shape.
             decoder = rows.table("counters", "CREATE TABLE counters(name, seq)")
-            for name, count in read_table(rows.pages.read, counters.root, decoder)[0]:
+            for _, (name, count) in TableScan(decoder, counters.root, rows.pages.read):
                 if name == dropped.key and isinstance(count, int):
                     yield dropped.table, count
