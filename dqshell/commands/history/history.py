@@ -22,6 +22,7 @@ import click
 
 from ...applications import Application, by_name
 from ...config.schema import number
+from ...data_directory import damage
 from ...errors import Error, InterfaceError, ProgrammingError
 from ...errors.facts import ExitCode
 from ...output.console import Console
@@ -251,10 +252,8 @@ def _tell_left_out(console: Console, hidden: HiddenEntries) -> None:
 
 
 def _name_entries(indexes: Sequence[int]) -> str:
-    if len(indexes) == 1:
-        return f"entry {indexes[0]}"
     if len(indexes) == indexes[-1] - indexes[0] + 1:
-        return f"entries {indexes[0]} to {indexes[-1]}"
+        return damage.entries(indexes[0], indexes[-1])
     return f"{len(indexes)} of the entries {indexes[0]} to {indexes[-1]}"
 
 
@@ -378,11 +377,9 @@ class _Caveats:
 def _why_it_begins(log: Log) -> str:
     """Why an undamaged log has no earlier entries."""
     if isinstance(log.files, PackedFolder) and (gap := log.files.missing()):
-        first, last = gap
-        lacking = _name_entries(range(first, last + 1))
         return (
-            f"the archive lacks {lacking}, and only the changes after that gap are shown. To see "
-            f"the changes before the gap, use `--until {first - 1}`"
+            f"the archive lacks {damage.entries(*gap)}, and only the changes after that gap are shown. To see the "
+            f"changes before the gap, use `--until {gap[0] - 1}`"
         )
     return f"the log begins with entry {log.first}: earlier changes were removed from it, and cannot be shown"
 

@@ -123,11 +123,7 @@ class RowChanges:
 
         `sift` is a shortcut from sieve.py. If it returns a list, that list is used, and the rows are not decoded here.
         """
-        before = self.pages.read
-
-        def after(number: int) -> bytes | None:
-            return written.get(number) or before(number)
-
+        before, after = self.pages.read, self.pages.after(written)
         touched = self._begin_transaction(written, after)
         self._collect_rows(touched, written, after)
         old, new = touched.old, touched.new
@@ -245,11 +241,7 @@ class RowChanges:
 
         Of the pages in `differing`, only those cells count. Unlike `take`, this leaves `pages` and `trees` as they are.
         """
-        before = self.pages.read
-
-        def after(number: int) -> bytes | None:
-            return written.get(number) or before(number)
-
+        before, after = self.pages.read, self.pages.after(written)
         touched = TouchedRows(self.schema, self.schema, written)
         touched.differing = differing or {}
         for number in old:

@@ -78,7 +78,7 @@ class TableTracker:
         assert event.frames
         if event.version not in (None, self._version):  # the transaction has changed the schema
             written = self._moment.new_pages(event)
-            schema = self._rows.read_schema(lambda number: written.get(number) or self._pages.read(number))
+            schema = self._rows.read_schema(self._pages.after(written))
             is_swapped = self._name in map(fold, self.schema.swapped(schema, written))
             if is_swapped or self._definitions_in(schema) != self._definitions_in(self.schema):
                 # Our table was redefined. The old RowChanges has missed the skipped entries, so it is replaced.
@@ -158,14 +158,11 @@ class _WatchedRow:
 
         Returns its leaf, its cell if it exists, and for each page to watch whether it is an overflow page.
         """
-
-        def read(number: int) -> bytes:
-            return written.get(number) or self._rows.pages.read(number) or b""
-
+        read = self._rows.pages.after(written)
         number, watched = self._table.root, {}
         for _ in range(_MAX_TREE_DEPTH):
             watched[number] = False
-            page = read(number)
+            page = read(number) or b""
             if not is_inner(page, number):
                 break
             number = child_with(page, number, self._rowid)

@@ -31,7 +31,7 @@ from ...system.atomic_file import cannot, scratch_file, scratch_space
 from ...system.interrupts import raise_if_interrupted
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import PageFile
-from .btree import cells, children, is_inner
+from .btree import Read, cells, children, is_inner
 from .log import Log, LogEvent
 from .schema import SCHEMA_ROOT_PAGE
 
@@ -92,6 +92,10 @@ class DatabasePages(PageFile):
             return None
         self.flush()
         return os.pread(self.file.fileno(), self.page_size, (number - 1) * self.page_size)
+
+    def after(self, written: Mapping[int, bytes]) -> Read:
+        """Return a function that reads the pages as they would be after a transaction has written these."""
+        return lambda number: written.get(number) or self.read(number)
 
     def write(self, number: int, page: bytes) -> None:
         self.page_size = len(page)

@@ -16,6 +16,7 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 
+from ....data_directory.damage import entries
 from ....driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ....errors import InterfaceError
 from ....shell_command import shell_command
@@ -142,7 +143,7 @@ def _only_database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
         log.check(first)
         log.check(last)
         changed = {event.frames.database for event in log.events if event.frames and first <= event.index <= last}
-        subject = f"entry {first}" if first == last else f"entries {first} to {last}"
+        subject = entries(first, last)
         if not changed:
             raise InterfaceError(f"there is nothing to undo: {subject} changed no database")
         if wanted is not None and wanted not in changed:
