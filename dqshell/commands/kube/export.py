@@ -21,10 +21,9 @@ from ...shell_command import shell_command, writer
 from ...system.next_step import NextStep
 from ...tools.kube import manifests
 from ...tools.kube.catalog import ObjectCatalog
-from ...tools.kube.caveats import MAX_NAMED_OBJECTS
 from ...tools.kube.dependencies import NamespaceExport
 from ...tools.kube.etcd import Etcd
-from ...tools.kube.resources import DEFINITIONS, NAMESPACES, SERVICES
+from ...tools.kube.resources import DEFINITIONS, MAX_NAMED_OBJECTS, NAMESPACES, SERVICES
 from ...tools.kube.sources import KineSource
 from ...wording import counted, listed
 from ..framework.call import Call

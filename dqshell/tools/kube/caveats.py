@@ -19,10 +19,8 @@ from ...wording import listed
 from .catalog import LAST_APPLIED, StoredObject
 from .kubectl import kubectl
 from .protobuf import Object
-from .resources import BUILT_IN, ObjectKey
+from .resources import BUILT_IN, MAX_NAMED_OBJECTS, ObjectKey
 from .values import dig, records
-
-MAX_NAMED_OBJECTS = 10
 
 _IPV4 = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![./]?\d)")  # but no range, as 10.0.0.0/8
 _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from .catalog import StoredObject
 from .protobuf import Object
-from .values import Encrypted, dig, is_being_deleted, records
+from .values import Encrypted, dig, finalizers_of, is_being_deleted, records
 
 _UNITS = (("y", 365 * 86400), ("d", 86400), ("h", 3600), ("m", 60))
 
@@ -29,9 +29,8 @@ def status(stored: StoredObject) -> str:
         return "undecodable"
     obj = stored.object
     if is_being_deleted(obj):
-        finalizers = [*dig(obj, "metadata", "finalizers", of=list), *dig(obj, "spec", "finalizers", of=list)]
-        if finalizers:
-            return f"Terminating, waits for {', '.join(map(str, finalizers))}"
+        if finalizers := finalizers_of(obj):
+            return f"Terminating, waits for {', '.join(finalizers)}"
         return "Terminating"
     return _status_by_kind(stored.key.resource.kind, obj) or dig(obj, "status", "phase", of=str) or _readiness(obj)
 

@@ -18,10 +18,9 @@ from ...shell_command import shell_command
 from ...wording import listed, plural
 from .kine import END, Query
 from .protobuf import Object
-from .resources import BUILT_IN, NAMESPACES, ObjectKey, Resource, split
+from .resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, Resource, split
 from .values import MAX_VALUE_BYTES, ValueDecoder, dig, is_being_deleted, records
 
-_MAX_NAMED_CLAIMS = 10
 _KEYS_PER_QUERY = 250
 _NEWEST = f"""SELECT name, deleted, substr(CAST(value AS BLOB), 1, {MAX_VALUE_BYTES + 1}) FROM kine WHERE id IN (
     SELECT max(id) FROM kine WHERE name > ? AND name < ? GROUP BY name ORDER BY name LIMIT ?) ORDER BY name"""
@@ -147,7 +146,7 @@ def _of_claim(claim: EndingClaim) -> Rescue:
 
 
 def _of_namespace(namespace: str, claims: list[EndingClaim]) -> Rescue:
-    names = listed([claim.key.name for claim in claims], _MAX_NAMED_CLAIMS)
+    names = listed([claim.key.name for claim in claims], MAX_NAMED_OBJECTS)
     volumes = f"the {plural(len(claims), 'volume')} of its {plural(len(claims), 'claim')} {names}"
     if all(claim.gets_retain for claim in claims):
         fate = f"This plan keeps {volumes} from being erased."

@@ -29,7 +29,7 @@ from ...errors.classes import Cancelled, PartlyDone, reason_of
 from ...errors.facts import Partial
 from ...system.interrupts import raise_if_interrupted
 from ...wording import counted, listed, readable_size
-from .kine import Kine, NewestRow
+from .kine import Kine, NewestRow, batches
 from .values import MAX_VALUE_BYTES, dig, too_large
 
 # The limits for one transaction. By default, etcd takes 128 operations and 1.5 MiB.
@@ -160,7 +160,7 @@ class Etcd:
         try:
             # kine's column `lease` holds a lifetime in seconds. etcd wants the id of a lease, where 0 means none.
             leases = {0: "0"}
-            for batch in _batches(kine, heads):
+            for batch in batches(_sized_values(kine, heads), _MAX_BATCH_KEYS, _MAX_BATCH_BYTES):
                 for lifetime in {head.lease for head, _ in batch} - leases.keys():
                     leases[lifetime] = self._ask("lease/grant", {"TTL": lifetime})["ID"]
                 self._put(batch, leases)
@@ -229,20 +229,12 @@ def _request_size(head: NewestRow) -> int:
     return head.size + 2 * len(head.name) + _OVERHEAD_BYTES  # a request has each key twice: to compare, and to put
 
 
-def _batches(kine: Kine, heads: Sequence[NewestRow]) -> Iterator[list[tuple[NewestRow, bytes]]]:
-    """Yield the current keys with their values, in groups that fit into one transaction of etcd."""
-    batch: list[tuple[NewestRow, bytes]] = []
-    size = 0
+def _sized_values(kine: Kine, heads: Sequence[NewestRow]) -> Iterator[tuple[tuple[NewestRow, bytes], int]]:
+    """Yield each current key with its value, and the bytes that they take in a request."""
     for head, value in kine.with_values(heads):
         if head.size > MAX_VALUE_BYTES:  # it has grown since it was checked
             raise Error(f"{head.name} cannot be copied: {too_large(head.size)}")
-        if batch and (len(batch) == _MAX_BATCH_KEYS or size + len(value) > _MAX_BATCH_BYTES):
-            yield batch
-            batch, size = [], 0
-        batch.append((head, value))
-        size += _request_size(head)
-    if batch:
-        yield batch
+        yield (head, value), _request_size(head)
 
 
 def _unfinished(error: Cancelled | Error, copied: EtcdCopy) -> Error:

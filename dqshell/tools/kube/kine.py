@@ -81,6 +81,16 @@ _ROW = (
 )
 
 
+def rows_of(query: Query, ids_sql: str, *params: Value) -> list[Row]:
+    """The rows whose ids a query selects, the newest first. Raises Error."""
+    return [Row(*row) for row in query(f"SELECT {_ROW} FROM kine WHERE id IN ({ids_sql}) ORDER BY id DESC", *params)]
+
+
+def newest_row(query: Query, name: str) -> Row | None:
+    """The newest row of a key, which may be a tombstone. Raises Error."""
+    return next(iter(rows_of(query, "SELECT max(id) FROM kine WHERE name = ?", name)), None)
+
+
 def is_kine(table: str, columns: Iterable[str]) -> bool:
     """Whether this is Kubernetes' table."""
     return table.lower() == "kine" and {name.lower() for name in columns} >= set(COLUMNS)
@@ -180,16 +190,12 @@ class Kine:
 
     def latest(self, name: str) -> Row | None:
         """The newest row of a key, which may be a tombstone."""
-        return self._first_row("id = (SELECT max(id) FROM kine WHERE name = ?)", name)
+        return newest_row(self.query, name)
 
     def latest_rows(self, names: Sequence[str]) -> dict[str, Row]:
         """The newest rows of a few keys, by key."""
         newest = f"SELECT max(id) FROM kine WHERE name IN ({','.join('?' * len(names))}) GROUP BY name"
-        return {row[1]: Row(*row) for row in self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({newest})", *names)}
-
-    def _first_row(self, where: str, *params: Value) -> Row | None:
-        rows = self.query(f"SELECT {_ROW} FROM kine WHERE {where}", *params)
-        return Row(*rows[0]) if rows else None
+        return {row.name: row for row in rows_of(self.query, newest, *names)}
 
     def living(self, name: str) -> Row | None:
         """The newest row of a key, unless it is deleted."""
@@ -200,7 +206,8 @@ class Kine:
 
     def with_values(self, heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, bytes]]:
         """Yield the keys that are not deleted, with their values."""
-        for batch in _batches((head, head.size) for head in heads if not head.deleted):
+        living = ((head, head.size) for head in heads if not head.deleted)
+        for batch in batches(living, _FETCHED_ROWS, _FETCHED_BYTES):
             values = dict(map(tuple, self._by_ids(f"id, {_value_sql('value')}", [head.id for head in batch])))
             for head in batch:
                 if head.id in values:
@@ -213,7 +220,7 @@ class Kine:
 
         Rows that were compacted in the meantime are skipped.
         """
-        for batch in _batches(ids):
+        for batch in batches(ids, _FETCHED_ROWS, _FETCHED_BYTES):
             by_id = {row[0]: row for row in self._by_ids(_ROW, batch)}
             yield from [Row(*by_id[id]) for id in batch if id in by_id]
 
@@ -254,20 +261,20 @@ class Kine:
         """The first row with this prefix, going up or down from one id to another."""
         order = _sql_order(backwards=start > stop)
         # The + keeps SQLite from using the index on `name`, so that it searches by id.
-        where = f"id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"
-        return self._first_row(where, *sorted((start, stop)), prefix, prefix + END)
+        ids = f"SELECT id FROM kine WHERE id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"
+        return next(iter(rows_of(self.query, ids, *sorted((start, stop)), prefix, prefix + END)), None)
 
 
 def _sql_order(backwards: bool) -> str:
     return "DESC" if backwards else "ASC"
 
 
-def _batches(sized: Iterable[tuple[_Item, int]]) -> Iterator[list[_Item]]:
-    """Group items by their sizes, so that the values of each group make a result of moderate size."""
+def batches(sized: Iterable[tuple[_Item, int]], most_items: int, most_bytes: int) -> Iterator[list[_Item]]:
+    """Group items by their sizes. An item of more than `most_bytes` is a group by itself."""
     batch: list[_Item] = []
     total = 0
     for item, size in sized:
-        if batch and (total + size > _FETCHED_BYTES or len(batch) == _FETCHED_ROWS):
+        if batch and (total + size > most_bytes or len(batch) == most_items):
             yield batch
             batch, total = [], 0
         batch.append(item)

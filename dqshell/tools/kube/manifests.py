@@ -27,7 +27,7 @@ from .caveats import Caveats, address_of, keeps_address
 from .printing import as_yaml
 from .protobuf import Object
 from .resources import DEFINITIONS, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey
-from .values import dig, is_being_deleted, records
+from .values import dig, is_being_deleted, job_has_finished, records
 
 DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
 
@@ -90,23 +90,11 @@ def why_left_out(key: ObjectKey, obj: Object, selecting: set[tuple[str, str]]) -
     follows_selector = key.path == "services/endpoints" and (key.namespace, key.name) in selecting
     if follows_selector or (is_controlled and key.path not in _WITH_DATA):
         return "objects that a controller creates, such as the pods of a Deployment"
-    if key.path == "jobs" and _has_finished(obj):
+    if key.path == "jobs" and job_has_finished(obj):
         return "finished jobs, which would run again"
     if key.path == "pods" and dig(obj, "status", "phase") in ("Succeeded", "Failed"):
         return "finished pods, which would run again"
     return ""
-
-
-def _has_finished(job: Object) -> bool:
-    """Whether the outcome of a Job is certain, even if its last pods are still ending."""
-    completions = dig(job, "spec", "completions", of=int)
-    if 0 < completions <= dig(job, "status", "succeeded", of=int):
-        return True
-    return any(
-        condition.get("type") in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget")
-        and condition.get("status") == "True"
-        for condition in records(job, "status", "conditions")
-    )
 
 
 def make_portable(obj: Object) -> None:

@@ -17,6 +17,7 @@ from functools import cache, cached_property
 from typing import NamedTuple
 
 ROOT = "/registry/"
+MAX_NAMED_OBJECTS = 10  # in one sentence of a message
 
 
 @dataclass(frozen=True)
@@ -129,6 +130,8 @@ BUILT_IN = {resource.path: resource for resource in _RESOURCES}
 NAMESPACES, SERVICES = BUILT_IN["namespaces"], BUILT_IN["services/specs"]
 LEASES, DEFINITIONS = BUILT_IN["leases"], BUILT_IN[_ODD_PATHS["customresourcedefinitions"]]
 
+# Paths of the objects whose contents a controller deletes when they are deleted.
+CONTAINERS = (NAMESPACES.path, DEFINITIONS.path)
 # Paths of what is rewritten all the time, and of no use later.
 SHORT_LIVED_RESOURCES = frozenset(("leases", "events", "masterleases", "peerserverleases", "leasecandidates"))
 # Paths of what the API server keeps for itself, and no API lists.
@@ -160,6 +163,13 @@ class ObjectKey(NamedTuple):
         if self.namespace:
             words += ["-n", self.namespace]
         return words
+
+    def contains(self, key: ObjectKey) -> bool:
+        """Whether this object is the namespace or the CustomResourceDefinition of another."""
+        if self.path == NAMESPACES.path:
+            return key.namespace == self.name
+        has_group = "/" in key.path  # the path of a custom resource is GROUP/PLURAL
+        return self.path == DEFINITIONS.path and has_group and key.resource.full_name == self.name
 
     def __str__(self) -> str:
         if self.namespace:

@@ -24,7 +24,7 @@ from ...applications import Application
 from ...applications.kubernetes import Kubernetes
 from ...wording import duration, listed
 from .clock import LEASE_SEARCH_REVISIONS
-from .kine import END, Kine, Query, Row
+from .kine import END, Kine, Query, Row, newest_row, rows_of
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
 from .values import ValueDecoder, dig, is_being_deleted, peek, records, seconds
@@ -47,11 +47,7 @@ def _keys_of(path: str) -> str:
     return f"FROM kine WHERE name > '{prefix}' AND name < '{prefix}{END}'"
 
 
-_ROWS = """SELECT id, name, created, deleted, prev_revision, lease,
-    CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine WHERE id IN ({}) ORDER BY id DESC"""
-
-# The following queries select ids for _ROWS. A + before a column keeps SQLite from searching by that column.
-_LATEST = "SELECT max(id) FROM kine WHERE name = ?"
+# The following queries select ids for `rows_of`. A + before a column keeps SQLite from searching by that column.
 # The rows of a key just before and just after an id.
 _NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
     UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
@@ -106,7 +102,7 @@ class LeaseActivity:
 
 def lease_activity(query: Query) -> LeaseActivity:
     """Read the newest leases, with a single query. Raises Error."""
-    leases = _rows(query, _NEWEST_LEASES)
+    leases = rows_of(query, _NEWEST_LEASES)
     times = [time for time in map(_renewed, leases) if time is not None]
     return LeaseActivity(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
 
@@ -122,7 +118,7 @@ def stall_of(query: Query, application: Application | None) -> Cause | None:
     The first of three signs is reported: the controller manager does not answer a change, its lease is no longer
     renewed, or the scheduler or a kubelet ignores a new pod.
     """
-    leases = _rows(query, _NEWEST_LEASES)
+    leases = rows_of(query, _NEWEST_LEASES)
     if not leases:
         return None
     if manager := next((row for row in leases if row.name == _MANAGER), None):
@@ -193,7 +189,7 @@ def _workload_rows(query: Query) -> Iterator[Row]:
     """Yield the last rows of workloads, the newest first."""
     below = 2**63 - 1
     for count in _ROWS_PER_ATTEMPT:
-        page = _rows(query, f"{_WORKLOADS} ORDER BY 1 DESC LIMIT {count}", below)
+        page = rows_of(query, f"{_WORKLOADS} ORDER BY 1 DESC LIMIT {count}", below)
         yield from page
         if len(page) < count:
             return
@@ -221,7 +217,7 @@ def _ignored_pods(query: Query, application: Application | None) -> Cause | None
     """
     decoder = ValueDecoder()
     by_node: dict[str, list[Row]] = {}  # under "" are those that have no node yet
-    for row in _rows(query, _PENDING_PODS):
+    for row in rows_of(query, _PENDING_PODS):
         pod = decoder.peek(row.value)
         node = dig(pod, "spec", "nodeName", of=str)
         if _is_untouched(pod) and node.isprintable():  # a damaged name could not be sent in a query
@@ -230,7 +226,7 @@ def _ignored_pods(query: Query, application: Application | None) -> Cause | None
         program, key = "the scheduler", _SCHEDULER
         if node:
             program, key = f"the kubelet of {node}", LEASES.key("kube-node-lease", node)
-        for lease in _rows(query, _LATEST, key):
+        if lease := newest_row(query, key):
             waited = _waited(query, waiting[-1], lease)
             # A kubelet without its container runtime starts nothing either.
             if node and waited >= _MAX_REACTION_SECONDS:
@@ -257,7 +253,7 @@ def _is_untouched(pod: Object) -> bool:
 
 def _ready_for(query: Query, node: str, lease: Row) -> float:
     """The seconds for which a node had been ready at the last renewal of its lease."""
-    for row in _rows(query, _LATEST, BUILT_IN["minions"].key("", node)):  # Node objects are stored as "minions"
+    if row := newest_row(query, BUILT_IN["minions"].key("", node)):  # Node objects are stored as "minions"
         for condition in records(peek(row.value), "status", "conditions"):
             if (condition.get("type"), condition.get("status")) == ("Ready", "True"):
                 return (_renewed(lease) or 0.0) - (seconds(condition.get("lastTransitionTime")) or 0.0)
@@ -291,7 +287,7 @@ def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float 
     only if compaction has removed all renewals of the lease before the row. In that case, the earlier of the two times
     is returned.
     """
-    neighbours = _rows(query, _NEIGHBOURS, lease.name, row.id)
+    neighbours = rows_of(query, _NEIGHBOURS, lease.name, row.id)
     times = [_renewed(one) for one in neighbours if one.id > row.id]
     if all(one.id > row.id for one in neighbours):
         times.append(own)
@@ -305,8 +301,3 @@ def _renewed(lease: Row) -> float | None:
 def _last_managed(obj: Object) -> float:
     """When a program has last changed an object; 0 if it does not say."""
     return max((seconds(entry.get("time")) or 0.0 for entry in records(obj, "metadata", "managedFields")), default=0.0)
-
-
-def _rows(query: Query, ids_sql: str, *params: str | int) -> list[Row]:
-    """The rows whose ids a query selects, the newest first."""
-    return [Row(*row) for row in query(_ROWS.format(ids_sql), *params)]

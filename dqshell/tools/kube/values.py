@@ -77,7 +77,7 @@ def decode(value: bytes, seen: dict[tuple[str, bytes], Any] | None = None) -> De
         return DecodedObject(_decode_json_or_cbor(value))
     if value.endswith(_STAND_IN_ENDING):
         raise Undecodable("it was damaged")
-    version, kind, body = _envelope(value)
+    version, kind, body = envelope(value)
     type = type_name(version, kind)
     if type in SPECIAL:  # such as Time or Quantity, which are only parts of objects
         raise Undecodable("it has no metadata")
@@ -125,8 +125,8 @@ def peek(value: bytes | None) -> Object:
     return ValueDecoder().peek(value)
 
 
-def _envelope(value: bytes) -> tuple[str, str, bytes]:
-    """The apiVersion, the kind, and the message of the object."""
+def envelope(value: bytes) -> tuple[str, str, bytes]:
+    """The apiVersion, the kind, and the message of the object in a protobuf value. Raises Undecodable."""
     type, body = parts(value[len(PROTOBUF) :], 1, 2)
     version, kind = (part.decode("utf-8", "replace") for part in parts(type, 1, 2))
     if not (version and kind and body):
@@ -201,6 +201,20 @@ def seconds(stamp: object) -> float | None:
 
 def is_being_deleted(obj: Object) -> bool:
     return bool(dig(obj, "metadata", "deletionTimestamp"))
+
+
+def finalizers_of(obj: Object) -> list[str]:
+    """The finalizers for which the deletion of an object waits. A namespace has some in its spec."""
+    return [str(name) for part in ("metadata", "spec") for name in dig(obj, part, "finalizers", of=list)]
+
+
+def job_has_finished(job: Object) -> bool:
+    """Whether the outcome of a Job is certain, even if its last pods are still ending."""
+    completions = dig(job, "spec", "completions", of=int)
+    if dig(job, "status", "completionTime") or 0 < completions <= dig(job, "status", "succeeded", of=int):
+        return True
+    reached = [one.get("type") for one in records(job, "status", "conditions") if one.get("status") == "True"]
+    return any(end in reached for end in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"))
 
 
 def label(value: bytes) -> str | None:

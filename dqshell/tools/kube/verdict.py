@@ -26,14 +26,13 @@ from .contents import ValueFindings
 from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .kubectl import kubectl
-from .resources import split
+from .resources import MAX_NAMED_OBJECTS, split
 from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
 from .stuck import StuckNamespaces, find_stuck
 from .usage import DELETIONS, UNNAMED, Usage
 
 MAX_SINGLE_FINDINGS = 3  # undecodable values, or namespaces, that get a finding each
 
-_MAX_NAMED_OBJECTS = 10
 _BUSY_WRITES_PER_SECOND = 20.0  # writes a second; an idle control plane makes about one
 _LARGE_DATABASE_BYTES = 50_000_000  # each node holds the database in memory, and writes all of it with each snapshot
 _HOT_KEY_ROWS = 500
@@ -172,7 +171,7 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
             places.append(f"{counted(clear.replaced, 'value')} in old rows that wait for compaction")
         finding = f"Encryption is on for {name}, but some values are still stored in clear text: {', '.join(places)}."
         objects = [str(split(key) or key) for key in clear.keys]
-        finding += f" This concerns {listed(objects, _MAX_NAMED_OBJECTS)}."
+        finding += f" This concerns {listed(objects, MAX_NAMED_OBJECTS)}."
         if clear.current or clear.previous:
             # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
             annotate = ("annotate", name, "--all", "-A", "--overwrite")

@@ -26,7 +26,7 @@ from hashlib import sha256
 from ..built_in import OF_MACHINES, is_kept_by_control_plane
 from ..kine import Kine, NewestRow, Row
 from ..protobuf import Object, Undecodable
-from ..resources import BUILT_IN, INTERNAL, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey, split
+from ..resources import BUILT_IN, CONTAINERS, INTERNAL, ROOT, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey, split
 from ..values import DecodedObject, decode, dig, is_being_deleted, peek, records
 from .editing import FINALIZERS, STATUS, Path, with_field
 
@@ -152,6 +152,12 @@ def lasting(heads: Iterable[NewestRow]) -> Iterator[tuple[NewestRow, ObjectKey]]
         key = split(head.name)
         if key is not None and key.path not in SHORT_LIVED_RESOURCES:
             yield head, key
+
+
+def contents_of(kine: Kine, container: ObjectKey) -> list[NewestRow]:
+    """Return the heads of what an object contains or has contained; none unless it is one of the CONTAINERS."""
+    heads = kine.heads(ROOT) if container.path in CONTAINERS else ()
+    return [head for head, key in lasting(heads) if container.contains(key)]
 
 
 def states(kine: Kine, heads: Iterable[NewestRow]) -> Iterator[ObjectState]:

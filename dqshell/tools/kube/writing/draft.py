@@ -24,7 +24,7 @@ from ..catalog import ObjectCatalog
 from ..ending_claims import EndingClaim, ending_claims
 from ..kine import Kine
 from ..protobuf import Object, Undecodable
-from ..resources import SERVICES
+from ..resources import SERVICES, ObjectKey
 from ..values import Encrypted, decode, dig, encryption, stand_in
 from .declared import CLAIMS, PODS, VOLUMES, ObjectState
 from .editing import Path, without_deletion
@@ -121,14 +121,17 @@ class Draft:
         stand-in is an object that has just the same kind and name. An encrypted value does not count as damaged.
         """
         if not (present.object or encryption(present.value) or stand_in(present.key, present.value)):
-            self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
+            self.advise_restart(present.key)
 
-    def advise_restart(self, lead: str) -> None:
-        """Add a warning that begins with `lead`, and advises restarting the API servers.
+    def advise_restart(self, key: ObjectKey) -> None:
+        """Advise restarting the API servers after the deletion of an object that is damaged or encrypted.
 
         An API server that cannot decode the row of a deletion stalls for a while, and may keep the object.
         """
-        advice = f"{lead}, restart the API server on each node of the control plane, one at a time"
+        advice = (
+            f"dqshell cannot read {key}. If kubectl cannot read it either, the API servers may miss its deletion. In "
+            "that case, restart the API server afterwards on each node of the control plane, one at a time"
+        )
         application = self.kine.session.network.application
         if isinstance(application, Kubernetes):
             _, api_server = application.control_plane

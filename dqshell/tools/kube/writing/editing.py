@@ -21,7 +21,7 @@ import json
 from typing import Any
 
 from ..protobuf import Object, encode_field, fields, fields_of, parts
-from ..values import PROTOBUF, decode, dig, records, type_name
+from ..values import PROTOBUF, decode, dig, envelope, records, type_name
 
 Path = tuple[str, ...]  # the names of nested fields, as in JSON
 
@@ -98,8 +98,7 @@ def _with_json_field(value: bytes, path: Path, content: Any) -> bytes:
 
 def _typed_message(value: bytes) -> tuple[str, bytes]:
     """Return the name of the type of the object in an envelope, and its message."""
-    names, message = parts(value[len(PROTOBUF) :], 1, _OBJECT_FIELD)
-    version, kind = (part.decode("utf-8", "replace") for part in parts(names, 1, 2))
+    version, kind, message = envelope(value)
     return type_name(version, kind), message
 
 

@@ -22,17 +22,15 @@ from collections.abc import Iterator
 from ....shell_command import shell_command
 from ....wording import listed, plural
 from ..protobuf import Object
-from ..resources import DEFINITIONS, SERVICES, ObjectKey, split
+from ..resources import DEFINITIONS, MAX_NAMED_OBJECTS, SERVICES, ObjectKey, split
 from ..stall import stalled_watch
-from ..values import dig, peek, records
+from ..values import dig, job_has_finished, peek, records
 from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .pods import pods_with_other_volume
 from .references import claim_of, volume_of
 from .steps import CREATING, RETAIN, WriteAction, WriteStep, policy_of
 from .volumes import named_volumes
-
-_MAX_NAMED_OBJECTS = 10  # ports or Jobs in a sentence
 
 
 def obstacles(draft: Draft) -> Iterator[str]:
@@ -108,15 +106,12 @@ def _of_jobs(draft: Draft) -> Iterator[str]:
     if names := [str(step.key) for step in jobs if _will_run(peek(step.new_value(b"")))]:
         yield (
             "a Job that comes back unfinished will run again, even if it has finished since: "
-            f"{listed(names, _MAX_NAMED_OBJECTS)}"
+            f"{listed(names, MAX_NAMED_OBJECTS)}"
         )
 
 
 def _will_run(job: Object) -> bool:
-    if not job or dig(job, "spec", "suspend") or dig(job, "status", "completionTime"):
-        return False
-    reached = [one.get("type") for one in records(job, "status", "conditions") if one.get("status") == "True"]
-    return "Complete" not in reached and "Failed" not in reached
+    return bool(job) and not (dig(job, "spec", "suspend") or job_has_finished(job))
 
 
 def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
@@ -156,7 +151,7 @@ def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
     if ports:
         yield (
             f"Kubernetes takes some minutes to reserve the node {plural(len(ports), 'port')} "
-            f"{listed(ports, _MAX_NAMED_OBJECTS)} again. Avoid creating Services with node ports until then, because "
+            f"{listed(ports, MAX_NAMED_OBJECTS)} again. Avoid creating Services with node ports until then, because "
             "a new Service may get the same port"
         )
 

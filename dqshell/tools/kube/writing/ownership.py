@@ -27,14 +27,12 @@ from functools import partial
 
 from ....wording import listed
 from ..kine import Kine
-from ..resources import DEFINITIONS
+from ..resources import DEFINITIONS, MAX_NAMED_OBJECTS
 from .declared import REVISIONS
 from .draft import Draft
 from .editing import OWNERS, with_field_of
 from .order import Group, in_order
 from .steps import CREATING, WriteAction, WriteStep
-
-_MAX_NAMED_OBJECTS = 10
 
 
 def defer_owners(draft: Draft) -> None:
@@ -53,7 +51,7 @@ def defer_owners(draft: Draft) -> None:
     if without_history:
         draft.warnings.append(
             "dqshell does not bring back the rollout history (the old revisions) of "
-            f"{listed(sorted(without_history), _MAX_NAMED_OBJECTS)}, because that history could make Kubernetes "
+            f"{listed(sorted(without_history), MAX_NAMED_OBJECTS)}, because that history could make Kubernetes "
             "delete the workload again. Kubernetes creates the current revision by itself"
         )
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ..resources import BUILT_IN, DEFINITIONS, NAMESPACES
+from ..resources import BUILT_IN, CONTAINERS, NAMESPACES
 from ..values import dig
 from .declared import states
 from .draft import Draft
@@ -23,7 +23,6 @@ from .ownership import defer_owners
 from .steps import WriteAction, WriteStep
 from .volumes import RetainedVolume, protection
 
-CONTAINERS = (NAMESPACES.path, DEFINITIONS.path)  # when one of them is deleted, a controller deletes its contents
 # The fields with the numbers of pods that a workload wants, and has.
 _COUNTS_OF_PODS = {
     "replicasets": (("spec", "replicas"), ("status", "replicas")),

@@ -30,7 +30,7 @@ from ....errors import Refused
 from ....wording import listed
 from ..built_in import is_default
 from ..kine import Kine, NewestRow
-from ..resources import BUILT_IN, NAMESPACES, ROOT, ObjectKey
+from ..resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, ROOT, ObjectKey
 from ..values import dig, peek
 from .declared import CLAIMS, NODES, PODS, REVISIONS, VOLUMES, ObjectState, is_derived, lasting, states
 from .draft import Draft, Edit
@@ -42,7 +42,6 @@ from .steps import RETAIN, policy_of
 _AUTOSCALERS = BUILT_IN["horizontalpodautoscalers"]
 _OWN_NAMESPACE = "kube-system"  # its uid identifies the cluster
 _LABELS, _GENERATION = ("metadata", "labels"), ("metadata", "generation")
-_MAX_NAMED_OBJECTS = 10
 
 # The reasons why an object is not made as it is in the backup.
 _ENDING = (
@@ -100,7 +99,7 @@ class _Restoration:
                 "this is the backup that you mean"
             )
         for reason, names in self._left.items():
-            draft.warnings.append(f"the restore skips {listed(names, _MAX_NAMED_OBJECTS)}, because {reason}")
+            draft.warnings.append(f"the restore skips {listed(names, MAX_NAMED_OBJECTS)}, because {reason}")
         return draft
 
     def _compare(self) -> Iterator[Restorable]:

@@ -31,14 +31,13 @@ from ....errors import Error, Refused
 from ....shell_command import shell_command
 from ....wording import listed
 from ..kine import Kine, NewestRow, Row
-from ..resources import DEFINITIONS, NAMESPACES, ROOT, ObjectKey, split
+from ..resources import CONTAINERS, NAMESPACES, ROOT, ObjectKey, split
 from ..sources import KineSource, Removal
 from ..values import dig, is_being_deleted, peek
-from .declared import CLAIMS, PODS, ObjectState, is_derived, lasting, states
+from .declared import CLAIMS, PODS, ObjectState, contents_of, is_derived, lasting, states
 from .draft import Draft
 from .editing import FINALIZERS, with_field_of, without_deletion
 from .omissions import omissions, recently_deleted
-from .plans import CONTAINERS
 from .references import stem_of, volume_of
 from .restoration import restore_declared
 from .steps import WriteAction
@@ -251,13 +250,6 @@ def _states_before(source: Kine, heads: list[NewestRow], since: int) -> Iterator
 # What goes with an object.
 
 
-def _contains(container: ObjectKey, key: ObjectKey) -> bool:
-    if container.path == NAMESPACES.path:
-        return key.namespace == container.name
-    has_group = "/" in key.path  # the path of a custom resource is GROUP/PLURAL
-    return container.path == DEFINITIONS.path and has_group and key.resource.full_name == container.name
-
-
 def _companions(kine: Kine, source: Kine, former: _Former) -> list[ObjectState]:
     """Return what the object contained or owned, apart from what was being deleted already."""
     key = former.state.key
@@ -266,7 +258,7 @@ def _companions(kine: Kine, source: Kine, former: _Former) -> list[ObjectState]:
     for head, other in lasting(source.heads(ROOT)):
         # What an owner took with it is gone by now, or is a claim that waits for its pods.
         may_be_gone = head.name not in living or other.path == CLAIMS.path
-        if _contains(key, other):
+        if key.contains(other):
             contents.append(head)
         elif may_be_gone and key.namespace in ("", other.namespace):
             others.append(head)
@@ -293,9 +285,8 @@ def _owned(owners: list[ObjectState], candidates: Iterable[ObjectState]) -> Iter
 
 def _ending_contents(kine: Kine, container: ObjectState) -> Iterator[ObjectState]:
     """Yield what the cluster is deleting because of a container. The source may not know these objects."""
-    heads = [head for head, key in lasting(kine.heads(ROOT)) if _contains(container.key, key)]
     begun = dig(container.object, "metadata", "deletionTimestamp", of=str)
-    for state in states(kine, heads):
+    for state in states(kine, contents_of(kine, container.key)):
         # Skip what is not being deleted, and what was already being deleted before the container's deletion began.
         if dig(state.object, "metadata", "deletionTimestamp", of=str) >= begun and not is_derived(state, kine):
             yield state
@@ -332,9 +323,8 @@ def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
     """
     for step in draft.returning():
         yield from (name for name in step.references.uses if name.startswith(CLAIMS.prefix))
-    if former.state.key.path in CONTAINERS and former.since:
-        contents = (head for head, key in lasting(source.heads(ROOT)) if _contains(former.state.key, key))
-        yield from recently_deleted(source, contents, former.since)
+    if former.since:
+        yield from recently_deleted(source, contents_of(source, former.state.key), former.since)
 
 
 # Steps.
@@ -346,9 +336,8 @@ def _restore(draft: Draft, source: Kine, named: ObjectState, companions: list[Ob
     restore_declared(draft, source, ((state, partial(_bring_back, draft, state)) for state in companions))
     present = draft.present(named.name)
     if present and present.is_terminating:
-        _bring_back(draft, present)  # the source may know only an earlier object of this name
-        if present.key.path in CONTAINERS:
-            _bring_back(draft, *_ending_contents(draft.kine, present))
+        # The source may know only an earlier object of this name, and only some of its contents.
+        _bring_back(draft, present, *_ending_contents(draft.kine, present))
     _bring_back(draft, *_claims_of_sets(draft, source))
     _bring_back(draft, *_volumes_of_claims(draft, source))
 

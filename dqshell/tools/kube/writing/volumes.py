@@ -26,14 +26,13 @@ from typing import NamedTuple
 from ....errors import Refused
 from ....wording import listed, plural
 from ..ending_claims import EndingClaim, rescues
-from ..resources import NAMESPACES, ObjectKey, split
+from ..resources import MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, split
 from ..values import dig, encryption
 from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .references import claim_of, references_of, stem_of, volume_of
 from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
-_MAX_NAMED_VOLUMES = 10
 _REMOVING = (WriteAction.DELETE, WriteAction.REPLACE)
 
 
@@ -226,4 +225,4 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
 
 
 def named_volumes(names: list[str]) -> str:
-    return f"the {plural(len(names), 'volume')} {listed([repr(name) for name in names], _MAX_NAMED_VOLUMES)}"
+    return f"the {plural(len(names), 'volume')} {listed([repr(name) for name in names], MAX_NAMED_OBJECTS)}"
