@@ -94,9 +94,7 @@ def history(
         selected = changes(source.kine, rows, show_secrets)
         if begin is not None:
             selected = _since(selected, begin)
-        if not show_secrets:
-            selected = _with_notice_if_hidden(console, selected)
-        _show(console, _with_notice_if_empty(console, selected, namespace), source.entries, output, format)
+        _show(console, _with_notices(console, selected, namespace), source.entries, output, format)
         if revision := source.complete_after():
             notice = (
                 "this history is incomplete, because Kubernetes' compaction has removed most changes up to revision "
@@ -135,15 +133,6 @@ def _show(
             console.shown()
 
 
-def _with_notice_if_hidden(console: Console, selected: Iterable[ObjectChange]) -> Iterator[ObjectChange]:
-    is_hidden = False
-    for change in selected:
-        is_hidden |= any(HIDDEN in (difference.old, difference.new) for difference in change.differences)
-        yield change
-    if is_hidden:
-        console.notice(f'"{HIDDEN}" stands for the data of a Secret. To see the data, use --show-secrets')
-
-
 def _since(selected: Iterable[ObjectChange], begin: float) -> Iterator[ObjectChange]:
     """Yield the changes from the time `begin` on.
 
@@ -159,13 +148,15 @@ def _since(selected: Iterable[ObjectChange], begin: float) -> Iterator[ObjectCha
     yield from undated
 
 
-def _with_notice_if_empty(
-    console: Console, selected: Iterable[ObjectChange], namespace: str | None
-) -> Iterator[ObjectChange]:
-    is_empty = True
+def _with_notices(console: Console, selected: Iterable[ObjectChange], namespace: str | None) -> Iterator[ObjectChange]:
+    """Yield the same changes. Then say so if there were none, or if the data of a Secret were hidden."""
+    is_empty, is_hidden = True, False
     for change in selected:
         is_empty = False
+        is_hidden |= any(difference.is_hidden for difference in change.differences)
         yield change
+    if is_hidden:
+        console.notice(f'"{HIDDEN}" stands for the data of a Secret. To see the data, use --show-secrets')
     if is_empty:
         console.notice(options.nothing_found("changes", namespace))
 

@@ -14,7 +14,7 @@ from time import time
 
 import click
 
-from ...errors import DataError, Error, InterfaceError
+from ...errors import Error, InterfaceError
 from ...errors.facts import ExitCode
 from ...output.console import Cell, Console
 from ...shell_command import shell_command
@@ -73,19 +73,16 @@ def get(
         resources, names = options.resources_and_names(catalog, words)
         namespace = options.chosen_namespace(call, resources)
         display = _ObjectDisplay(console, catalog, show_managed_fields, show_secrets, source.has_revisions)
-        is_single = len(resources) == len(names) == 1
         objects: Iterable[StoredObject]
         if names:
             objects = _objects_named(catalog, resources, namespace, names)
-            if is_single and output in ("yaml", "json"):
-                _check_readable(objects[0])
         elif resources:
             objects = chain.from_iterable(catalog.objects(resource, namespace) for resource in resources)
         else:
             objects = catalog.objects(None, namespace)
         objects = display.watch(objects)
         if output in ("yaml", "json"):
-            display.documents(objects, output, is_single)
+            display.documents(objects, output, is_single=len(resources) == len(names) == 1)
         elif output == "name":
             display.names(objects)
         else:
@@ -99,9 +96,7 @@ def get(
         if resources and not any(resource.is_namespaced for resource in resources):
             namespace = None  # it did not limit the search, so the notice about an empty list must not name it
         display.finish(namespace)
-        if display.has_failed or source.damage:
-            return ExitCode.FAILED
-        return ExitCode.OK
+        return ExitCode.FAILED if display.has_failed or source.damage else ExitCode.OK
 
 
 def _objects_named(
@@ -125,11 +120,6 @@ def _objects_named(
 def _is_damaged(stored: StoredObject) -> bool:
     """Whether the value cannot be decoded. An encrypted one cannot be read either, but nothing is wrong with it."""
     return stored.problem is not None and not isinstance(stored.problem, Encrypted)
-
-
-def _check_readable(stored: StoredObject) -> None:
-    if _is_damaged(stored):
-        raise DataError(f"{stored.key} cannot be decoded: {stored.problem}")
 
 
 class _ObjectDisplay:

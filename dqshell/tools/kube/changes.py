@@ -43,6 +43,7 @@ class FieldDifference:
     path: Path
     old: Any
     new: Any
+    is_hidden: bool = False  # HIDDEN stands in for its values
 
     @property
     def field(self) -> str:
@@ -255,7 +256,7 @@ def _without_secret_data(difference: FieldDifference) -> FieldDifference:
     if not is_sensitive(difference.path):
         return difference
     old, new = (None if value is None else HIDDEN for value in (difference.old, difference.new))
-    return FieldDifference(difference.path, old, new)
+    return FieldDifference(difference.path, old, new, is_hidden=True)
 
 
 def _claimed_time(old: Object, new: Object) -> float | None:

@@ -39,7 +39,7 @@ _JOINED = """SELECT group_concat(id), group_concat(ifnull(length(value), 0)), CA
     FROM kine WHERE id IN ({})"""
 # Whether a column has clear text: it is not empty, and does not begin with ?4, which is ENCRYPTED.
 _CLEAR = f"ifnull(length({{0}}) > 0 AND CAST(substr({{0}}, 1, {len(ENCRYPTED)}) AS BLOB) != ?4, 0)"
-_CLEAR_ROWS = f"""SELECT name, id, deleted, {_CLEAR.format("value")}, {_CLEAR.format("old_value")} FROM kine
+_CLEAR_ROWS = f"""SELECT name, id, deleted, {_CLEAR.format("value")} OR {_CLEAR.format("old_value")} FROM kine
     WHERE name >= ?1 AND name < ?2 AND (name > ?1 OR +id > ?3) ORDER BY name, id LIMIT ?5"""
 
 
@@ -74,16 +74,6 @@ class CurrentKeys:
 
 
 @dataclass
-class ClearText:
-    """How many keys of an encrypted resource have clear text. Each counts once, in the first field that applies."""
-
-    current: int = 0  # in the value of their newest row
-    previous: int = 0  # in the old_value of that row, which compaction does not remove
-    replaced: int = 0  # in rows that wait for compaction
-    keys: list[str] = field(default_factory=list, compare=False)  # all that are counted above
-
-
-@dataclass
 class ValueFindings:
     """What the current values have shown."""
 
@@ -94,7 +84,7 @@ class ValueFindings:
     finished: Counter[str] = field(default_factory=Counter)  # numbers of pods that have ended, by namespace
     events: Counter[str] = field(default_factory=Counter)  # numbers of events, by namespace
     reasons: Counter[str] = field(default_factory=Counter)  # of a sample of the events
-    clear_text: dict[str, ClearText] = field(default_factory=dict)  # by resource, if some of it is encrypted
+    clear_text: dict[str, dict[str, bool]] = field(default_factory=dict)  # by resource; see `_clear_text`
 
 
 def read_contents(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> ValueFindings:
@@ -219,22 +209,17 @@ def _key(name: str) -> ObjectKey:
     return key
 
 
-def _clear_text(kine: Kine, resource: Resource) -> ClearText:
-    """Count the keys of a resource that have clear text in any row. The node tests the values, and sends none.
+def _clear_text(kine: Kine, resource: Resource) -> dict[str, bool]:
+    """Return the keys of a resource that have clear text in any row, and whether that outlasts compaction.
 
-    Each query reads the next rows after the key `name` and the row `id`. For each row, it tells whether `value` and
-    `old_value` are clear text: not empty, and without the prefix ENCRYPTED.
+    It does if it is in the newest row of an object, also as its `old_value`. Each query reads the next rows after the
+    key `name` and the row `id`. The node tests their values, and sends none.
     """
-    places: dict[str, str] = {}  # for each key with clear text, the field of ClearText in which it is counted
+    found: dict[str, bool] = {}
     name, id = resource.prefix, 0
     while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY):
-        for name, _, deleted, in_value, in_old_value in page:  # the newest row of a key comes last
-            if in_value and not deleted:
-                places[name] = "current"
-            elif in_old_value and not deleted:
-                places[name] = "previous"
-            elif in_value or in_old_value or name in places:
-                places[name] = "replaced"
+        for name, _, deleted, is_clear in page:  # the newest row of a key comes last
+            if is_clear or name in found:
+                found[name] = bool(is_clear and not deleted)
         name, id = page[-1][:2]
-    counts = Counter(places.values())
-    return ClearText(counts["current"], counts["previous"], counts["replaced"], list(places))
+    return found

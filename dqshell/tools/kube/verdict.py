@@ -161,18 +161,13 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
         "Rotate the credentials in these objects, because the clear text can also remain in free pages, the raft log, "
         "snapshots and backups."
     )
-    for name, clear in contents.clear_text.items():
-        places = []
-        if clear.current:
-            places.append(f"{counted(clear.current, 'current value')}")
-        if clear.previous:
-            places.append(f"{counted(clear.previous, 'previous value')} in the column old_value")
-        if clear.replaced:
-            places.append(f"{counted(clear.replaced, 'value')} in old rows that wait for compaction")
-        finding = f"Encryption is on for {name}, but some values are still stored in clear text: {', '.join(places)}."
-        objects = [str(split(key) or key) for key in clear.keys]
-        finding += f" This concerns {listed(objects, MAX_NAMED_OBJECTS)}."
-        if clear.current or clear.previous:
+    for name, keys in contents.clear_text.items():
+        objects = listed([str(split(key) or key) for key in keys], MAX_NAMED_OBJECTS)
+        finding = (
+            f"Encryption is on for {name}, but the current or an earlier value of these objects is still stored in "
+            f"clear text: {objects}."
+        )
+        if any(keys.values()):  # compaction will not remove it
             # `kubectl replace`, which Kubernetes' manual advises, writes nothing if the value is encrypted already.
             annotate = ("annotate", name, "--all", "-A", "--overwrite")
             yield Cause(
@@ -180,7 +175,7 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
                 f"{elsewhere} To remove the clear text from the table, run this line once, and wait for compaction:",
                 f"{kubectl(*annotate, 'rewritten=yes')} && {kubectl(*annotate, 'rewritten-')}",
             )
-        elif clear.replaced:
+        elif keys:
             yield Cause(finding, f"Compaction removes the clear text from the table within minutes. {elsewhere}")
 
 
@@ -221,8 +216,6 @@ def _where(by_namespace: Counter[str]) -> tuple[list[str], str]:
     The options name one namespace if it has more than half of the objects, and otherwise all namespaces.
     """
     [(namespace, count)] = by_namespace.most_common(1)
-    if count == by_namespace.total():
-        return ["-n", namespace], f"in the namespace {namespace}"
     if count * 2 > by_namespace.total():
         return ["-n", namespace], f"{count:,} of them in the namespace {namespace}"
     return ["-A"], f"in {len(by_namespace):,} namespaces"

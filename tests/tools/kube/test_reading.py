@@ -93,6 +93,8 @@ def test_what_cannot_be_read_is_named_and_the_rest_is_shown(file: File, tmp_path
     done = file.kube("get", "secrets", "-A", "-o", "json", "-q", code=1)
     assert [one.get("encrypted") for one in json.loads(done.stdout)["items"]] == ["aescbc, key1", None]
     assert "shop/cut cannot be decoded" in done.stderr
+    alone = file.kube("get", "secret", "cut", "-n", "shop", "-o", "json", "-q", code=1)
+    assert (alone.stdout, alone.stderr) == ("", Facts("shop/cut cannot be decoded"))
     assert "field number 77 of Secret" in done.stderr
     top = file.json("top")
     assert [one["key"] for one in top["undecodable"]] == ["/registry/secrets/shop/cut"]

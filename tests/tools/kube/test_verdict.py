@@ -118,16 +118,14 @@ def test_clear_text_after_encryption_was_switched_on(live: Running, monkeypatch:
         live.write(name, encode(SECRET))
     assert _is_quiet(live)
     live.write(first, ENCRYPTED)
-    assert _texts(live) == [
-        Facts("1 current value", "1 previous value in the column old_value", "kubectl annotate secrets")
-    ]
+    assert _texts(live) == [Facts("clear text", "shop/a", "shop/b", "kubectl annotate secrets")]
     live.write(second, ENCRYPTED)
     live.compact()
-    assert _texts(live) == [Facts("2 previous values in the column old_value")]
+    assert _texts(live) == [Facts("shop/a", "shop/b", "kubectl annotate secrets")]
     live.write(first, ENCRYPTED)
     live.write(second, None)
     [text] = _texts(live)
-    assert text == Facts("2 values in old rows that wait for compaction", "backups")
+    assert text == Facts("shop/a", "shop/b", "Compaction removes", "backups")
     assert "kubectl" not in text
     live.compact()
     assert _is_quiet(live)
