@@ -80,7 +80,7 @@ class KubernetesGuard:
     def __init__(self, console: Console) -> None:
         self._console = console
         self._known: tuple[Session, bool] | None = None  # whether the session's database is Kubernetes'
-        self._warnings_given: set[str] = set()
+        self._warnings_given: set[Danger] = set()
         self._has_warned_of_lock = False  # in this transaction
 
     def check(self, statement: Statement, session: Session, is_typed: bool, is_in_one_transaction: bool) -> bool:
@@ -99,9 +99,9 @@ class KubernetesGuard:
             return False
         holds_lock = statement.takes_write_lock and (locks_in_advance or transaction.is_open or is_in_one_transaction)
         dangers = self._dangers(statement, holds_lock)
-        new = [danger for danger in dangers if is_typed or danger.what not in self._warnings_given]
+        new = [danger for danger in dangers if is_typed or danger not in self._warnings_given]
         asks = _warn(self._console, session, new)
-        self._warnings_given.update(danger.what for danger in new)
+        self._warnings_given.update(new)
         if holds_lock:
             self._has_warned_of_lock = True
         return asks

@@ -14,6 +14,7 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from enum import Enum
 
 from ...wording import listed
 from .catalog import LAST_APPLIED, StoredObject
@@ -25,20 +26,25 @@ from .values import dig, records
 _IPV4 = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![./]?\d)")  # but no range, as 10.0.0.0/8
 _DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
 
-# The caveats. In a message, each is followed by the objects that it concerns.
-_KEPT_ADDRESS = "these Services keep their addresses"
-_NEW_ADDRESS = "these Services get new cluster addresses"
-_BALANCED = "the addresses that a load balancer gave to these Services are not kept"
-_HAS_OLD_ADDRESS = "some Services get new addresses, so update these objects, which still contain an old address"
-_VOLUMES = (
-    "the export does not copy the data in volumes, so the nodes of the new cluster must be able to reach the same "
-    "storage. This concerns these volumes"
-)
-_RETAINED = "to keep the new cluster from erasing data, the export sets the reclaim policy Retain on these volumes"
-_NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
-_UNFINISHED = "these objects had not finished, and will run again from the beginning"
-_FINISHED = "these objects had finished, but their status is not exported, so their operators may run them again"
-_WARNINGS = (_BALANCED, _HAS_OLD_ADDRESS, _NO_VOLUME, _UNFINISHED, _FINISHED)  # these caveats are reported as warnings
+
+class _Caveat(Enum):
+    """A kind of difference. In a message, its text is followed by the objects that it concerns."""
+
+    KEPT_ADDRESS = "these Services keep their addresses"
+    NEW_ADDRESS = "these Services get new cluster addresses"
+    BALANCED = "the addresses that a load balancer gave to these Services are not kept"
+    HAS_OLD_ADDRESS = "some Services get new addresses, so update these objects, which still contain an old address"
+    VOLUMES = (
+        "the export does not copy the data in volumes, so the nodes of the new cluster must be able to reach the same "
+        "storage. This concerns these volumes"
+    )
+    RETAINED = "to keep the new cluster from erasing data, the export sets the reclaim policy Retain on these volumes"
+    NO_VOLUME = "the volumes of these claims are not exported, so the claims will stay Pending"
+    UNFINISHED = "these objects had not finished, and will run again from the beginning"
+    FINISHED = "these objects had finished, but their status is not exported, so their operators may run them again"
+
+
+_WARNINGS = (_Caveat.BALANCED, _Caveat.HAS_OLD_ADDRESS, _Caveat.NO_VOLUME, _Caveat.UNFINISHED, _Caveat.FINISHED)
 
 
 def keeps_address(service: Object) -> bool:
@@ -75,7 +81,7 @@ class Caveats:
     def __init__(self, services: Iterable[StoredObject]) -> None:
         # The addresses of the Services that will get new ones.
         self._changing = {address_of(one.object) for one in services if not keeps_address(one.object)}
-        self._concerned: dict[str, list[str]] = defaultdict(list)  # the names of objects, by caveat
+        self._concerned: dict[_Caveat, list[str]] = defaultdict(list)  # the names of objects, by caveat
         self._volumes: set[str] = set()  # the names of the exported PersistentVolumes
         self._claims: dict[ObjectKey, str] = {}  # each exported PersistentVolumeClaim, with the name of its volume
 
@@ -93,47 +99,47 @@ class Caveats:
                 self._note_service(f"{key.namespace}/{key.name}", obj)
             case "persistentvolumes":
                 self._volumes.add(key.name)
-                self._concerned[_VOLUMES].append(key.name)
+                self._concerned[_Caveat.VOLUMES].append(key.name)
                 if spec.get("persistentVolumeReclaimPolicy", "Retain") != "Retain":
-                    self._concerned[_RETAINED].append(key.name)
+                    self._concerned[_Caveat.RETAINED].append(key.name)
             case "volumesnapshotcontents.snapshot.storage.k8s.io" if spec.get("deletionPolicy") != "Retain":
-                self._concerned[_RETAINED].append(str(key))
+                self._concerned[_Caveat.RETAINED].append(str(key))
             case "persistentvolumeclaims":
                 self._claims[key] = dig(spec, "volumeName", of=str)
             case "jobs" | "pods" if spec.get("restartPolicy", "Never") != "Always" and dig(obj, "status", "startTime"):
-                self._concerned[_UNFINISHED].append(str(key))
+                self._concerned[_Caveat.UNFINISHED].append(str(key))
             case _ if key.path not in BUILT_IN and dig(obj, "status", "phase") in ("Succeeded", "Completed", "Failed"):
-                self._concerned[_FINISHED].append(str(key))
+                self._concerned[_Caveat.FINISHED].append(str(key))
 
     def _note_service(self, name: str, service: Object) -> None:
         if address := address_of(service):
             if keeps_address(service):
-                self._concerned[_KEPT_ADDRESS].append(f"{name} ({address})")
+                self._concerned[_Caveat.KEPT_ADDRESS].append(f"{name} ({address})")
             else:
-                self._concerned[_NEW_ADDRESS].append(name)
+                self._concerned[_Caveat.NEW_ADDRESS].append(name)
         for ingress in records(service, "status", "loadBalancer", "ingress"):
             outside = ingress.get("ip") or ingress.get("hostname")
             if outside and outside != dig(service, "spec", "loadBalancerIP"):
-                self._concerned[_BALANCED].append(f"{name} ({outside})")
+                self._concerned[_Caveat.BALANCED].append(f"{name} ({outside})")
 
     def note_manifest(self, key: ObjectKey, text: str) -> None:
         """Record a caveat if the text of a manifest contains the old address of a Service that gets a new one."""
         if old := self._changing.intersection(_IPV4.findall(text)):
-            self._concerned[_HAS_OLD_ADDRESS].append(f"{key} ({', '.join(sorted(old))})")
+            self._concerned[_Caveat.HAS_OLD_ADDRESS].append(f"{key} ({', '.join(sorted(old))})")
 
     def messages(self) -> Iterator[tuple[bool, str]]:
         """Yield a pair for each caveat: whether it is a warning, and its message with the objects that it concerns."""
         missing = [str(claim) for claim, volume in self._claims.items() if volume and volume not in self._volumes]
-        for caveat, names in {**self._concerned, _NO_VOLUME: missing}.items():
+        for caveat, names in {**self._concerned, _Caveat.NO_VOLUME: missing}.items():
             if not names:
                 continue
-            message = f"{caveat}: {listed(names, MAX_NAMED_OBJECTS)}"
-            if caveat == _KEPT_ADDRESS:
+            message = f"{caveat.value}: {listed(names, MAX_NAMED_OBJECTS)}"
+            if caveat is _Caveat.KEPT_ADDRESS:
                 message += (
                     ". So the new cluster needs the same Service CIDR. If one of these Services already exists there, "
                     "it must have the address shown here"
                 )
-            if caveat == _RETAINED:
+            if caveat is _Caveat.RETAINED:
                 command = kubectl("patch", "pv", "NAME", "-p", _DELETE)
                 message += f". If you want Kubernetes to erase a volume when its claim is deleted, run:\n  {command}"
             yield caveat in _WARNINGS, message
