@@ -3,7 +3,7 @@
 `kube top` examines Kubernetes' table `kine` with three functions of tools/kube/, and this module prints their results:
 
     measure_usage  `usage`: the rows and bytes of each resource, namespace and key, and which programs write most
-    read_contents  `contents`: which current values are damaged, encrypted, or of an unknown kind
+    check_values  `values`: which current values are damaged, encrypted, or of an unknown kind
     judge          `verdict`: the problems that were found, each with its cure
 
 The table gets a new row for each write, and the id of that row is called its revision. So one object can have many
@@ -27,7 +27,7 @@ from ...errors.facts import ExitCode
 from ...output.console import Cell, Console
 from ...output.wrapping import wrapped
 from ...tools.kube import printing
-from ...tools.kube.contents import ValueFindings, read_contents
+from ...tools.kube.current_values import ValueFindings, check_values
 from ...tools.kube.kine import NewestRow
 from ...tools.kube.resources import split
 from ...tools.kube.usage import MAX_SHOWN_KEYS, SpaceUsed, Usage, measure_usage
@@ -92,18 +92,18 @@ def top(call: Call, *, watch: float | None, output: str | None, format: str | No
         is_text = not (output or format or console.settings.mode in ("json", "jsonl"))
         if is_text:
             _show_usage(console, usage)
-        contents = read_contents(source.kine, usage.keys, console.progress)
-        verdict = judge(source.kine, usage, contents, source.is_running)
+        values = check_values(source.kine, usage.keys, console.progress)
+        verdict = judge(source.kine, usage, values, source.is_running)
         if is_text:
-            _show_verdict(console, usage, contents, verdict)
+            _show_verdict(console, usage, values, verdict)
         elif output == "yaml":
-            console.write(printing.as_yaml(_as_object(usage, contents, verdict)))
+            console.write(printing.as_yaml(_as_object(usage, values, verdict)))
         elif output == "json":
-            console.write(printing.as_json(_as_object(usage, contents, verdict)))
+            console.write(printing.as_json(_as_object(usage, values, verdict)))
         elif console.settings.mode in ("json", "jsonl"):
-            console.line(json.dumps(_as_object(usage, contents, verdict)))
+            console.line(json.dumps(_as_object(usage, values, verdict)))
         else:
-            console.show(("section", "name", "objects", "rows", "bytes", "text"), _rows(usage, contents, verdict))
+            console.show(("section", "name", "objects", "rows", "bytes", "text"), _rows(usage, values, verdict))
         return ExitCode.FAILED if source.damage else ExitCode.OK
 
 
@@ -111,7 +111,7 @@ def _largest(shares: Mapping[str, SpaceUsed]) -> list[tuple[str, SpaceUsed]]:
     return sorted(shares.items(), key=lambda item: -item[1].bytes)
 
 
-def _as_object(usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> dict[str, Any]:
+def _as_object(usage: Usage, values: ValueFindings, verdict: KubeVerdict) -> dict[str, Any]:
     """Return all measurements as one object, for YAML and JSON."""
 
     def shares(by_name: Mapping[str, SpaceUsed]) -> list[dict[str, Any]]:
@@ -138,27 +138,26 @@ def _as_object(usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> d
         "keys_by_bytes": keys(usage.largest),
         "writers": [{"name": name, "writes": count} for name, count in usage.activity.writers.most_common()],
         "undecodable": [
-            {"key": key.resource.key(key.namespace, key.name), "reason": why}
-            for key, why in contents.undecodable.items()
+            {"key": key.resource.key(key.namespace, key.name), "reason": why} for key, why in values.undecodable.items()
         ],
-        "encrypted": dict(contents.encrypted),
-        "partly_unknown": dict(contents.unknown),
+        "encrypted": dict(values.encrypted),
+        "partly_unknown": dict(values.unknown),
         "verdict": [{"finding": cause.what, "advice": on_one_line(cause.advice) or None} for cause in verdict.findings],
         "checked": verdict.checked,
         "unchecked": verdict.unchecked,
     }
 
 
-def _rows(usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> list[Sequence[Cell]]:
+def _rows(usage: Usage, values: ValueFindings, verdict: KubeVerdict) -> list[Sequence[Cell]]:
     """Return all measurements as one table, for -f. The first column says what a row is about."""
-    summary = "; ".join(_summary(usage) + _unreadable(usage, contents))
+    summary = "; ".join(_summary(usage) + _unreadable(usage, values))
     rows: list[Sequence[Cell]] = [("total", None, *astuple(usage.total), summary)]
     for section, shares in (("resource", usage.resources), ("namespace", usage.namespaces)):
         rows += [(section, name, *astuple(share), None) for name, share in _largest(shares)]
     for head in dict.fromkeys(usage.busiest + usage.largest):
         rows.append(("key", head.name, int(not head.deleted), head.rows, head.bytes, None))
     rows += [("writer", name, None, count, None, None) for name, count in usage.activity.writers.most_common()]
-    rows += [("undecodable", str(key), 1, None, None, why) for key, why in contents.undecodable.items()]
+    rows += [("undecodable", str(key), 1, None, None, why) for key, why in values.undecodable.items()]
     texts = {
         "checked": [listed(verdict.checked)],
         "unchecked": verdict.unchecked,
@@ -185,12 +184,12 @@ def _summary(usage: Usage) -> list[str]:
     return lines
 
 
-def _unreadable(usage: Usage, contents: ValueFindings) -> list[str]:
+def _unreadable(usage: Usage, values: ValueFindings) -> list[str]:
     """The lines that count, by resource, the values that are encrypted or could be decoded only in part."""
     lines = []
     for title, counts in (
-        ("encrypted", contents.encrypted),
-        ("decoded only in part, because dqshell does not know their kind or some of their fields", contents.unknown),
+        ("encrypted", values.encrypted),
+        ("decoded only in part, because dqshell does not know their kind or some of their fields", values.unknown),
     ):
         if counts:
             parts = [f"{name} ({count:,} of {usage.resources[name].objects:,})" for name, count in counts.most_common()]
@@ -205,18 +204,18 @@ def _show_usage(console: Console, usage: Usage) -> None:
         width, most = console.environment.width, _LINES_PER_LIST
     for line in [*_summary(usage), *aligned(_tables(usage, most), width), ""]:
         console.line(line)
-    console.flush()  # `read_contents` follows, which takes longer
+    console.flush()  # `check_values` follows, which takes longer
 
 
-def _show_verdict(console: Console, usage: Usage, contents: ValueFindings, verdict: KubeVerdict) -> None:
+def _show_verdict(console: Console, usage: Usage, values: ValueFindings, verdict: KubeVerdict) -> None:
     """Show what was checked, and the problems, which are the `verdict.causes`.
 
     `verdict.findings` is the same list, except that without problems, it has one sentence that names the checks.
     """
-    for line in _unreadable(usage, contents):
+    for line in _unreadable(usage, values):
         console.paragraph(line)
-    if len(contents.undecodable) > MAX_SINGLE_FINDINGS:  # the verdict names only so many
-        for key, why in contents.undecodable.items():
+    if len(values.undecodable) > MAX_SINGLE_FINDINGS:  # the verdict names only so many
+        for key, why in values.undecodable.items():
             console.line(f"undecodable: {key}: {why}")
     if verdict.causes:
         console.paragraph(f"checked: {listed(verdict.checked)}. The problems follow below.")

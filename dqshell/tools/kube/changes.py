@@ -5,8 +5,8 @@ Comparing the two gives the fields that have changed. Items of lists are paired 
 
     spec.containers[web].image    from nginx:1.26 to nginx:1.27
 
-A row records neither its time nor its author. The time is estimated by clock.py. The author is inferred from the
-object's metadata.managedFields, where the API server notes which program has set which fields, and when.
+A row records neither its time nor its author. The time is estimated by revision_times.py. The author is inferred
+from the object's metadata.managedFields, where the API server notes which program has set which fields, and when.
 
 `decoded.lacks` is a sentence about the parts of a value that we cannot decode, or "".
 """
@@ -21,10 +21,10 @@ from itertools import islice
 from typing import Any
 
 from .catalog import HIDDEN, is_secret, is_sensitive
-from .clock import RevisionClock
 from .kine import Kine, Row
 from .protobuf import Object, Undecodable
 from .resources import INTERNAL, SHORT_LIVED_RESOURCES, ObjectKey, Resource, split
+from .revision_times import RevisionClock
 from .values import ValueDecoder, dig, records, seconds
 
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"

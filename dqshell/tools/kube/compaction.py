@@ -5,7 +5,7 @@ five minutes, k8s-dqlite compacts all but the last 100 revisions: on the leader,
 logs a failure only at the trace level, so the table can grow unnoticed.
 
 The lag is the number of revisions after the mark. In a busy cluster, a high lag is normal. So the limit depends on how
-much time those revisions span, which the renewals of leases among them tell (see clock.py):
+much time those revisions span, which the renewals of leases among them tell (see revision_times.py):
 
     they span                compaction is behind with a lag above
     more than 15 minutes     1,000
@@ -17,9 +17,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from .clock import LEASE_SEARCH_REVISIONS, MAX_TRIED_LEASE_ROWS, renewal
 from .kine import MARK_KEY, Query
 from .resources import LEASES
+from .revision_times import LEASE_SEARCH_REVISIONS, MAX_TRIED_LEASE_ROWS, renewal
 
 _KEPT_REVISIONS = 100
 _OVERDUE_SECONDS = 15 * 60  # the time for three compactions

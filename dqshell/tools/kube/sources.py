@@ -35,9 +35,9 @@ from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import is_machine_failure, scratch_database
 from . import dbctl
-from .clock import renewal
 from .kine import COLUMNS, MARK_KEY, Kine, is_kine
 from .resources import LEASES
+from .revision_times import renewal
 
 _TIME_MARGIN_SECONDS = 1800  # seconds by which the times in an archive may be off
 _HEARTBEATS = (LEASES.prefix, "/registry/masterleases/")  # the keys that Kubernetes writes every few seconds

@@ -23,10 +23,10 @@ from dataclasses import dataclass
 from ...applications import Application
 from ...applications.kubernetes import Kubernetes
 from ...wording import duration, listed
-from .clock import LEASE_SEARCH_REVISIONS
 from .kine import END, Kine, Query, Row, newest_row, rows_of
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
+from .revision_times import LEASE_SEARCH_REVISIONS
 from .values import ValueDecoder, dig, is_being_deleted, peek, records, seconds
 
 NO_MANAGER = (

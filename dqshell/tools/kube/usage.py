@@ -5,7 +5,7 @@ the table can be large because of many objects, or because a program rewrites a 
 
 To tell these apart, rows and bytes are summed by resource and by namespace. That needs only each key's `head`: its
 newest row without the value, with the totals of all its rows. Values are decoded only for a sample of the newest rows,
-which shows the programs that write. The rate of writes comes from the times in Lease objects (see clock.py).
+which shows the programs that write. The rate of writes comes from the times in Lease objects (see revision_times.py).
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from time import time
 from ...system import clock
 from ...system.deadline import Deadline
 from .changes import writer
-from .clock import nearest_renewal
 from .compaction import Compaction, compaction_of
-from .contents import CurrentKeys
+from .current_values import CurrentKeys
 from .kine import Kine, NewestRow, Row
 from .resources import split
+from .revision_times import nearest_renewal
 from .values import ValueDecoder
 
 MAX_SHOWN_KEYS = 10  # keys, by rows and by bytes

@@ -1,7 +1,7 @@
 """Say in words why Kubernetes is stuck, or its database large or busy, and what to do.
 
-This is the conclusion of `kube top`. usage.py has measured Kubernetes' table `kine`, and contents.py has checked its
-values. `judge` compares their numbers with the thresholds below, and adds the checks of stall.py, stuck.py and
+This is the conclusion of `kube top`. usage.py has measured Kubernetes' table `kine`, and current_values.py has checked
+its values. `judge` compares their numbers with the thresholds below, and adds the checks of stall.py, stuck.py and
 ending_claims.py. Each problem becomes a Cause, which has a finding, a cure, and perhaps a command:
 
     pods shop/web-1 cannot be decoded: it is cut off. One damaged value makes every list of pods fail.
@@ -22,7 +22,7 @@ from time import time
 from ...driver.quirks.releases import CANNOT_SHRINK, Releases
 from ...shell_command import shell_command
 from ...wording import counted, listed, plural, readable_size
-from .contents import ValueFindings
+from .current_values import ValueFindings
 from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .kubectl import kubectl
@@ -55,7 +55,7 @@ class KubeVerdict:
         return self.causes or [Cause(f"No problems were found in these checks: {listed(self.checked)}.")]
 
 
-def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -> KubeVerdict:
+def judge(kine: Kine, usage: Usage, values: ValueFindings, is_running: bool) -> KubeVerdict:
     """Run the remaining checks, and list the causes. Raises Error.
 
     `is_running` says that the table is that of a cluster, not of a file.
@@ -72,18 +72,18 @@ def judge(kine: Kine, usage: Usage, contents: ValueFindings, is_running: bool) -
         # These come first, because the cure of another finding may end a claim's last pod.
         *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
         *filter(None, stalls),
-        *_damage(contents),
+        *_damage(values),
         *_stuck(find_stuck(kine, leases.time or time())),
-        *_clear_text(contents),
-        *_too_many_objects(usage, contents),
+        *_clear_text(values),
+        *_too_many_objects(usage, values),
         *_compaction(usage),
         *_load(usage),
         *_size(usage, kine.session.kind if is_running else None),
     ]
-    return KubeVerdict(causes, *_scope(usage, contents, leases))
+    return KubeVerdict(causes, *_scope(usage, values, leases))
 
 
-def _scope(usage: Usage, contents: ValueFindings, leases: LeaseActivity) -> tuple[list[str], list[str]]:
+def _scope(usage: Usage, values: ValueFindings, leases: LeaseActivity) -> tuple[list[str], list[str]]:
     """What was checked, and what was not."""
     checked, unchecked = ["database size", "object counts"], []
     if not usage.compaction.revision:
@@ -96,10 +96,10 @@ def _scope(usage: Usage, contents: ValueFindings, leases: LeaseActivity) -> tupl
     if usage.rate is not None:
         checked.append("write rate")
     checked += ["pending deletions of PersistentVolumeClaims", "stuck namespaces", "APIServices"]
-    if encrypted := contents.encrypted.total():
+    if encrypted := values.encrypted.total():
         checked.append("completeness of encryption")
         unchecked.append(f"{counted(encrypted, 'encrypted value')}, which only the API server can read")
-    checked.append(f"readability of {counted(contents.checked - encrypted, 'value')}")
+    checked.append(f"readability of {counted(values.checked - encrypted, 'value')}")
     return checked, unchecked
 
 
@@ -107,15 +107,15 @@ def _kube(*words: str) -> str:
     return shell_command("dqshell", "kube", *words)
 
 
-def _damage(contents: ValueFindings) -> Iterator[Cause]:
-    for key, why in islice(contents.undecodable.items(), MAX_SINGLE_FINDINGS):
+def _damage(values: ValueFindings) -> Iterator[Cause]:
+    for key, why in islice(values.undecodable.items(), MAX_SINGLE_FINDINGS):
         yield Cause(
             f"{key} cannot be decoded: {why}. One damaged value makes every list of {key.resource.name} fail.",
             "If kubectl cannot read this object either, delete it:",
             _kube("delete", *key.words),
         )
-    if len(contents.undecodable) > MAX_SINGLE_FINDINGS:
-        yield Cause(f"{len(contents.undecodable):,} values cannot be decoded in all.")
+    if len(values.undecodable) > MAX_SINGLE_FINDINGS:
+        yield Cause(f"{len(values.undecodable):,} values cannot be decoded in all.")
 
 
 def _stuck(stuck: StuckNamespaces) -> Iterator[Cause]:
@@ -156,12 +156,12 @@ def _unavailable_api(stuck: StuckNamespaces) -> Cause:
     return Cause(finding, f"{cure} If that service is gone for good, delete its APIService:", command)
 
 
-def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
+def _clear_text(values: ValueFindings) -> Iterator[Cause]:
     elsewhere = (
         "Rotate the credentials in these objects, because the clear text can also remain in free pages, the raft log, "
         "snapshots and backups."
     )
-    for name, keys in contents.clear_text.items():
+    for name, keys in values.clear_text.items():
         objects = listed([str(split(key) or key) for key in keys], MAX_NAMED_OBJECTS)
         finding = (
             f"Encryption is on for {name}, but the current or an earlier value of these objects is still stored in "
@@ -179,9 +179,9 @@ def _clear_text(contents: ValueFindings) -> Iterator[Cause]:
             yield Cause(finding, f"Compaction removes the clear text from the table within minutes. {elsewhere}")
 
 
-def _too_many_objects(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
+def _too_many_objects(usage: Usage, values: ValueFindings) -> Iterator[Cause]:
     """Objects that do harm by their number, even if they are small: each list reads them all, and may time out."""
-    finished, events = contents.finished, contents.events
+    finished, events = values.finished, values.events
     if finished.total() >= _NOTABLE_FINISHED_PODS:
         words, place = _where(finished)
         selector = "status.phase!=Pending,status.phase!=Running,status.phase!=Unknown"
@@ -194,7 +194,7 @@ def _too_many_objects(usage: Usage, contents: ValueFindings) -> Iterator[Cause]:
         )
     if events.total() >= _NOTABLE_OBJECTS_PER_RESOURCE:
         words, place = _where(events)
-        [(reason, _)] = contents.reasons.most_common(1)
+        [(reason, _)] = values.reasons.most_common(1)
         mostly = f" The most frequent reason is {reason}." if reason else ""
         yield Cause(
             f"There are {events.total():,} events, {place}. They slow down lists, and each costs two writes.{mostly}",

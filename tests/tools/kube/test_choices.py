@@ -505,4 +505,4 @@ def test_a_deletion_is_cancelled_also_if_the_source_does_not_know_the_object():
 def test_the_volume_of_a_claim_comes_from_the_source_or_else_from_the_cluster(is_in_source):
     source = after(DATA, labelled(DISK)) if is_in_source else after(DATA)
     draft = undeleting(after(SHOP, DISK, Gone(DISK)), DATA, source)
-    assert draft.written[key_of(DISK)].value == encode(labelled(DISK) if is_in_source else DISK)
+    assert draft.wanted[key_of(DISK)].value == encode(labelled(DISK) if is_in_source else DISK)

@@ -435,7 +435,7 @@ def test_only_workloads_without_pods_in_a_cancelled_namespace_are_written_anew()
 def test_a_plan_holds_only_the_values_that_its_warnings_need():
     table = table_with()
     draft = table.draft(create=[A, DATA, DISK, SERVICE])
-    assert list(draft.written) == keys(DATA, DISK, SERVICE)
+    assert list(draft.wanted) == keys(DATA, DISK, SERVICE)
     draft.create(state(A), load=lambda: b"read again")
     assert draft.steps[key_of(A)].new_value(b"") == b"read again"
 

@@ -107,7 +107,7 @@ def test_a_cancelled_object_has_the_finalizers_that_the_source_last_saw(present,
 def test_a_volume_that_comes_back_with_its_owner_is_as_it_was_then():
     disk = with_metadata(DISK, **owned_by(SHOP))
     table = after(SHOP, DATA, disk, terminating(SHOP), labelled(disk), Gone(DATA, DISK, SHOP))
-    assert undeleting(table, SHOP).written[key_of(DISK)].value == encode(disk)
+    assert undeleting(table, SHOP).wanted[key_of(DISK)].value == encode(disk)
 
 
 def test_a_pod_that_is_left_out_gets_no_warning_about_its_finalizers():

@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.commands.kube import top
 from dqshell.errors import Error
-from dqshell.tools.kube import contents, verdict
+from dqshell.tools.kube import current_values, verdict
 from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.soundness import Soundness
 from dqshell.tools.kube.values import decode
@@ -56,7 +56,7 @@ def test_the_tables_come_before_the_values_are_read(file: File, monkeypatch: pyt
     def fail(*_: object) -> None:
         raise Error("no values")
 
-    monkeypatch.setattr(top, "read_contents", fail)
+    monkeypatch.setattr(top, "check_values", fail)
     file.put(SECRET)
     assert "secrets shop/db" in file.kube("top", code=1).stdout
 
@@ -112,7 +112,7 @@ def test_many_events_or_other_objects(file: File, monkeypatch: pytest.MonkeyPatc
 
 
 def test_clear_text_after_encryption_was_switched_on(live: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(contents, "_ROWS_PER_QUERY", 2)
+    monkeypatch.setattr(current_values, "_ROWS_PER_QUERY", 2)
     first, second = (f"/registry/secrets/shop/{name}" for name in "ab")
     for name in (first, second, first):
         live.write(name, encode(SECRET))

@@ -33,7 +33,7 @@ from .steps import CREATING, WriteAction, WriteStep, retained
 
 Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
 
-_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # `written` keeps these objects, for the warnings
+_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # `wanted` keeps these objects, for the warnings
 
 
 class Draft:
@@ -43,7 +43,7 @@ class Draft:
         self.kine = kine
         self.catalog = ObjectCatalog(kine)
         self.steps: dict[str, WriteStep] = {}  # by key
-        self.written: dict[str, ObjectState] = {}  # claims, volumes and Services, as the command asked for them
+        self.wanted: dict[str, ObjectState] = {}  # claims, volumes and Services, as the command asked for them
         self.to_retain: set[str] = set()  # volumes that are to get the policy Retain, whatever else happens
         self.warnings: list[str] = []  # what else will happen, or will not
         self.is_partial = False  # something that was asked for cannot be written
@@ -112,7 +112,7 @@ class Draft:
                 self._check_tombstone(present)
         self.steps[state.name] = step
         if action is not WriteAction.DELETE and state.key.path in _REMEMBERED_PATHS:
-            self.written[state.name] = state
+            self.wanted[state.name] = state
 
     def _check_tombstone(self, present: ObjectState) -> None:
         """Warn if the API servers cannot decode the row that deletes this object, which repeats its old value.
@@ -178,7 +178,7 @@ class Draft:
     def afterwards(self, name: str) -> ObjectState | None:
         """Return a claim, a volume or a Service as it will be after the plan."""
         if name in self.steps:
-            return self.written.get(name)
+            return self.wanted.get(name)
         return self.present(name)
 
     def owner_name(self, namespace: str, owner: Object) -> str:

@@ -11,7 +11,7 @@ For example:
 
 A "claim" is a PersistentVolumeClaim, and a "volume" a PersistentVolume. A `name` is an object's whole key in the table,
 such as /registry/pods/shop/web, and a `key` is the same in parsed form. `draft.present(name)` is an object as it is
-now, and `draft.afterwards(name)` as it will be after the plan. `draft.written` has the claims, volumes and Services
+now, and `draft.afterwards(name)` as it will be after the plan. `draft.wanted` has the claims, volumes and Services
 that the plan writes.
 """
 
@@ -44,12 +44,12 @@ def obstacles(draft: Draft) -> Iterator[str]:
     for step in draft.steps.values():
         if step.action not in (WriteAction.DELETE, WriteAction.CHANGE):
             yield from _missing_parents(draft, step)
-    for name, state in draft.written.items():
+    for name, state in draft.wanted.items():
         if state.key.path == CLAIMS.path and draft.action(name) is not WriteAction.CHANGE:
             yield from _of_claim(draft, state)
-    yield from _of_volumes(draft, [state for state in draft.written.values() if state.key.path == VOLUMES.path])
+    yield from _of_volumes(draft, [state for state in draft.wanted.values() if state.key.path == VOLUMES.path])
     yield from _of_jobs(draft)
-    services = [state for state in draft.written.values() if state.key.path == SERVICES.path]
+    services = [state for state in draft.wanted.values() if state.key.path == SERVICES.path]
     if services:
         yield from _of_services(draft, services)
 

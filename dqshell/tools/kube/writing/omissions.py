@@ -16,8 +16,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from ....shell_command import shell_command
-from ..clock import RevisionClock
 from ..kine import Kine, NewestRow
+from ..revision_times import RevisionClock
 from .declared import CLAIMS, ObjectState, is_derived
 from .draft import Draft
 from .references import references_of, volume_of

@@ -71,7 +71,7 @@ def remainder(first: WritePlan, draft: Draft) -> WritePlan:
     """
     bringing_back = (WriteAction.CREATE, WriteAction.CANCEL)
     draft.steps = {name: step for name, step in draft.steps.items() if step.action in bringing_back}
-    draft.written = {name: state for name, state in draft.written.items() if name in draft.steps}
+    draft.wanted = {name: state for name, state in draft.wanted.items() if name in draft.steps}
     for step in first.steps:
         if step.action is WriteAction.CANCEL and step.key.path == NAMESPACES.path:
             _wake_controllers(draft, step.key.name)

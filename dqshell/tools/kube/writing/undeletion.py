@@ -309,7 +309,7 @@ def _claims_of_sets(draft: Draft, source: Kine) -> Iterator[ObjectState]:
 
 def _volumes_of_claims(draft: Draft, source: Kine) -> Iterator[ObjectState]:
     """Yield the volume of each claim that comes back: as it is in the cluster, or else as it was."""
-    for name in [volume_of(state) for state in draft.written.values() if state.key.path == CLAIMS.path]:
+    for name in [volume_of(state) for state in draft.wanted.values() if state.key.path == CLAIMS.path]:
         if present := draft.present(name):
             yield present
         elif former := _former(draft.kine, source, name, None) or _before_deletion(draft.kine, name):

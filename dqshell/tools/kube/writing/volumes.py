@@ -8,7 +8,7 @@ shop/data, which is newer than the backup, the plan is:
     delete persistentvolumeclaims shop/data
 
 A plan can also touch a claim indirectly, through its namespace, an owner, a StatefulSet, or the last pod that uses it.
-AffectedClaims finds those cases in the draft, which has the steps that the command has chosen, by key. `draft.written`
+AffectedClaims finds those cases in the draft, which has the steps that the command has chosen, by key. `draft.wanted`
 has the claims and volumes as the command will write them, and `draft.to_retain` the volumes that get Retain in any
 case. `object` is the decoded value of a key, and is empty if that value is encrypted or damaged.
 
@@ -73,7 +73,7 @@ def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     """
     result = VolumeProtection()
     present = {volume.name: volume for volume in states(draft.kine, draft.kine.heads(VOLUMES.prefix))}
-    written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
+    written = {name: volume for name, volume in draft.wanted.items() if volume.key.path == VOLUMES.path}
     if not may_erase:
         _refuse_encrypted(draft, present, written)
     affected = AffectedClaims(draft)
@@ -166,7 +166,7 @@ class AffectedClaims:
         so its fate is CLAIM_ENDS. Unlike LOSES_CLAIM, that never leads to advice on how to erase the volume.
         """
         draft, name = self._draft, claim_of(volume)
-        claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
+        claim = draft.wanted.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None:
             return ClaimFate.CLAIM_ENDS if self._is_wanted(name) and name not in draft.steps else ClaimFate.LOSES_CLAIM
         if claim.uid and dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):

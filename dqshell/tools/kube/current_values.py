@@ -87,22 +87,22 @@ class ValueFindings:
     clear_text: dict[str, dict[str, bool]] = field(default_factory=dict)  # by resource; see `_clear_text`
 
 
-def read_contents(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> ValueFindings:
+def check_values(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> ValueFindings:
     """Check the values of these keys. Raises Error."""
     reader = _Reader()
-    contents = reader.contents
+    values = reader.values
     for head in keys.too_large:
         reader.note(head.name, too_large(head.size))
     total = sum(len(batch.ids) for batch in keys.batches)
     for batch in keys.batches:
-        progress(f"checked {contents.checked:,} of {total:,} values")
+        progress(f"checked {values.checked:,} of {total:,} values")
         for name, value in _values(kine, batch):
             reader.check(name, value)
     for resource in reader.encrypted:
         progress(f"looking for clear text in {resource.name}")
-        contents.clear_text[resource.name] = _clear_text(kine, resource)
+        values.clear_text[resource.name] = _clear_text(kine, resource)
     progress("")
-    return contents
+    return values
 
 
 def _values(kine: Kine, batch: _Batch) -> Iterator[tuple[str, bytes]]:
@@ -137,15 +137,15 @@ class _Reader:
     """
 
     def __init__(self) -> None:
-        self.contents = ValueFindings()
+        self.values = ValueFindings()
         self.encrypted: dict[Resource, None] = {}  # an ordered set of the resources that have encrypted values
         self._soundness = Soundness()
         self._events = 0  # the number of events so far
         self._phase_offsets: dict[int, int] = {}  # where the last pod of each length had its phase
 
     def check(self, name: str, value: bytes) -> None:
-        contents = self.contents
-        contents.checked += 1
+        values = self.values
+        values.checked += 1
         if name.startswith(_EVENTS):
             self._count_event(name, value)
         is_pod = name.startswith(_PODS)
@@ -158,10 +158,10 @@ class _Reader:
                 self.note(name, error)
                 return
             if decoded.lacks:
-                contents.unknown[_key(name).resource.name] += 1
+                values.unknown[_key(name).resource.name] += 1
             has_ended = is_pod and dig(decoded.object, "status", "phase") in _ENDS
         if has_ended:
-            contents.finished[name[len(_PODS) :].partition("/")[0]] += 1
+            values.finished[name[len(_PODS) :].partition("/")[0]] += 1
 
     def _has_ended(self, pod: bytes) -> bool:
         """Whether the undamaged protobuf value of a pod has the phase Succeeded or Failed.
@@ -175,19 +175,19 @@ class _Reader:
         return pod.startswith(_STORED_ENDS, offset)
 
     def _count_event(self, name: str, value: bytes) -> None:
-        self.contents.events[name[len(_EVENTS) :].partition("/")[0]] += 1
+        self.values.events[name[len(_EVENTS) :].partition("/")[0]] += 1
         if self._events % _EVENTS_PER_SAMPLE == 0:
-            self.contents.reasons[dig(peek(value), "reason", of=str)] += 1
+            self.values.reasons[dig(peek(value), "reason", of=str)] += 1
         self._events += 1
 
     def note(self, name: str, error: Undecodable) -> None:
         """Record a value that cannot be decoded, either as encrypted or as undecodable."""
         key = _key(name)
         if isinstance(error, Encrypted):
-            self.contents.encrypted[key.resource.name] += 1
+            self.values.encrypted[key.resource.name] += 1
             self.encrypted[key.resource] = None
         else:
-            self.contents.undecodable[key] = str(error)
+            self.values.undecodable[key] = str(error)
 
 
 def _phase_offset(pod: bytes) -> int:
