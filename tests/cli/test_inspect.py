@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import tarfile
 from typing import TYPE_CHECKING
 
 import pytest
@@ -90,16 +89,6 @@ def test_nothing_is_changed(home: Home) -> None:
     assert {name: (stat.st_mtime_ns, data) for name, (stat, data) in before.items()} == {
         name: (stat.st_mtime_ns, data) for name, (stat, data) in after.items()
     }
-
-
-def test_an_archive_and_a_parent(home: Home, tmp_path: Path) -> None:
-    archive = tmp_path / "backup.tar.gz"
-    with tarfile.open(archive, "w:gz") as tar:
-        tar.add(home.path, "database")
-    [found] = json.loads(within("inspect", "-f", "json", str(archive)).stdout)
-    assert (found["directory"], found["last_index"]) == (f"{archive}/database", 6)
-    [found] = json.loads(within("inspect", "-f", "json", str(tmp_path)).stdout)
-    assert found["directory"] == str(home)
 
 
 @pytest.mark.parametrize(

@@ -59,7 +59,7 @@ def homes(cluster: Sandbox) -> list[str]:
 def test_two_of_five_go_on(broken: Sandbox) -> None:
     first, second, *lost = broken.addresses
     keep = ["--keep", f"{first},{second}"]
-    planned = within("recover", *homes(broken), *keep, "--dry-run")
+    planned = within("recover", *homes(broken), "--keep", first, "--keep", second, "--dry-run")
     assert planned.code == 0
     assert f"left out: {', '.join(lost)}\n" in planned.stdout
     assert planned.stdout == Facts("perhaps lost", "2 of 5 voters")
@@ -92,12 +92,6 @@ def test_without_a_majority_the_advised_recovery_works(broken: Sandbox) -> None:
     assert done.code == 0, done
     broken.start(1)
     assert within("-s", first, "demo", "CREATE TABLE afterwards (a)").code == 0
-
-
-def test_each_keep_counts(broken: Sandbox) -> None:
-    first, second, *lost = broken.addresses
-    planned = within("recover", *homes(broken), "--keep", first, "--keep", second, "--dry-run")
-    assert f"left out: {', '.join(lost)}\n" in planned.stdout
 
 
 @pytest.mark.slow

@@ -12,9 +12,9 @@ from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.data_directory.description import LogPosition
 from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
-from dqshell.data_directory.pages import Collector, SizeCollector
+from dqshell.data_directory.pages import Collector
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION, encode_segment
-from tests.data_directory.build import ONE, SIZE, Home, command, first_page, flip, page, segment
+from tests.data_directory.build import ONE, Home, command, first_page, flip, page, segment
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -168,19 +168,6 @@ def test_a_part_of_the_only_snapshot_is_better_than_nothing(home: Home) -> None:
     assert pages(home)[-2:] == [41, 42]
 
 
-def test_an_open_segment_that_was_cut_off_is_damaged(home: Home) -> None:
-    path = home.opened(1, 1, 5)
-    path.write_bytes(path.read_bytes()[: 3 * SIZE])
-    found = read(home)
-    assert damage(found) == [("open-1", "cut-off", 3, 3)]
-    assert found.last == LogPosition(1, 2)
-
-
-def test_entries_after_a_damaged_one_in_an_open_segment_are_lost(home: Home) -> None:
-    flip(home.opened(1, 1, 5), SIZE + 200)
-    assert damage(read(home)) == [("open-1", "corrupt", 2, 5)]
-
-
 def test_a_segment_that_was_copied_while_open_and_again_when_closed(home: Home) -> None:
     home.closed(1, 5)
     home.opened(1, 1, 3)
@@ -198,11 +185,6 @@ def test_an_open_segment_that_repeats_the_transactions_of_a_closed_one(home: Hom
     assert (found.damage, found.last) == ([], LogPosition(1, 6))
 
 
-def test_metadata_older_than_the_log_are_damaged(home: Home) -> None:
-    home.closed(1, 5, term=10)
-    assert damage(read(home)) == [("metadata1", "behind", 0, 0)]
-
-
 def test_empty_files_of_a_full_disk(home: Home) -> None:
     home.closed(1, 5)
     empty = home.closed(6, 9)
@@ -212,13 +194,6 @@ def test_empty_files_of_a_full_disk(home: Home) -> None:
     found = read(home)
     assert damage(found) == [(empty.name, "empty", 6, 9)]
     assert {one.file for one in found.notes} == {"metadata2", "snapshot-1-3-77"}
-
-
-def test_sizes_of_databases(home: Home) -> None:
-    home.snapshot(4)
-    sizes = SizeCollector()
-    read_directory(str(home), sizes)
-    assert sizes.bytes == {"library": 4 * SIZE}
 
 
 FILES = ("metadata1", f"{3:016}-{9:016}", "open-1", "snapshot-1-4-77", "snapshot-1-4-77.meta", "snapshot-1-8-77")

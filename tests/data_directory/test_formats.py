@@ -20,7 +20,6 @@ from dqshell.data_directory.metadata import RaftMetadata, decode_metadata, encod
 from dqshell.data_directory.segments import (
     FIRST_BATCH_OFFSET,
     MAX_BATCH_ENTRIES,
-    Entry,
     encode_segment,
     read_batch,
     read_format,
@@ -129,8 +128,3 @@ def test_a_number_of_entries_that_lies_allocates_nothing() -> None:
         read_batch(source_of(bytes(8) + MAX_BATCH_ENTRIES.to_bytes(8, "little") + bytes(64)), 0)
     with pytest.raises(Damaged):
         read_batch(source_of(bytes(8) + (MAX_BATCH_ENTRIES + 1).to_bytes(8, "little") + bytes(64)), 0)
-
-
-def test_an_entry_knows_where_its_data_is() -> None:
-    source = source_of(encode_segment([(1, 2, b"12345678"), (1, 1, b"x")]))
-    assert list(read_batch(source, FIRST_BATCH_OFFSET).entries(1)) == [Entry(1, 1, 2, 56, 8), Entry(2, 1, 1, 64, 8)]

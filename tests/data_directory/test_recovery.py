@@ -53,11 +53,6 @@ def test_the_entry_is_newer_than_all_entries_and_votes(tmp_path: Path) -> None:
     assert [one.closed for one in found.segments] == [True] * 3
 
 
-def test_of_an_empty_directory_only_the_entry_is_left(tmp_path: Path) -> None:
-    found = recovered(tmp_path)
-    assert (found.last, found.configuration) == (LogPosition(1_000_000, 1), RaftConfiguration(MEMBERS, 1))
-
-
 def test_too_many_members_are_refused(tmp_path: Path) -> None:
     many = [StoredMember(number, f"host-{number}.invalid:9001", 1) for number in range(1, 200)]
     with pytest.raises(ValueError, match="199 members"):

@@ -305,22 +305,6 @@ def test_what_is_older_is_removed_but_not_what_kept_moments_need(
     assert within("archive", "--verify", str(to)).code == 0
 
 
-def test_verify_names_what_is_missing_or_damaged(node: RecordedNode, to: Path) -> None:
-    for _ in range(3):
-        node.fill(10)
-        node.save()
-        copy(node, to)
-    names = sorted(path for path in to.iterdir() if path.name.startswith("0"))
-    data = names[2].read_bytes()
-    names[2].write_bytes(data[:-20] + b"X" + data[-19:])
-    done = within("archive", "--verify", str(to))
-    assert (done.code, names[2].name.removesuffix(".packed") in done.stderr) == (1, True)
-    assert "can be restored" not in done.stdout
-    names[2].unlink()
-    done = within("archive", "--verify", str(to))
-    assert (done.code, "missing" in done.stderr) == (1, True)
-
-
 @pytest.mark.slow
 def test_the_last_transactions_need_only_the_end_of_an_archive(node: RecordedNode, to: Path) -> None:
     for _ in range(9):

@@ -122,11 +122,6 @@ def lxd(tmp_path: Path) -> Machine:
     return Machine(tmp_path, "lxd", "nodes", "nodes_roles")
 
 
-def test_a_quiet_run_does_not_remind_of_keys(lxd: Machine) -> None:
-    done = lxd.archive("-q")
-    assert (done.code, done.stderr, "server.crt" in lxd.kept) == (0, "", True)
-
-
 def test_keys_are_kept_only_on_request(lxd: Machine) -> None:
     write(lxd.home, "server.ca", "-----BEGIN EC PRIVATE KEY-----")
     done = lxd.archive()

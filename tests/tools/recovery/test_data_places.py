@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import tarfile
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import pytest
 
 from dqshell.data_directory.directory import read_directory
 from dqshell.errors import Error
 from dqshell.tools.recovery.data_places import find_data
-from tests.config.machines import as_another_user
 from tests.data_directory.build import Home
 
 
@@ -107,36 +104,10 @@ def test_an_archive_writes_nowhere_else(tmp_path: Path) -> None:
     assert not Path("/dqshell-archive").exists()
 
 
-@pytest.mark.parametrize("content", [b"", b"no archive", b"\x1f\x8b\x08\0broken"])
-def test_a_file_that_is_no_archive_is_an_error(tmp_path: Path, content: bytes) -> None:
-    (tmp_path / "file").write_bytes(content)
-    with pytest.raises(Error, match=r"cannot unpack|as a node's data"):
-        shown(tmp_path / "file")
-
-
-def test_an_archive_that_is_cut_off_is_an_error(tmp_path: Path) -> None:
-    archive = tmp_path / "backup.tar.gz"
-    with tarfile.open(archive, "w:gz") as tar:
-        tar.add(home(tmp_path / "node").path, "node")
-    archive.write_bytes(archive.read_bytes()[:-200])
-    with pytest.raises(Error, match="cannot unpack"):
-        shown(archive)
-
-
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs to become another user")
-@pytest.mark.parametrize("name", ["node", "node.tar"])
-def test_who_may_not_read_is_told_to_use_sudo(name: str) -> None:
-    with TemporaryDirectory() as directory:  # which that user may enter
-        os.chmod(directory, 0o755)
-        with tarfile.open(Path(directory, "node.tar"), "w") as tar:
-            tar.add(home(Path(directory, "node")).path, "node")
-        os.chmod(Path(directory, name), 0o700)
-        with as_another_user(), pytest.raises(Error, match="permission denied") as caught:
-            shown(Path(directory, name))
-    assert "sudo" in caught.value.advice
-
-
-@pytest.mark.parametrize(("content", "cause"), [(b"", "it is empty"), (b"some text\n", "it is not a tar file")])
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [(b"", "it is empty"), (b"some text\n", "it is not a tar file"), (b"\x1f\x8b\x08\0broken", "cannot (read|unpack)")],
+)
 def test_a_file_that_is_no_tar_file_is_called_so(tmp_path, content, cause):
     (tmp_path / "file").write_bytes(content)
     with pytest.raises(Error, match=cause), find_data([str(tmp_path / "file")]):

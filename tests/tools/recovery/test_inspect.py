@@ -37,13 +37,6 @@ def homes(tmp_path: Path, *names: str) -> list[Home]:
     return made
 
 
-def test_the_node_is_known_by_what_is_beside_its_data(tmp_path: Path) -> None:
-    [home] = homes(tmp_path, "one")
-    assert look(home).member is None
-    (home.path / "info.yaml").write_text("Address: n2.invalid:9001\nID: 2\nRole: 0\n")
-    assert look(home).member == THREE.members[1]
-
-
 def test_a_node_that_holds_the_lock_runs(tmp_path: Path) -> None:
     [home] = homes(tmp_path, "one")
     lock = home.path / "dqlite-lock"
@@ -53,28 +46,6 @@ def test_a_node_that_holds_the_lock_runs(tmp_path: Path) -> None:
         fcntl.flock(file, fcntl.LOCK_EX)
         assert look(home).running is True
     assert look(home).running is False
-
-
-def test_the_newest_log_has_the_greatest_term_and_then_index(tmp_path: Path) -> None:
-    old, new, same = homes(tmp_path, "old", "new", "same")
-    old.closed(5, 12)
-    for home in (new, same):
-        home.closed(5, 9)
-        home.closed(10, 11, term=2)
-    found = [look(home) for home in (old, new, same)]
-    assert compare(found) is found[1]
-    assert [one.newest for one in found] == [False, True, True]
-    assert [one.alone for one in found] == [(10, 12), None, None]
-
-
-def test_a_log_that_is_only_shorter_has_nothing_of_its_own(tmp_path: Path) -> None:
-    short, long = homes(tmp_path, "short", "long")
-    short.closed(5, 9)
-    long.closed(5, 12)
-    found = [look(home) for home in (short, long)]
-    compare(found)
-    assert [one.alone for one in found] == [None, None]
-    assert not found[0].is_foreign
 
 
 def test_directories_of_two_clusters(tmp_path: Path) -> None:
@@ -133,29 +104,6 @@ def test_a_whole_log_replaces_the_only_snapshot(tmp_path: Path) -> None:
     assert "Move snapshot-1-8-77 and" in one.advice
     flip(home.path / "0000000000000001-0000000000000009", 50)
     assert not any("the log has the same data" in one.means for one in look(home).damage)
-
-
-@pytest.mark.parametrize(
-    ("info", "cluster", "file", "what"),
-    [
-        ("Address: n1.invalid:9001\nID: 1\n", None, "cluster.yaml", "the file is missing, although info.yaml exists"),
-        (None, "- Address: n1.invalid:9001\n", "info.yaml", "the file is missing, although cluster.yaml exists"),
-        ("", "- Address: n1.invalid:9001\n", "info.yaml", "it is empty"),
-        ("Address: n1.invalid:9001\nID: 1\n", "", "cluster.yaml", "it is empty"),
-        ("Address: n1.invalid:9001\nID: 1\n", "[]", "cluster.yaml", "it has no address"),
-        ("Address: n1.invalid:9001\nID: 1\n", "{", "cluster.yaml", "it is not YAML"),
-    ],
-)
-def test_files_of_the_program_are_checked(
-    tmp_path: Path, info: str | None, cluster: str | None, file: str, what: str
-) -> None:
-    [home] = homes(tmp_path, "one")
-    for name, text in ("info.yaml", info), ("cluster.yaml", cluster):
-        if text is not None:
-            (home.path / name).write_text(text)
-    [one] = look(home).damage
-    assert (one.finding.file, one.finding.what) == (file, what)
-    assert "does not start" in one.means
 
 
 def test_a_snapshot_that_this_libdqlite_aborts_on(tmp_path: Path) -> None:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import os
 import shutil
 import signal
+import sqlite3
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from itertools import count
 from pathlib import Path
 
@@ -17,7 +19,7 @@ from dqshell.tools.recovery import recover_directory
 from tests.cli.program import within
 from tests.config.machines import LXD
 from tests.facts import Facts
-from tests.tools.recovery.test_recovery import listed, lxd_member
+from tests.tools.recovery.test_recovery import lxd_member
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 
@@ -66,6 +68,12 @@ def after_each_kill(home: Path, *words: str) -> Iterator[None]:
         shutil.copytree(saved, home.parent)
         number += 1
     assert number > 5
+
+
+def listed(directory: Path) -> list[tuple[object, ...]]:
+    """LXD's own list of members."""
+    with closing(sqlite3.connect(directory.parent / "local.db")) as local:
+        return local.execute("SELECT id, role, name FROM raft_nodes ORDER BY id").fetchall()
 
 
 def last(home: Path) -> int:

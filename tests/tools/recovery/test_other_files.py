@@ -52,6 +52,8 @@ def inspected(home: Path, key: str = "damage") -> list[dict[str, str]]:
         ("info.yaml", INFO.replace("Role: 0", "Role: voter"), INFO),
         ("info.yaml", INFO.replace(HERE, THERE), f"--move {HERE}={THERE}"),
         ("cluster.yaml", None, CLUSTER),
+        ("cluster.yaml", "[]", CLUSTER),
+        ("cluster.yaml", "{", CLUSTER),
         ("cluster.yaml", "\0" * 50, CLUSTER),
         ("cluster.yaml", CLUSTER.replace(HERE, THERE), CLUSTER),
         ("join", "", "Move"),

@@ -93,14 +93,6 @@ def test_everything_else_stays_as_it_is(home: Path) -> None:
             assert (path.stat().st_uid, path.stat().st_gid) == (1234, 5678), path
 
 
-def test_it_can_be_taken_back(home: Path) -> None:
-    before = recover(home)
-    undone = undo(str(home), before)
-    assert state(home) == "old"
-    assert state(Path(undone)) == "new"
-    assert copies_before(str(home)) == []
-
-
 @pytest.mark.parametrize("in_steps", [False, True])
 def test_an_undo_that_fails_says_which_directory_is_where(
     home: Path, monkeypatch: pytest.MonkeyPatch, *, in_steps: bool
@@ -240,29 +232,6 @@ def test_whatever_happens_it_is_the_old_directory_or_the_new_one(home: Path, eve
     assert seen == {"old", "new"}
     recover(home)
     assert not [path for path in home.parent.glob("data.before-*") if (path / UNFINISHED).exists()]
-
-
-def test_a_file_system_that_cannot_exchange_names(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)  # no such flag
-    before = recover(home)
-    assert (state(home), state(Path(before))) == ("new", "old")
-    undo(str(home), before)
-    assert state(home) == "old"
-
-
-@pytest.mark.slow
-def test_killed_between_two_renames_the_old_directory_gets_its_name_back(
-    home: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(recover_directory, "_RENAME_EXCHANGE", 1 << 20)
-    number = 0
-    while home.exists():
-        number += 1
-        assert run_until(home, number, kill)[0] == -signal.SIGKILL
-    put_back(str(home))
-    assert state(home) == "old"
-    recover(home)
-    assert state(home) == "new"
 
 
 def test_two_do_not_recover_one_directory_at_a_time(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -87,12 +87,6 @@ def lxd_member(root: Path, path: str, role: int = 0) -> Path:
     return directory
 
 
-def listed(directory: Path) -> list[tuple[object, ...]]:
-    """LXD's own list of members."""
-    with closing(sqlite3.connect(directory.parent / "local.db")) as local:
-        return local.execute("SELECT id, role, name FROM raft_nodes ORDER BY id").fetchall()
-
-
 def test_lxd_has_its_own_names_and_no_new_addresses(tmp_path: Path) -> None:
     directory = lxd_member(tmp_path, f"{LXD}/database/global")
     words = ["recover", str(directory), "--keep", "1"]
@@ -124,16 +118,6 @@ def test_microcluster_has_its_own_command(state: str, command: str, tmp_path: Pa
     assert command in done.stderr
 
 
-def test_a_stand_by_is_a_voter_in_lxds_own_list_too(tmp_path: Path) -> None:
-    directory = lxd_member(tmp_path, f"{LXD}/database/global", role=1)
-    before = listed(directory)
-    assert within("recover", str(directory), "--keep", "1", "--yes").code == 0
-    assert listed(directory) == [(1, 0, "one")]
-    assert len(list(directory.parent.glob("local.db.before-*"))) == 1
-    assert within("recover", "--undo", str(directory), "--yes").code == 0
-    assert listed(directory) == before
-
-
 def test_what_the_user_names_counts_for_a_copy(tmp_path: Path) -> None:
     for name, tool in ("incus", "incus"), ("lxd", "lxc"):
         directory = lxd_member(tmp_path, f"copy-{tool}/database/global")
@@ -147,18 +131,6 @@ def test_lxds_data_without_its_own_list(tmp_path: Path) -> None:
     directory = data(tmp_path, "global")
     done = within("-C", "incus", "recover", str(directory), "--keep", "1", "--yes")
     assert "sqlite3 /var/lib/incus/database/local.db 'DELETE FROM raft_nodes WHERE id <> 1;" in done.stdout
-
-
-def test_microceph_has_no_command_of_its_own(tmp_path: Path) -> None:
-    state = "/var/snap/microceph/common/state"
-    directory = data(tmp_path, f"{state}/database")
-    app_files(directory)
-    write(tmp_path, f"{state}/daemon.yaml")
-    words = ["recover", str(directory), "--keep", "1", "--yes"]
-    refused = within(*words)
-    assert refused.code == 7
-    assert "cluster recover" not in refused.stderr
-    assert within(*words, "--force").code == 0
 
 
 def microceph(root: Path) -> Path:

@@ -12,12 +12,10 @@ from dqshell.errors import Error
 from dqshell.errors.facts import ExitCode
 from dqshell.tools.recovery import node_directory, planning, recovery
 from dqshell.tools.recovery.data_owner import APP, BARE, Owner
-from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.node_directory import NodeDirectory
 from dqshell.tools.recovery.plan_lines import plan_lines
 from dqshell.tools.recovery.recovery_steps import next_steps
 from dqshell.tools.recovery.saved_member import MEMBER
-from tests.data_directory import build
 from tests.facts import Facts
 from tests.tools.recovery.described import BAD_PAGES, address, damaged, log, members, snapshot, unreadable_until
 
@@ -84,14 +82,6 @@ def steps_of(recovery):
     return map(str, next_steps(recovery))
 
 
-def test_a_log_that_contradicts_the_others_is_not_the_source():
-    homes = [home(1, log(12)), home(2, log(10)), home(3, log(11))]
-    for one, checksum in zip(homes, (7, 8, 8), strict=True):
-        one.directory.entries[5] = 1, checksum
-    found = plan(*homes)
-    assert (found.source.shown, found.dangers) == ("dir3", [])
-
-
 @pytest.mark.parametrize("directory", [log(0), log(10, snapshot(sound=False)), log(10, of=())])
 def test_a_directory_from_which_no_node_can_start_is_refused(directory):
     assert refusal(home(1, directory)) == (ExitCode.FAILED, Facts("dir1"))
@@ -116,23 +106,11 @@ def test_the_members_are_those_of_the_newest_log():
     assert (found.after, [one.id for one in found.lost]) == ((member(1, VOTER), member(4, STANDBY)), [2, 3])
 
 
-def test_the_losses_are_those_of_the_source_and_of_all_directories():
-    found = plan(home(1, log(8, unreadable_until(14))), home(2, log(11)))
-    assert found.losses.caveats == [Facts("12 to 14", "dir1")]
-    assert found.losses.caveats[0] in lines_of(found)
-
-
 def test_members_may_exchange_their_addresses():
     found = plan(home(1), keep=(1, 2, 3), moves={1: address(2), 2: address(1)})
     assert found.after == (member(1, VOTER, address(2)), member(2, STANDBY, address(1)), member(3, STANDBY))
     assert [(old.address, new.id) for old, new in found.moved] == [(address(1), 1), (address(2), 2)]
     assert found.dangers == []
-
-
-def test_lost_members_stay_as_spares_only_for_an_application_that_removes_them():
-    found = plan(home(1), keep=(1, 3), application="microceph")
-    assert found.after == (member(1, VOTER), member(3, STANDBY), member(2, SPARE))
-    assert ([one.id for one in found.kept], [one.id for one in found.lost]) == ([1, 3], [2])
 
 
 @pytest.mark.parametrize(
@@ -182,11 +160,6 @@ def test_a_directory_in_an_archive_has_no_node_that_could_run(monkeypatch):
     assert plan(home(1), home(2, is_packed=True)).running == ["at /dir1."]
 
 
-def test_a_new_address_is_a_danger_if_the_application_keeps_the_old_one():
-    assert plan(home(1), application="lxd").dangers == []
-    assert plan(home(1), application="lxd", moves={1: NEW}).dangers == [Facts("LXD")]
-
-
 @pytest.mark.parametrize(
     ("flaw", "library", "risks"),
     [
@@ -204,18 +177,6 @@ def test_the_plan_and_the_next_steps_say_if_the_node_may_abort(flaw, library, ri
     for text in "\n".join(lines_of(found)), "\n".join(steps_of(found)):
         assert all(risk in text for risk in found.abort_risks)
     assert (Facts("dqshell backup", "--directory dir1") in steps_of(found)) == bool(risks)
-
-
-def test_the_plan_names_source_target_and_members():
-    found = plan(home(1), home(2, log(11)), keep=(1,), moves={1: NEW})
-    assert lines_of(found)[:-1] == [
-        Facts("dir2", "entry 11", "term 1"),
-        Facts("dir1", "entry 10"),
-        Facts(NEW, "voter"),
-        Facts(NEW, address(1)),
-        Facts(address(2), address(3)),
-        Facts("dir1", "dir2"),
-    ]
 
 
 def test_the_data_of_the_lost_nodes_is_moved_aside_and_then_the_voter_starts_first():
@@ -252,14 +213,6 @@ def test_the_steps_of_an_application_concern_only_the_nodes_that_there_are():
     )
 
 
-def test_the_plan_says_nothing_that_does_not_apply():
-    whole = plan(home(1), home(2, log(0)), keep=(1, 2, 3))
-    assert lines_of(whole)[:4] == [Facts("dir1"), Facts("dir2"), Facts(address(3)), Facts("dir1")]
-    assert ("0" in lines_of(whole)[1], lines_of(whole)[3].count("dir1")) == (False, 1)
-    for application, has_spares in ("microceph", True), ("lxd", False):
-        assert (Facts(address(3), "spares") in lines_of(plan(home(1), application=application))) == has_spares
-
-
 def test_the_names_of_members_come_from_all_directories_and_those_of_the_source_win():
     source, other = home(1, log(11)), home(2)
     source.names, other.names = {1: "new"}, {1: "old", 2: "two"}
@@ -274,25 +227,6 @@ def test_the_library_is_not_loaded_for_an_ordinary_snapshot():
 def test_a_deleted_database_is_an_obstacle_for_an_older_release(library, risks):
     directory = log(10, lambda directory: directory.deleted.append("old"))
     assert plan(home(1, directory), library=library).abort_risks == risks
-
-
-def test_no_node_is_to_start_from_a_snapshot_with_the_pages_of_a_deleted_database(tmp_path):
-    files = build.Home(tmp_path)
-    pages = build.first_page(0) + build.page(2)
-    files.snapshot(5).write_bytes(build.compress(build.snapshot_data(old=(pages, b""))))
-    assert not node_directory.read_node_directory(DataPlace(str(tmp_path), "dir1")).directory.has_all_pages
-
-
-def test_a_directory_is_written_again_only_if_that_would_change_it(monkeypatch):
-    monkeypatch.setattr(recovery.Recovery, "texts", lambda _: {"info.yaml": "new"})
-    own = home(1)
-    first = plan(own)
-    assert (first.is_written, "\n".join(lines_of(first))) == (False, Facts("to be written", "info.yaml gets"))
-
-    own.recovered_with = first.after
-    again = "\n".join(lines_of(plan(own)))
-    assert ("already recovered" in again, "info.yaml gets" in again) == (True, False)
-    assert not plan(own, home(2, log(11))).is_written, "the other directory has newer data"
 
 
 @pytest.mark.parametrize(

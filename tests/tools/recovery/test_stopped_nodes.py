@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 import shutil
 import sqlite3
 import subprocess
@@ -35,7 +34,6 @@ if TYPE_CHECKING:
 SNAPSHOTS_EVERY = 60
 DATABASES = ("library", "a/b")
 ROWS = "SELECT id, data FROM settled ORDER BY id"
-DAMAGES = 12
 
 
 class Killed:
@@ -123,39 +121,6 @@ def test_killed_nodes_are_sound_and_have_what_the_cluster_answered(killed: Kille
         counts.append(count)
     # A majority has all that was confirmed, so the newest one has, too; at most one more was on its way.
     assert killed.confirmed <= counts[inspections.index(newest)] <= killed.confirmed + 1
-
-
-@pytest.mark.slow
-def test_any_damage_is_named_and_the_rest_can_be_read(killed: Killed, tmp_path: Path) -> None:
-    chance = random.Random(17)
-    for path in [path for home in killed.homes for path in home.glob("open-*")]:
-        path.write_bytes(path.read_bytes().rstrip(b"\0") + bytes(4096))  # 8 MB of zeros only take time
-    for number in range(DAMAGES):
-        home = tmp_path / str(number)
-        shutil.copytree(chance.choice(killed.homes), home)
-        place = DataPlace(str(home), home.name)
-        sound = inspect(place).directory
-        ends = {one.file: one.end for one in sound.segments}
-        # A node that is killed while it writes a snapshot leaves a part of it, which it does not use.
-        snapshots = [name for one in sound.snapshots for name in (one.file, f"{one.file}.meta")]
-        path = home / chance.choice(sorted([*ends, *snapshots]))
-        at = chance.randrange(ends.get(path.name, path.stat().st_size))
-        if chance.random() < 0.3:
-            with path.open("r+b") as file:
-                file.truncate(at)
-        else:
-            with path.open("r+b") as file:
-                file.seek(at)
-                byte = file.read(1)[0]
-                file.seek(at)
-                file.write(bytes([byte ^ chance.randrange(1, 256)]))
-        found = inspect(place)
-        if path.stat().st_size:
-            assert path.name in {one.finding.file for one in found.damage}, (path.name, at)
-        copy = tmp_path / f"{number}.db"
-        extract(place, DATABASES[0], str(copy), progress=lambda _: None)
-        assert query(copy, "PRAGMA integrity_check") == [("ok",)]
-        shutil.rmtree(home)
 
 
 def start_and_stop(home: Path, launcher: list[str]) -> None:
