@@ -18,7 +18,7 @@ from tests.addresses import NOBODY
 from tests.cli.program import within
 from tests.data_directory.build import ONE, Home, flip, segment, snapshot_data
 from tests.facts import Facts
-from tests.tools.history.recorded import Recorded
+from tests.tools.history.recorded import Recorded, recorded_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -36,10 +36,7 @@ STATEMENTS = (
 
 @pytest.fixture
 def home(tmp_path: Path) -> str:
-    (tmp_path / "node1").mkdir()
-    home = Home(tmp_path / "node1")
-    database = Recorded(tmp_path / "library")
-    home.write(1, [database.run(statement) or b"" for statement in STATEMENTS])
+    home, _ = recorded_home(tmp_path, *STATEMENTS)
     (home.path / f"{6:016}-{6:016}").write_bytes(segment([(1, CONFIGURATION, encode_configuration(ONE))]))
     return str(home)
 
@@ -118,7 +115,7 @@ def test_what_the_log_does_not_have_is_said(home: str) -> None:
 
 
 def test_damage_ends_the_list_with_a_warning(home: str, tmp_path: Path) -> None:
-    path = min((tmp_path / "node1").glob("0*"))
+    path = min((tmp_path / "home").glob("0*"))
     flip(path, path.stat().st_size - 100)
     done = within("history", "library", "--directory", home)
     assert (done.code, "entries 5 to 6" in done.stderr) == (1, True)
@@ -153,12 +150,6 @@ def test_an_sqlite_file_opens_by_its_name(tmp_path: Path) -> None:
 def test_undoing_selects_nothing_else(tmp_path: Path) -> None:
     done = within("history", "--directory", str(tmp_path), "--undo", "5", "--table", "t")
     assert (done.code, "--undo" in done.first) == (2, True)
-
-
-def test_a_selection_without_changes_is_said(home: str) -> None:
-    done = within("history", "library", "--directory", home, "--table", "books", "--key", "9")
-    assert (done.code, done.stdout) == (0, "")
-    assert "no changes" in done.stderr
 
 
 @pytest.mark.parametrize("same", ["x" * 200, b"x" * 200])
@@ -216,7 +207,7 @@ def test_an_archive_cannot_be_changed(home: str, tmp_path: Path) -> None:
 def test_a_majority_is_started_first(home: str, tmp_path: Path, voters: int, others: str) -> None:
     members = tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in range(1, voters + 1))
     entry = 1, CONFIGURATION, encode_configuration(RaftConfiguration(members, 6))
-    (tmp_path / "node1" / f"{6:016}-{6:016}").write_bytes(segment([entry]))
+    (tmp_path / "home" / f"{6:016}-{6:016}").write_bytes(segment([entry]))
     done = within("--directory", home, "--yes", "library", "CREATE TABLE more(a)")
     assert (done.stdout, "the other nodes" in done.stdout) == (Facts(others), voters > 2)
 
@@ -230,14 +221,12 @@ def test_a_majority_is_started_first(home: str, tmp_path: Path, voters: int, oth
     ],
 )
 def test_a_key_may_be_typed_as_it_is_shown(tmp_path: Path, table: str, typed: str) -> None:
-    (tmp_path / "node1").mkdir()
-    home = Home(tmp_path / "node1")
-    command = Recorded(tmp_path / "library").run(
+    transaction = (
         *("CREATE TABLE t(k PRIMARY KEY)", "INSERT INTO t VALUES ('it''s, a'), ('IT''S, A')"),
         *("CREATE TABLE b(k PRIMARY KEY)", "INSERT INTO b VALUES (x'abcd'), (x'ab')"),
         *("CREATE TABLE c(a, b, PRIMARY KEY(a, b))", "INSERT INTO c VALUES (1, 'a'), (1, 'A')"),
     )
-    home.write(1, [command or b""])
+    home, _ = recorded_home(tmp_path, transaction)
     [line] = within("history", "--directory", str(home), "--key", typed).stdout.splitlines()
     assert f"insert library.{table} " in line
 

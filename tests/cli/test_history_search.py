@@ -18,10 +18,10 @@ from dqshell.render.values import cell_width
 from dqshell.system.environment import Environment
 from tests.cli.program import SETTLED, Finished, within
 from tests.conftest import ClusterFactory
-from tests.data_directory.build import SIZE, Home, command
+from tests.data_directory.build import SIZE, command
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import RecordedNode
-from tests.tools.history.recorded import Recorded
+from tests.tools.history.recorded import recorded_home
 
 LXD = by_name("lxd")
 TABLES = {
@@ -46,10 +46,8 @@ STATEMENTS = (
 @pytest.fixture
 def home(tmp_path: Path) -> str:
     assert LXD
-    (tmp_path / "node1").mkdir()
-    home, database = Home(tmp_path / "node1"), Recorded(tmp_path / "library")
     tables = [f"CREATE TABLE {name}({TABLES.get(name, 'a')})" for name in sorted({*LXD.signs[0], *TABLES})]
-    home.write(1, [database.run(*tables) or b"", *(database.run(one) or b"" for one in STATEMENTS)])
+    home, _ = recorded_home(tmp_path, tables, *STATEMENTS)
     return str(home)
 
 
@@ -165,8 +163,8 @@ def test_a_range_is_taken_back_without_its_heartbeats(home: str) -> None:
 
 
 def test_only_entries_whose_time_is_in_the_span_are_listed(tmp_path: Path) -> None:
-    (tmp_path / "node1").mkdir()
-    home, database, begin = Home(tmp_path / "node1"), Recorded(tmp_path / "library"), round(time()) - 9000
+    home, database = recorded_home(tmp_path)
+    begin = round(time()) - 9000
     times = [datetime.fromtimestamp(begin + 60 * minute, timezone.utc) for minute in range(10)]
     statements = ["CREATE TABLE t AS SELECT '' at, 0 n", *(f"UPDATE t SET at = '{one}'" for one in times)]
     statements.insert(4, "UPDATE t SET n = 1")  # entry 5, between the minutes 2 and 3
@@ -178,8 +176,7 @@ def test_only_entries_whose_time_is_in_the_span_are_listed(tmp_path: Path) -> No
 
 
 def test_an_entry_that_cannot_be_read_hides_no_later_one(tmp_path: Path) -> None:
-    (tmp_path / "node1").mkdir()
-    home, database = Home(tmp_path / "node1"), Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     tables = database.run("CREATE TABLE t(a)", "CREATE TABLE u(a)") or b""
     home.write(1, [tables, command("library", [2], [bytes(SIZE)]), database.run("INSERT INTO u VALUES (7)") or b""])
     done = history(home, "-f", "json", "--since", "2")

@@ -7,9 +7,13 @@ from pathlib import Path
 from struct import unpack_from
 from typing import TYPE_CHECKING, Any
 
+from dqshell.tools.history.log import Log, open_log
+from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, command, compress, snapshot_data
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from contextlib import AbstractContextManager
     from random import Random
 
     Rows = dict[str, dict[Any, dict[str, Any]]]
@@ -70,6 +74,19 @@ class Recorded:
         self.connection.backup(copy)
         copy.close()
         return Path(f"{self.path}-copy").read_bytes()
+
+
+def recorded_home(path: Path, *transactions: str | Sequence[str]) -> tuple[Home, Recorded]:
+    """A data directory and its database "library". Each transaction, of one statement or several, is an entry."""
+    (path / "home").mkdir()
+    home, database = Home(path / "home"), Recorded(path / "library")
+    if transactions:
+        home.write(1, [database.run(*([one] if isinstance(one, str) else one)) or b"" for one in transactions])
+    return home, database
+
+
+def log_of(home: Home) -> AbstractContextManager[Log]:
+    return open_log(DataPlace(str(home), "home"))
 
 
 def rows_of(connection: sqlite3.Connection) -> Rows:

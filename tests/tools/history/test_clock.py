@@ -9,10 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.tools.history.history import history
-from dqshell.tools.history.log import open_log
-from dqshell.tools.recovery.data_places import DataPlace
-from tests.data_directory.build import Home
-from tests.tools.history.recorded import Recorded
+from tests.tools.history.recorded import log_of, recorded_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -24,9 +21,7 @@ MINUTE = 60.0
 @pytest.fixture
 def times(tmp_path: Path) -> list[float]:
     """Minutes after BEGIN for two segments. An entry is written each minute; every third one says when."""
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     commands = [database.run("CREATE TABLE t(id INTEGER PRIMARY KEY, made TEXT, expires INTEGER)") or b""]
     for number in range(1, 40):
         now = BEGIN + number * MINUTE
@@ -36,7 +31,7 @@ def times(tmp_path: Path) -> list[float]:
         path = home.write(first, commands[first - 1 : first - 1 + count])
         written = BEGIN + (first + count - 2) * MINUTE
         os.utime(path, (written, written))
-    with open_log(DataPlace(str(home), "home")) as log:
+    with log_of(home) as log:
         return [(step.time - BEGIN) / MINUTE for step in history(log, 1, log.last)]
 
 
@@ -51,10 +46,9 @@ def test_the_other_times_are_near_and_do_not_run_backwards(times: list[float]) -
 
 def test_an_estimate_is_not_later_than_the_next_known_time(tmp_path: Path) -> None:
     """The segment was written to for a day, but its first entries within a minute."""
-    (tmp_path / "home").mkdir()
-    home, database = Home(tmp_path / "home"), Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     statements = f"CREATE TABLE t AS SELECT {BEGIN} at", "CREATE TABLE u(a)", f"UPDATE t SET at = {BEGIN + MINUTE}"
     os.utime(home.write(1, [database.run(one) or b"" for one in statements]), (BEGIN + 86400, BEGIN + 86400))
     os.utime(home.path / "metadata1", (BEGIN, BEGIN))
-    with open_log(DataPlace(str(home), "home")) as log:
+    with log_of(home) as log:
         assert [step.time - BEGIN for step in history(log, 1, 3)] == [0, MINUTE, MINUTE]

@@ -21,15 +21,15 @@ from dqshell.tools.history.moment import DatabasePages
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within
-from tests.data_directory.build import SIZE, Home, page
-from tests.tools.history.recorded import Recorded, record
+from tests.data_directory.build import SIZE, page
+from tests.tools.history.recorded import log_of, record, recorded_home
 from tests.tools.history.test_history import check
 
 
 def compare(path: Path, seed: int) -> int:
     """Returns the number of changes that were compared."""
-    (path / "home").mkdir()
-    home, database, chance = Home(path / "home"), Recorded(path / "library"), Random(seed)
+    home, database = recorded_home(path)
+    chance = Random(seed)
     states = record(home, database, chance, 50)
     later = []
     for statement in "DROP TABLE loose", "CREATE INDEX long ON lines(text)", "VACUUM", "DELETE FROM books WHERE id % 2":
@@ -39,7 +39,7 @@ def compare(path: Path, seed: int) -> int:
             states.append(database.rows())
     home.write(51, later)
     assert within("archive", str(home), str(path / "to")).code == 0
-    with open_log(DataPlace(str(home), "home")) as log:
+    with log_of(home) as log:
         steps = list(history(log, 1, log.last))
     for step in steps:
         assert UNREADABLE not in [one.change for one in step.changes]
@@ -65,11 +65,9 @@ def test_following_misses_no_change(tmp_path: Path, seed: int, monkeypatch: pyte
 
 
 def test_an_index_with_long_keys_may_get_the_root_of_a_table(tmp_path: Path) -> None:
-    (tmp_path / "home").mkdir()
-    home, database = Home(tmp_path / "home"), Recorded(tmp_path / "library")
     first = "CREATE TABLE old AS SELECT 1 a", "CREATE TABLE t AS SELECT printf('%2000d', 1) v"
-    home.write(1, [database.run(*one) or b"" for one in (first, ("DROP TABLE old", "CREATE INDEX i ON t(v)"))])
-    with open_log(DataPlace(str(home), "home")) as log:
+    home, _ = recorded_home(tmp_path, first, ("DROP TABLE old", "CREATE INDEX i ON t(v)"))
+    with log_of(home) as log:
         [step] = history(log, 2, 2)
     assert [(one.change, one.table) for one in step.changes if one.change != SCHEMA] == [("delete", "old")]
 

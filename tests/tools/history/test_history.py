@@ -13,12 +13,10 @@ from dqshell.system import interrupts
 from dqshell.tools.history.btree import Cell
 from dqshell.tools.history.changes import SCHEMA, UNKNOWN, UNREADABLE
 from dqshell.tools.history.history import history
-from dqshell.tools.history.log import open_log
 from dqshell.tools.history.schema import TableDecoder
-from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import Home, compress, snapshot_data
 from tests.facts import Facts
-from tests.tools.history.recorded import Recorded, record
+from tests.tools.history.recorded import log_of, record, recorded_home
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -29,15 +27,8 @@ if TYPE_CHECKING:
 ENTRIES = 70
 
 
-def make(tmp_path: Path, seed: int, snapshots: tuple[int, ...] = (), first: int = 1) -> tuple[Home, list[Rows]]:
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
-    return home, record(home, database, Random(seed), ENTRIES, snapshots, first)
-
-
 def read(home: Home, first: int) -> list[HistoryEntry]:
-    with open_log(DataPlace(str(home), "home")) as log:
+    with log_of(home) as log:
         assert log.first <= first
         return list(history(log, first, log.last, "library"))
 
@@ -72,31 +63,30 @@ def check(step: HistoryEntry, states: list[Rows], is_partial: bool = False) -> i
     return count
 
 
-@pytest.mark.parametrize("seed", [7])
-def test_every_changed_row_is_as_sqlite_has_it(tmp_path: Path, seed: int) -> None:
-    home, states = make(tmp_path, seed)
+def test_every_changed_row_is_as_sqlite_has_it(tmp_path: Path) -> None:
+    home, database = recorded_home(tmp_path)
+    states = record(home, database, Random(7), ENTRIES)
     steps = read(home, 1)
     assert sum(check(step, states) for step in steps) > ENTRIES
     assert len(steps) == ENTRIES
 
 
 def test_a_snapshot_gives_the_same_as_the_whole_log(tmp_path: Path) -> None:
-    home, states = make(tmp_path, 3, snapshots=(25, 50))
+    home, database = recorded_home(tmp_path)
+    states = record(home, database, Random(3), ENTRIES, snapshots=(25, 50))
     for first in 26, 40, 65:
-        assert all(check(step, states) or True for step in read(home, first))
+        assert sum(check(step, states) for step in read(home, first)) > 0
 
 
-@pytest.mark.parametrize("seed", [4])
-def test_before_the_oldest_snapshot_nothing_is_guessed(tmp_path: Path, seed: int) -> None:
-    home, states = make(tmp_path, seed, snapshots=(50,), first=15)
+def test_before_the_oldest_snapshot_nothing_is_guessed(tmp_path: Path) -> None:
+    home, database = recorded_home(tmp_path)
+    states = record(home, database, Random(4), ENTRIES, snapshots=(50,), first=15)
     known = sum(check(step, states, is_partial=step.event.index <= 50) for step in read(home, 15))
     assert known > ENTRIES
 
 
 def test_pages_that_change_their_owner_within_a_transaction(tmp_path: Path) -> None:
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 400)"
     many = f"{numbers} INSERT INTO a SELECT i, hex(i) FROM n"
     tail = "UPDATE long SET data = substr(data, 1, 19990) || x'{}' WHERE id = {}"
@@ -146,9 +136,7 @@ MANY = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i <
     ],
 )
 def test_a_migration_shows_what_a_select_of_each_name_would(tmp_path: Path, migration: str) -> None:
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     tables = [f"CREATE TABLE {name}(id INTEGER PRIMARY KEY, a, b)" for name in "tu"]
     first = database.run(*tables, f"INSERT INTO t {MANY}", "INSERT INTO u VALUES (1, 2, 3)")
     before = database.rows()
@@ -160,22 +148,14 @@ def test_a_migration_shows_what_a_select_of_each_name_would(tmp_path: Path, migr
 
 def test_what_is_only_written_anew_is_no_change(tmp_path: Path) -> None:
     """Neither a row whose new column is NULL, nor a table that VACUUM has moved."""
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
-    commands = [
-        database.run("CREATE TABLE gone(a)", "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 2)", "DROP TABLE gone"),
-        database.run("ALTER TABLE t ADD COLUMN c", "UPDATE t SET c = NULL"),
-    ]
-    database.connection.execute("VACUUM")
-    home.write(1, [one or b"" for one in [*commands, database.run()]])
+    first = "CREATE TABLE gone(a)", "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 2)", "DROP TABLE gone"
+    migration = "ALTER TABLE t ADD COLUMN c", "UPDATE t SET c = NULL"
+    home, _ = recorded_home(tmp_path, first, migration, ("COMMIT", "VACUUM", "BEGIN"))
     assert [[one.change for one in step.changes] for step in read(home, 2)] == [[SCHEMA], []]
 
 
 def test_a_row_that_moves_with_an_unknown_long_value_is_not_left_out(tmp_path: Path) -> None:
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     database.run("CREATE TABLE t(a)", "INSERT INTO t VALUES (zeroblob(20000))")
     commands = [
         database.run("CREATE TABLE u(a)", "INSERT INTO t VALUES (1)"),
@@ -189,9 +169,7 @@ def test_a_row_that_moves_with_an_unknown_long_value_is_not_left_out(tmp_path: P
 
 
 def test_a_definition_may_use_functions_that_only_the_nodes_sqlite_has(tmp_path: Path) -> None:
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     for name in "newer", "newest":
         database.connection.create_function(name, 1, str, deterministic=True)
     table = "CREATE TABLE t(a CHECK (newer(a)), b AS (newest(a)) STORED, c CHECK (length(c) OR newest(c)))"
@@ -201,9 +179,7 @@ def test_a_definition_may_use_functions_that_only_the_nodes_sqlite_has(tmp_path:
 
 
 def test_a_value_that_needs_such_a_function_is_not_guessed(tmp_path: Path) -> None:
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     database.connection.create_function("newer", 1, str, deterministic=True)
     home.write(1, [database.run("CREATE TABLE t(a, b AS (newer(a)))", "INSERT INTO t VALUES (1)") or b""])
     [_, change] = read(home, 1)[0].changes
@@ -212,9 +188,7 @@ def test_a_value_that_needs_such_a_function_is_not_guessed(tmp_path: Path) -> No
 
 
 def test_old_definitions_on_a_page_that_was_unknown_are_not_new(tmp_path: Path) -> None:
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     database.run(*(f"CREATE TABLE t{number}(a /* {'x' * 300} */)" for number in range(30)))
     statements = "INSERT INTO t0 SELECT zeroblob(9000)", "CREATE TABLE one(a)", "DROP TABLE t1", "CREATE TABLE two(a)"
     commands = [database.run(one) or b"" for one in statements]
@@ -229,9 +203,7 @@ def test_old_definitions_on_a_page_that_was_unknown_are_not_new(tmp_path: Path) 
 
 def test_nothing_is_unknown_after_the_oldest_snapshot(tmp_path: Path) -> None:
     """Even in a deep tree whose root was unknown when the list began."""
-    (tmp_path / "home").mkdir()
-    home = Home(tmp_path / "home")
-    database = Recorded(tmp_path / "library")
+    home, database = recorded_home(tmp_path)
     fill = f"INSERT INTO t SELECT printf('%d%05d%.500c', {{}}, i, 'x'), 0 FROM ({MANY}) WHERE i < {{}}"
     database.run("CREATE TABLE t(k PRIMARY KEY, n) WITHOUT ROWID", fill.format(1, 300))
     commands = [database.run(fill.format(2, 300))]

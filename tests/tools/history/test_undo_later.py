@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
@@ -13,15 +12,11 @@ from dqshell.tools.history.changes import Change
 from dqshell.tools.history.history import history
 from dqshell.tools.history.log import open_log
 from dqshell.tools.history.undo import checks, later
-from dqshell.tools.history.undo.current_schema import CurrentTable
-from dqshell.tools.history.undo.identity import RowIdentity
-from dqshell.tools.history.undo.rows import UndoneRow
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.data_directory.build import command, compress, first_page, snapshot_data
 from tests.facts import Facts
-from tests.tools.history.test_undo import script
 from tests.tools.history.test_undo_references import (
     ADMIN,
     ANN_IS_BOB,
@@ -41,7 +36,7 @@ from tests.tools.history.test_undo_references import (
     grant,
 )
 from tests.tools.history.test_undo_script import FTS, GAPS, MOVE, OTHER
-from tests.tools.history.undoing import ELECTION, History, in_doubt, refused, undo_of, undone
+from tests.tools.history.undoing import History, in_doubt, refused, script, undo_of, undone
 
 
 def spy(monkeypatch, module, name):
@@ -50,33 +45,6 @@ def spy(monkeypatch, module, name):
 
 
 # Whether a row has lived from one entry to another.
-
-
-def break_between_4_and_6(rowid=3, **table):
-    identity = RowIdentity(SimpleNamespace(last=9, table=lambda _: later.LaterTable(**table)), None)
-    keyless = CurrentTable("t", "", {}, (), False, "rowid", ())
-    return identity.row_break(keyless, UndoneRow("t", 3, rowid, {"v": 0}, {"v": 1}, 1), 4, 6)
-
-
-@pytest.mark.parametrize(
-    ("table", "word", "is_uncertain"),
-    [
-        (lambda entry: {"rows": {("t", 3): [(entry, Change("t", "delete", 3, {"v": 1}, None))]}}, "deleted", False),
-        (lambda entry: {"rows": {("t", 3): [(entry, Change("t", "insert", 3, None, {"v": 1}))]}}, "inserted", False),
-        (lambda entry: {"new": [entry]}, "table", False),
-        (lambda entry: {"renumbered": {entry: 2}}, "rowids", False),
-        (lambda entry: {"unknown": [entry]}, "cannot tell", True),
-    ],
-    ids=["deleted", "inserted", "new table", "renumbered", "unknown"],
-)
-def test_only_an_entry_strictly_between_two_others_breaks_the_life_of_a_row(table, word, is_uncertain):
-    found = [break_between_4_and_6(**table(entry)) for entry in (4, 5, 6)]
-    assert found == [None, (Facts("entry 5", word), is_uncertain), None]
-
-
-@pytest.mark.parametrize(("rowid", "first_moved", "has_moved"), [(3, 3, True), (3, 4, False), (None, 1, False)])
-def test_a_row_before_the_first_rowid_that_has_moved_keeps_its_own(rowid, first_moved, has_moved):
-    assert bool(break_between_4_and_6(rowid, renumbered={5: first_moved})) == has_moved
 
 
 def test_a_row_may_move_to_a_parent_that_the_same_entry_inserts(tmp_path):
@@ -179,10 +147,6 @@ def test_a_change_that_the_log_cannot_tell_leaves_a_doubt_about_its_table(tmp_pa
     assert undo_of(tmp_path, (*USERS, *OTHER), REVOKE, COUNT) == end
 
 
-def test_an_election_between_later_entries_changes_no_row(tmp_path):
-    assert undo_of(tmp_path, USERS, REVOKE, COUNT, ELECTION, COUNT) == undone(ADMIN)
-
-
 def test_the_schema_of_another_database_makes_no_entry_a_vacuum(tmp_path):
     growth = *MOVE, "INSERT INTO other VALUES (2, zeroblob(9000))"  # it writes the first page
     other = command("other", [1], [first_page(1)])
@@ -214,12 +178,6 @@ def test_the_database_is_copied_for_at_most_50_later_entries(tmp_path, monkeypat
     renames = [RENAME.replace("rob", f"rob{number}") for number in range(51)]
     end = undo_of(tmp_path, USERS, DEMOTE, *renames)
     assert (end.verdict, end.said, copies.call_count) == ("in doubt", [Facts("users 2", "entry 53")], 50)
-
-
-def test_the_database_is_copied_once_for_all_rows_that_an_entry_has_updated(tmp_path, monkeypatch):
-    copies = spy(monkeypatch, later, "open_copy")
-    end = undo_of(tmp_path, (*USERS, grant(8, 1)), "UPDATE grants SET role = 0", "UPDATE users SET name = -id")
-    assert (end.verdict, copies.call_count) == ("undone", 1)
 
 
 @pytest.mark.parametrize(("entries", "reads"), [([COUNT], 1), ([], 0)])

@@ -18,11 +18,9 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from dqshell.tools.history.log import open_log
-from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import Home
-from tests.tools.history.recorded import Recorded, rows_of
-from tests.tools.history.test_undo import reopened, run, script
+from tests.tools.history.recorded import Recorded, log_of, rows_of
+from tests.tools.history.undoing import reopened, run, script
 
 TABLES = (
     "CREATE TABLE users(id INTEGER PRIMARY KEY, name TEXT {unique}, grants INTEGER DEFAULT 0, n, updated_at DEFAULT 0)",
@@ -276,7 +274,7 @@ def campaign(path: Path, seed: int) -> list[str]:
     home = Home(path / "home")
     home.write(1, referee.commands)
     ends = []
-    with open_log(DataPlace(str(home), "home")) as log:
+    with log_of(home) as log:
         for turn in range(12):
             present = chance.randint(8, ENTRIES)
             end = present - chance.choice([0, 0, 0, 0, 1, 2])  # the log may end before the present
@@ -337,7 +335,7 @@ def series(path: Path, seed: int) -> list[str]:
             continue
         entry = waiting.pop() if is_in_order else last - chance.randrange(7)
         segment = home.write(1, commands)
-        with open_log(DataPlace(str(home), "home")) as log:
+        with log_of(home) as log:
             lines = script(log, entry)
         segment.unlink()
         outcome = "step by step" if is_in_order else "out of order"

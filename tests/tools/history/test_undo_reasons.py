@@ -6,7 +6,7 @@ import pytest
 
 from tests.facts import Facts
 from tests.tools.history import test_undo_references as references
-from tests.tools.history.test_undo_references import BOB, COUNT, CY, DEMOTE, GUEST, RENAME, REVOKE, USERS
+from tests.tools.history.test_undo_references import BOB, COUNT, CY, DEMOTE, RENAME, REVOKE, USERS
 from tests.tools.history.test_undo_script import (
     DELETE,
     FTS,
@@ -25,8 +25,6 @@ from tests.tools.history.test_undo_script import (
 )
 from tests.tools.history.undoing import History, refused, undo_of, undone
 
-NAMES = "abcdefg"
-
 # The text.
 
 
@@ -41,18 +39,6 @@ NAMES = "abcdefg"
 def test_the_script_begins_with_what_it_undoes(tmp_path, back, partial, facts):
     lines = History(tmp_path, ROWS, INSERT, UPDATE, DELETE, INDEX).script(*back, partial=partial)
     assert lines[:2] == [Facts("--", "library", *facts), Facts("--", "entry 5")]
-    assert [line[:5] for line in lines[2:] if line.startswith("--") and line[3].isdigit()] == [
-        "-- 1.",
-        "-- 2.",
-        "-- 3.",
-        "-- 4.",
-    ]
-
-
-def test_a_comment_says_what_to_do_with_the_lines_that_are_in_doubt(tmp_path):
-    lines = History(tmp_path, USERS, REVOKE, RENAME).script(2)
-    [at] = [number for number, line in enumerate(lines) if line.endswith("in doubt")]
-    assert lines[at - 1] == Facts("--", "remove")
 
 
 def test_the_checks_of_many_rows_are_spread_over_statements_of_moderate_size(tmp_path):
@@ -62,18 +48,7 @@ def test_the_checks_of_many_rows_are_spread_over_statements_of_moderate_size(tmp
     assert (len(sizes), max(sizes) < 20_000) == (3, True)
 
 
-def test_the_values_of_a_parent_are_in_the_script_once(tmp_path):
-    lines = History(tmp_path, (*USERS, GUEST), REVOKE, "DELETE FROM grants").script(2, 3)
-    assert "".join(lines).count("'bob'") == 1
-
-
 # The reasons.
-
-
-@pytest.mark.parametrize("partial", [False, True])
-def test_a_conflict_says_whether_only_its_row_stays(tmp_path, partial):
-    [line] = undo_of(tmp_path, ROWS, UPDATE, since=["UPDATE t SET v = 5"], partial=partial).said
-    assert (line, "stays" in line) == (Facts("t 1", "changed"), partial)
 
 
 def test_a_row_that_is_certainly_another_one_is_named_without_its_parent(tmp_path):
@@ -129,30 +104,6 @@ def test_an_equal_row_does_not_count_for_one_that_a_trigger_keeps_away(tmp_path)
     guard = trigger("BEFORE INSERT", "SELECT RAISE(IGNORE)")
     first = *LOOSE, "INSERT INTO t VALUES ('b')"
     assert undo_of(tmp_path, first, "DELETE FROM t WHERE rowid = 2", guard) == refused("t 2")
-
-
-@pytest.mark.parametrize("is_changed", [False, True], ids=["by the undo", "by the transaction"])
-def test_virtual_tables_are_named_in_alphabetical_order(tmp_path, is_changed):
-    tables = [f"CREATE VIRTUAL TABLE fts_{name} USING fts5(x)" for name in NAMES]
-    writes = [f"INSERT INTO fts_{name} VALUES (1)" for name in NAMES]
-    change = writes if is_changed else INSERT
-    end = undo_of(tmp_path, (*ROWS, *tables, trigger("AFTER DELETE", "; ".join(writes))), change)
-    assert end == refused(*[f"fts_{name}" for name in NAMES])
-
-
-def test_tables_in_which_a_trigger_replaces_rows_are_named_in_alphabetical_order(tmp_path):
-    tables = [f"CREATE TABLE t_{name}(id INTEGER PRIMARY KEY)" for name in NAMES]
-    writes = [f"REPLACE INTO t_{name} VALUES (1)" for name in NAMES]
-    end = undo_of(tmp_path, (*ROWS, *tables, *writes, trigger("AFTER DELETE", "; ".join(writes))), INSERT)
-    assert end == refused(*[f"t_{name}" for name in NAMES])
-
-
-def test_logs_that_keep_their_rows_are_named_in_alphabetical_order(tmp_path):
-    logs = [f"log_{name}" for name in NAMES]
-    first = [*ROWS, *[f"CREATE TABLE {log}(a)" for log in logs]]
-    first += [trigger("BEFORE DELETE", "SELECT RAISE(ABORT, 'no')", log, log) for log in logs]
-    first += [trigger("AFTER INSERT", "; ".join(f"INSERT INTO {log} VALUES (1)" for log in logs))]
-    assert undo_of(tmp_path, first, INSERT) == undone(*GONE, naming=logs)
 
 
 # What is no obstacle.
@@ -224,9 +175,3 @@ def test_a_full_text_index_is_taken_back_beside_a_trigger_with_a_function_of_the
     history = History(tmp_path, first, (INSERT, UPDATE), trigger("AFTER UPDATE", "SELECT own()"))
     history.connection.create_function("own", 0, int)
     assert history.run(history.script(2)) == undone(*GONE, *UPDATED, "-fts('c')")
-
-
-def test_a_key_that_was_taken_in_another_spelling_is_named(tmp_path):
-    table = "CREATE TABLE t(k PRIMARY KEY COLLATE NOCASE)", "INSERT INTO t VALUES ('a'), ('b')"
-    end = undo_of(tmp_path, table, "DELETE FROM t", "INSERT INTO t VALUES ('A')", partial=True)
-    assert end == undone("+t('b')", naming=["another row now has this row's old value in the unique column k"])

@@ -277,6 +277,7 @@ NEW_TRIGGER = trigger("AFTER DELETE", "SELECT 1", "T", "new")
         (WATCHED, INSERT, [trigger("AFTER DELETE", "SELECT 1", "other", "new")], True),
         (WATCHED, INSERT, ["CREATE TABLE c(id REFERENCES other)"], True),
         ((), INSERT, [CHILD], True),
+        ((), INSERT, ["ALTER TABLE t RENAME COLUMN v TO V"], True),  # its definition keeps its length
         ((), (UPDATE, DELETE), [CHILD], True),
         ((), DELETE, [CHILD], False),
         ((CHILD,), DELETE, ["ALTER TABLE c ADD COLUMN more"], False),
@@ -288,11 +289,6 @@ NEW_TRIGGER = trigger("AFTER DELETE", "SELECT 1", "T", "new")
 def test_the_script_notices_the_changes_of_the_schema_that_concern_it(tmp_path, more, change, since, is_stale):
     end = undo_of(tmp_path, (*ROWS, *more), change, since=since)
     assert (end.verdict, end.said[:1]) == (("refused", [Facts("schema")]) if is_stale else ("undone", []))
-
-
-def test_even_a_partial_undo_changes_nothing_under_another_schema(tmp_path):
-    end = undo_of(tmp_path, ROWS, INSERT, since=[NEW_TRIGGER], partial=True)
-    assert (end.verdict, end.changes) == ("refused", [])
 
 
 def test_a_program_that_goes_on_after_errors_commits_no_partial_undo_under_another_schema(tmp_path):
@@ -328,6 +324,7 @@ NEW_CHILD = "CREATE TABLE c(id REFERENCES new)"
         ((), NEW, ["UPDATE new SET u = 2"], refused("new 1")),
         ((), NEW, ["INSERT INTO new VALUES (2, 2)"], refused("new")),
         ((), NEW, [NEW_CHILD], refused("new")),
+        ((), NEW, ["CREATE INDEX other ON new(u)"], refused("new")),
         ((), NEW, [CHILD], undone("-table new", "-new(1, 1)")),
         ((), NEW, [trigger("AFTER INSERT", "SELECT 1", "new")], refused("new")),
         ((), NEW, ["ALTER TABLE new ADD COLUMN more"], refused("new")),

@@ -10,9 +10,8 @@ import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.history.test_undo import run
 from tests.tools.history.test_undo_identity import BOB, DEMOTE, EVE, GUEST, RENAME, REVOKE, SCHEMAS, users
-from tests.tools.history.undoing import History, in_doubt, refused, undo_of, undone
+from tests.tools.history.undoing import History, in_doubt, refused, run, undo_of, undone
 
 BOB_AGAIN = EVE.replace("eve", "bob")
 LIKE_BOB = "UPDATE users SET name = 'bob', n = 0 WHERE id = 2"

@@ -2,18 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.history.test_undo import taken_back, values
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.conftest import ClusterFactory
+from tests.tools.history.undoing import History, refused, undo_of
 
 
 def logging(event: str, kind: int, row: str, when: str = "") -> str:
@@ -41,11 +34,13 @@ CHANGE = (
     "INSERT INTO machines VALUES ('c', 'three')",
 )
 PRUNE = "DELETE FROM changes"
-MACHINES = ["machines('a','one')", "machines('b','two')"]
+MACHINES = [("a", "one"), ("b", "two")]
 
 
-def rows_in(table: str, dump: list[str]) -> list[str]:
-    return [row for row in values(dump) if row.startswith(table)]
+def machines_and_changes(history):
+    """The machines, and the number of rows in the audit table."""
+    [(count,)] = history.connection.execute("SELECT count(*) FROM changes")
+    return history.connection.execute("SELECT * FROM machines ORDER BY 1").fetchall(), count
 
 
 @pytest.mark.parametrize("partial", [False, True])
@@ -59,19 +54,19 @@ def rows_in(table: str, dump: list[str]) -> list[str]:
         ("", (PRUNE, "INSERT INTO changes(kind) VALUES (1), (1), (1)"), (), 6),  # other rows have got the ids
     ],
 )
-def test_rows_that_triggers_add_to_a_log_are_a_notice(
-    tmp_path: Path, counter: str, later: tuple[str, ...], since: tuple[str, ...], count: int, partial: bool
-) -> None:
-    said, dump = taken_back(tmp_path, schema(counter), CHANGE, *later, back=[2], since=since, partial=partial)
-    assert said == [Facts("notice", "3 rows", "changes")]
-    assert (rows_in("machines", dump), len(rows_in("changes", dump))) == (MACHINES, count)
+def test_rows_that_triggers_add_to_a_log_are_a_notice(tmp_path, counter, later, since, count, partial):
+    history = History(tmp_path, schema(counter), CHANGE, *later)
+    for statement in since:
+        history.connection.execute(statement)
+    assert history.undo(2, partial=partial).said == [Facts("notice", "3 rows", "changes")]
+    assert machines_and_changes(history) == (MACHINES, count)
 
 
-def test_a_log_that_forbids_deleting_keeps_its_rows(tmp_path: Path) -> None:
+def test_a_log_that_forbids_deleting_keeps_its_rows(tmp_path):
     guard = "CREATE TRIGGER guard BEFORE DELETE ON changes BEGIN SELECT RAISE(ABORT, 'never'); END"
-    said, dump = taken_back(tmp_path, (*schema(), guard), CHANGE)
-    assert said == [Facts("notice", "changes", "stay"), Facts("notice", "3 rows")]
-    assert (rows_in("machines", dump), len(rows_in("changes", dump))) == (MACHINES, 8)
+    history = History(tmp_path, (*schema(), guard), CHANGE)
+    assert history.undo(2).said == [Facts("notice", "changes", "stay"), Facts("notice", "3 rows")]
+    assert machines_and_changes(history) == (MACHINES, 8)
 
 
 @pytest.mark.parametrize(
@@ -84,44 +79,59 @@ def test_a_log_that_forbids_deleting_keeps_its_rows(tmp_path: Path) -> None:
         "INSERT INTO other VALUES (1, 7) ON CONFLICT DO UPDATE SET n = 7",
     ],
 )
-def test_a_trigger_that_does_more_than_add_rows_elsewhere_is_refused(tmp_path: Path, body: str) -> None:
+def test_a_trigger_that_does_more_than_add_rows_elsewhere_is_refused(tmp_path, body):
     tables = "CREATE TABLE t AS SELECT 1 a", "CREATE TABLE other(id INTEGER PRIMARY KEY, n)"
     trigger = f"CREATE TRIGGER g AFTER INSERT ON t BEGIN {body}; END"
-    said, _ = taken_back(tmp_path, (*tables, "INSERT INTO other VALUES (1, 0)", trigger), "DELETE FROM t")
-    assert said == [Facts("trigger", "would change this row")]
+    end = undo_of(tmp_path, (*tables, "INSERT INTO other VALUES (1, 0)", trigger), "DELETE FROM t")
+    assert end == refused("would change this row")
 
 
-def test_a_trigger_that_replaces_a_row_by_its_id_has_not_only_added_one(tmp_path: Path) -> None:
+def test_a_trigger_that_replaces_a_row_by_its_id_has_not_only_added_one(tmp_path):
     tables = "CREATE TABLE t(a)", "CREATE TABLE last(id INTEGER PRIMARY KEY, n)", "INSERT INTO last VALUES (1, 0)"
     trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN REPLACE INTO last VALUES (1, old.a); END"
-    said, _ = taken_back(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
-    assert said == [Facts("last", "replaces")]
+    end = undo_of(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
+    assert end == refused("last")
+
+
+def test_a_row_that_a_trigger_replaces_by_a_unique_value_is_noticed(tmp_path):
+    tables = "CREATE TABLE t(a)", "CREATE TABLE last(id INTEGER PRIMARY KEY, u UNIQUE, v UNIQUE)"
+    trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN REPLACE INTO last VALUES (1, 1, 9); END"
+    first = *tables, trigger, "INSERT INTO last VALUES (1, 1, 1)"
+    change = "INSERT INTO t VALUES (1)", "UPDATE last SET v = 2"
+    assert Facts("last", "replaces") in undo_of(tmp_path, first, change, "INSERT INTO last VALUES (2, 2, 9)").said
+
+
+@pytest.mark.parametrize(("partial", "changes"), [(False, []), (True, ["+t(5, 1)", "-t(6, 1)"])])
+def test_a_row_that_a_trigger_changes_again_is_named(tmp_path, partial, changes):
+    trigger = "CREATE TRIGGER g AFTER UPDATE OF a ON t BEGIN UPDATE t SET n = n + 1; END"
+    end = undo_of(tmp_path, ("CREATE TABLE t AS SELECT 5 a, 0 n", trigger), "UPDATE t SET a = 6", partial=partial)
+    assert (end.said, end.changes) == ([Facts("t 1", "trigger", "n")], changes)
 
 
 @pytest.mark.parametrize("column", ["a", "b"])
-def test_a_trigger_is_noticed_whichever_row_gets_its_column_back(tmp_path: Path, column: str) -> None:
+def test_a_trigger_is_noticed_whichever_row_gets_its_column_back(tmp_path, column):
     tables = "CREATE TABLE t(a, b)", "INSERT INTO t VALUES (1, 1), (2, 2)", "CREATE TABLE other AS SELECT 0 n"
     change = "UPDATE t SET a = 0 WHERE a = 1", "UPDATE t SET b = 0 WHERE a = 2"
     trigger = f"CREATE TRIGGER g AFTER UPDATE OF {column} ON t BEGIN DELETE FROM other; END"
-    said, _ = taken_back(tmp_path, tables, change, trigger, back=[2])
-    assert said == [Facts("other 1", "would change this row")]
+    end = undo_of(tmp_path, tables, change, trigger)
+    assert end == refused("other 1")
 
 
-def test_a_trigger_that_moves_a_digit_to_the_next_column_has_changed_the_row(tmp_path: Path) -> None:
+def test_a_trigger_that_moves_a_digit_to_the_next_column_has_changed_the_row(tmp_path):
     tables = "CREATE TABLE t(a)", "CREATE TABLE other AS SELECT 1 a, 23 b"
     trigger = "CREATE TRIGGER g AFTER DELETE ON t BEGIN UPDATE other SET a = 12, b = 3; END"
-    said, _ = taken_back(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
-    assert said == [Facts("other 1", "would change this row")]
+    end = undo_of(tmp_path, (*tables, trigger), "INSERT INTO t VALUES (1)")
+    assert end == refused("other 1")
 
 
-def test_a_row_of_a_log_is_not_gone_if_a_second_entry_has_used_its_id_again(tmp_path: Path) -> None:
+def test_a_row_of_a_log_is_not_gone_if_a_second_entry_has_used_its_id_again(tmp_path):
     first, second = (f"INSERT INTO machines VALUES ('{uuid}', 0)" for uuid in "cd")
-    said, _ = taken_back(tmp_path, (*schema(""), PRUNE), first, PRUNE, second, back=[2, 4])
-    assert said == [Facts("changes 1", "not part of the undo")]
+    end = undo_of(tmp_path, (*schema(""), PRUNE), first, PRUNE, second, back=[2, 4])
+    assert end == refused("not part of the undo")
 
 
 @pytest.mark.slow
-def test_a_node_takes_rows_back_whose_log_it_has_emptied(fresh_cluster: ClusterFactory) -> None:
+def test_a_node_takes_rows_back_whose_log_it_has_emptied(fresh_cluster):
     [node] = fresh_cluster(1).nodes
     on_node = "-q", "--yes", "-f", "list", "-s", node.address, "library"
     history = "history", "library", "--directory", str(node.home)

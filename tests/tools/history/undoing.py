@@ -2,22 +2,56 @@
 
 from __future__ import annotations
 
+import re
+import sqlite3
 from collections import Counter
 from typing import NamedTuple
 
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import BARRIER, COMMAND, CONFIGURATION
-from dqshell.tools.history.log import open_log
-from dqshell.tools.recovery.data_places import DataPlace
-from tests.data_directory.build import ONE, SIZE, Home, command, compress, segment, snapshot_data
+from dqshell.tools.history.opened import write_moment
+from dqshell.tools.history.undo import partial_undo, read_undone
+from dqshell.tools.history.undo.script import write_script
+from tests.data_directory.build import ONE, SIZE, command, compress, segment, snapshot_data
 from tests.facts import Facts
-from tests.tools.history.recorded import Recorded
-from tests.tools.history.test_undo import run, script
+from tests.tools.history.recorded import log_of, recorded_home
 
 ELECTION = bytes(8)  # in place of a transaction: the entry of a new leader
 MEMBERS = encode_configuration(ONE)  # in place of a transaction: a change of the members
 RECOVERY = MEMBERS + bytes(8)  # the same as the first entry of a term, as it is written to stopped nodes
 UNREADABLE = object()  # in place of a transaction: two entries that wipe the first table's page, and put it back
+
+
+def reopened(log, path, index):
+    with open(path, "w+b") as file:
+        write_moment(log, "library", index, file)
+    connection = sqlite3.connect(path, isolation_level=None)
+    connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
+    connection.execute("PRAGMA foreign_keys=ON")
+    return connection
+
+
+def run(connection, lines, keep_going=False):
+    """What the script says, and whether it has succeeded. At its end, an open transaction is rolled back."""
+    statement, said, succeeded = "", [], True
+    for line in lines:
+        statement += f"{line}\n"
+        if sqlite3.complete_statement(statement):
+            try:
+                said += [row[0] for row in connection.execute(statement)]
+            except sqlite3.Error as error:
+                succeeded = False
+                said += [] if re.match("nothing was undone: (see|each row)", str(error)) else [str(error)]
+                if not keep_going:
+                    break
+            statement = ""
+    connection.rollback()
+    return said, succeeded
+
+
+def script(log, *entries, partial=False):
+    changes = read_undone(log, [(one, one) for one in entries])
+    return partial_undo(log, changes) if partial else write_script(log, changes).lines()
 
 
 class End(NamedTuple):
@@ -47,8 +81,7 @@ class History:
     """A database and its log. A transaction is a statement, or a tuple of them. The first one is entry 1."""
 
     def __init__(self, path, *transactions):
-        (path / "home").mkdir()
-        self.home, self.database = Home(path / "home"), Recorded(path / "library")
+        self.home, self.database = recorded_home(path)
         self.connection = self.database.connection
         self.commands = [entry for transaction in transactions for entry in self._entries(transaction)]
         kinds = {ELECTION: BARRIER, MEMBERS: CONFIGURATION, RECOVERY: CONFIGURATION}
@@ -67,7 +100,7 @@ class History:
         return [self.database.run(*([transaction] if isinstance(transaction, str) else transaction))]
 
     def script(self, *entries, partial=False):
-        with open_log(DataPlace(str(self.home), "home")) as log:
+        with log_of(self.home) as log:
             return script(log, *entries, partial=partial)
 
     def commit(self, *statements):
