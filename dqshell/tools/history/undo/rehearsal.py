@@ -6,8 +6,7 @@ first variant that succeeds on the copy decides:
     the script that succeeds                    the advice
     the whole undo                              generate the SQL again, because the database must have changed
     the same without its uncertain checks       remove those lines, if you know that the rows are the same
-    the partial undo, which skips some rows     use --partial
-    the same without its uncertain checks       use --partial to see which rows you must check
+    some variant of the partial undo            use --partial
 
 A check is *uncertain* if the log cannot tell whether an id still means the same row. Its line ends with "-- in doubt".
 """
@@ -50,26 +49,17 @@ def whole_undo(log: Log, undone: UndoneChanges, command: Callable[..., str]) -> 
                 f'original rows, leave out the lines that end with "{IN_DOUBT}": '
                 f"run the SQL from `{command()} | grep -v '{IN_DOUBT}$'`."
             )
-        partial = write_script(log, undone, partial=True, may_merge=True)
-        if _working_partial(copy, log, undone, partial):
+        if _useful_partial(copy, log, undone, write_script(log, undone, partial=True)):
             return script.lines(f"To undo as much as possible, run the SQL from `{command('--partial')}`.")
-        if _succeeds_without_doubts(copy, partial):
-            return script.lines(
-                "Some rows can be undone after you have checked them by hand. To list those rows, run the SQL from "
-                f"`{command('--partial')}`."
-            )
     return script.lines()
 
 
 def partial_undo(log: Log, undone: UndoneChanges) -> list[str]:
     """Return the lines of a script that undoes the rows that allow it, and lists the rest. Raises Error."""
-    script = write_script(log, undone, partial=True, may_merge=True)
+    script = write_script(log, undone, partial=True)
     if script.doubts or script.may_merge:  # otherwise there is no variant to try
         with _open_rehearsal(log, undone) as copy:
-            if working := _working_partial(copy, log, undone, script):
-                return working.lines()
-            if _succeeds_without_doubts(copy, script):
-                return script.lines(_CHECK_EACH_ROW)
+            return _useful_partial(copy, log, undone, script) or script.lines()
     return script.lines()
 
 
@@ -80,17 +70,16 @@ def _open_rehearsal(log: Log, undone: UndoneChanges) -> Iterator[sqlite3.Connect
         yield copy.connection
 
 
-def _working_partial(
-    copy: sqlite3.Connection, log: Log, undone: UndoneChanges, script: UndoScript
-) -> UndoScript | None:
-    """Return this partial undo if it succeeds, or else one that merges no rows if that succeeds, or else None.
-
-    A trigger or a constraint may reject a merged row. That must not keep the other rows from being undone.
-    """
+def _useful_partial(copy: sqlite3.Connection, log: Log, undone: UndoneChanges, script: UndoScript) -> list[str] | None:
+    """Return the lines of a partial undo that can restore something, if need be with the user's help; or else None."""
     if _succeeds(copy, script):
-        return script
-    if script.may_merge and _succeeds(copy, plain := write_script(log, undone, partial=True)):
-        return plain
+        return script.lines()
+    if script.may_merge:  # a trigger or a constraint may reject a merged row, which must not hold back the other rows
+        plain = write_script(log, undone, partial=True, may_merge=False)
+        if _succeeds(copy, plain):
+            return plain.lines()
+    if _succeeds_without_doubts(copy, script):
+        return script.lines(_CHECK_EACH_ROW)
     return None
 
 

@@ -75,8 +75,8 @@ class UndoScript:
         return [*self.checks, *self.doubts, *self.changes, *verdict(self.has_restored, advice), *self.ending]
 
 
-def write_script(log: Log, undone: UndoneChanges, *, partial: bool = False, may_merge: bool = False) -> UndoScript:
-    """Write the script. Raises Error.
+def write_script(log: Log, undone: UndoneChanges, *, partial: bool = False, may_merge: bool = True) -> UndoScript:
+    """Write the script. A `partial` one merges rows where it can, unless `may_merge` is false. Raises Error.
 
     `log` may be only a part of an archive, so the later entries are read from `rest`, which goes up to its real end.
     """
@@ -99,7 +99,7 @@ def write_script(log: Log, undone: UndoneChanges, *, partial: bool = False, may_
             len(plan.changed),
             len(plan.conflicts),
         )
-        return _ScriptWriter(plan, MergeFinder(plan, is_on=may_merge)).write()
+        return _ScriptWriter(plan, MergeFinder(plan, is_on=partial and may_merge)).write()
 
 
 class _ScriptWriter:
