@@ -31,9 +31,10 @@ from ....sqltext.quoting import fold
 from ....wire.values import Value
 from ....wording import plural
 from .current_schema import CurrentTable, Reference
+from .findings import Check
 from .identity import may_be_another, possible_id_reuse
 from .merges import MergeFinder, is_merged
-from .parents import Check, ParentChecks
+from .parents import ParentChecks
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import (
@@ -119,7 +120,7 @@ class Checks:
         until = self._identity.end if row.after else row.last_entry
         found = self._identity.row_break(table, row, row.first_entry, until)
         if found:
-            yield Check(found.why, self._unless_back(table, row, "1"), found.is_uncertain)
+            yield found._replace(condition=self._unless_back(table, row, found.condition))
         if found is None or found.is_uncertain:
             self._parents.depend_on_parents(self._label(row), table, row, row.first_entry)
 
@@ -199,10 +200,7 @@ class Checks:
             self._depend(row, undone_parents)
             parent = undone_parents[0]
             if lost := self._identity.parent_break(reference, parent, row.first_entry, parent.first_entry):
-                yield Check(
-                    f"this row refers to {name}, which may be a different row now: {lost.why}",
-                    is_uncertain=lost.is_uncertain,
-                )
+                yield lost._replace(why=f"this row refers to {name}, which may be a different row now: {lost.why}")
             return
         goes = self._rows_with(table.name, reference.to, key, after=True)  # the undo takes this key from its row
         if goes or not self._parents.depend_on(self._label(row), reference, key, row.first_entry):

@@ -15,6 +15,7 @@ The table undo_stays has the findings from before the changes, and undo_differs 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from ....render.literals import expression
 from ....sqltext.quoting import text_literal
@@ -30,6 +31,14 @@ _SCHEMA_DIFFERS = (
     "nothing was undone: the tables or triggers differ from those in the data directory from which this SQL was "
     "generated"
 )
+
+
+class Check(NamedTuple):
+    """A reason against an undo, and the SQL condition under which it holds."""
+
+    why: str
+    condition: str = "1"  # by default, it always holds
+    is_uncertain: bool = False  # whether the log cannot tell if the row is still the same one
 
 
 def make_finding(subject: str, text: str, condition: str) -> str:

@@ -7,7 +7,7 @@ SQLite reuses ids. Here, an undo of entry 10 must not give Ann's old role to Eve
     entry 12   INSERT INTO users(name) VALUES ('eve')           -- gets the id 7
 
 A key means the same row if no entry in between has deleted the row, changed its key, or replaced its table. Otherwise
-there is an `IdentityBreak`. A deletion that an earlier undo has reversed does not count (see later.py). If entry 12 had
+there is a *break*. A deletion that an earlier undo has reversed does not count (see later.py). If entry 12 had
 inserted a row with exactly Ann's values, the break would be *uncertain*: the log cannot tell whether that row is Ann.
 
 The log has only the result of each transaction. If 11 and 12 were one transaction, it would look like an UPDATE of
@@ -18,7 +18,7 @@ row 7. So for a row that others refer to, an update is an uncertain break, too, 
     it has no natural key, and a greater id stayed   SQLite reuses only the greatest ids
     a row of an unchanged table refers to it         that foreign key would not have allowed the deletion
 
-checks.py and parents.py turn the breaks into checks of the undo script.
+A break is returned as a `Check` without a condition. checks.py and parents.py put it into the undo script.
 
 These four conditions only suggest an update, so a replacement that meets one of them goes unnoticed. The last one does
 not count if the entry is recognized as an undo. A row that is itself being undone also counts as the same if it has all
@@ -28,23 +28,16 @@ the values that the undo expects, and the same parents.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple
 
 from ....render.literals import identifier
 from ....wire.values import Value
 from ..changes import Change, Fields
 from ..clock import time_of
 from .current_schema import CurrentDatabase, CurrentTable, Reference
+from .findings import Check
 from .later import LaterEntries, LaterTable
 from .rows import UndoneRow
 from .terms import key_of, loosely, values_of, without
-
-
-class IdentityBreak(NamedTuple):
-    """Why a key may not mean the same row any more."""
-
-    why: str
-    is_uncertain: bool = False  # whether the log cannot tell
 
 
 class RowIdentity:
@@ -59,7 +52,7 @@ class RowIdentity:
         self._current = current
         self.end = later.last + 1
 
-    def row_break(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> IdentityBreak | None:
+    def row_break(self, table: CurrentTable, row: UndoneRow, since: int, until: int) -> Check | None:
         """Return why the key may not have meant the same row throughout, or None. Updates do not count.
 
         `later` has what the entries that are not undone did to the table, and `steps` are their changes of this key.
@@ -78,23 +71,23 @@ class RowIdentity:
         returns = _seeming_returns(later, steps)
         for entry, change in () if returns else steps:
             if change.after is None:
-                return IdentityBreak(f"entry {entry} deleted the row or changed its key")
+                return Check(f"entry {entry} deleted the row or changed its key")
             if change.before is None:
-                return IdentityBreak(f"entry {entry} inserted another row with the same key")
+                return Check(f"entry {entry} inserted another row with the same key")
         if entry := _first_between(sorted(set(later.new) - set(returns)), since, until):
-            return IdentityBreak(f"entry {entry} replaced the row's table")
+            return Check(f"entry {entry} replaced the row's table")
         if table.rowid in key_of(table, row):
             renumbering = [entry for entry, rowid in later.renumbered.items() if rowid <= (row.rowid or 0)]
             if entry := _first_between(renumbering, since, until):
-                return IdentityBreak(f"entry {entry} gave other rowids to the rows of the table")
+                return Check(f"entry {entry} gave other rowids to the rows of the table")
         if returns:
             why = (
                 f"the log cannot tell whether entry {returns[-1]} put the deleted row back, or inserted a new row "
                 "with the same values"
             )
-            return IdentityBreak(why, is_uncertain=True)
+            return Check(why, is_uncertain=True)
         if not table.has_autoincrement and (entry := _first_between(later.unknown, since, until)):
-            return IdentityBreak(f"the log cannot tell what entry {entry} did to the row", is_uncertain=True)
+            return Check(f"the log cannot tell what entry {entry} did to the row", is_uncertain=True)
         return None
 
     def is_gone(self, row: UndoneRow) -> bool:
@@ -102,7 +95,7 @@ class RowIdentity:
         steps = self._later.table(row.table).of(row, row.last_entry, self.end)
         return any(change.after is None for _, change in steps)
 
-    def parent_break(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> IdentityBreak | None:
+    def parent_break(self, reference: Reference, parent: UndoneRow, since: int, until: int) -> Check | None:
         """Return why a foreign key may not have referred to this parent row throughout, or None.
 
         Beyond the reasons of `row_break`, there are three. A change of the referenced columns is a certain break. If
@@ -121,7 +114,7 @@ class RowIdentity:
         later, columns = self._later.table(table.name), ", ".join(reference.to)
         steps = later.of(parent, since, until)
         if lasting := later.lasting(steps, moves):  # the changes that no later one has reversed
-            return IdentityBreak(f"entry {lasting[-1][0]} changed the row's key ({columns})")
+            return Check(f"entry {lasting[-1][0]} changed the row's key ({columns})")
         if found:
             return found
         if entry := self.last_change(parent, reference.to, since, until):
@@ -129,7 +122,7 @@ class RowIdentity:
                 f"the log cannot tell whether entry {entry} gave the key ({columns}) back to the original row, or to "
                 "another row"
             )
-            return IdentityBreak(why, is_uncertain=True)
+            return Check(why, is_uncertain=True)
         for entry, change in steps:
             if self.may_replace(table, change) and not self.has_untouched_child(table, entry, change):
                 return possible_id_reuse(entry)
@@ -200,9 +193,9 @@ def _first_between(entries: Iterable[int], since: int, until: int) -> int:
     return next((entry for entry in entries if since < entry < until), 0)
 
 
-def possible_id_reuse(entry: int) -> IdentityBreak:
+def possible_id_reuse(entry: int) -> Check:
     why = f"the log cannot tell whether entry {entry} updated the row, or replaced it by another row with the same id"
-    return IdentityBreak(why, is_uncertain=True)
+    return Check(why, is_uncertain=True)
 
 
 def may_be_another(table: CurrentTable, before: Fields | None, after: Fields | None) -> bool:

@@ -31,8 +31,8 @@ from ..changes import UPDATE, Change, changed_columns
 from ..lines import masked, shown_value
 from ..selection import application_of
 from .current_schema import CurrentTable
+from .findings import Check
 from .identity import natural_keys
-from .parents import Check
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_as_left, is_row, key_of, label, only, values_of

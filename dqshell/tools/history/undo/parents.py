@@ -17,26 +17,18 @@ child that equals the old one, and then the log shows no change of the child (se
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from ....wire.values import Value
 from ..changes import Fields
 from ..clock import time_of
 from ..selection import application_of
 from .current_schema import CurrentTable, Reference
+from .findings import Check
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import exists, is_row, label, values_of
 
 _MAX_COMPARED_VALUE_LENGTH = 1000  # characters or bytes of a value
-
-
-class Check(NamedTuple):
-    """A reason against an undo, and the SQL condition under which it holds."""
-
-    why: str
-    condition: str = "1"
-    is_uncertain: bool = False  # whether the log cannot tell if the row is still the same one
 
 
 class ParentChecks:
@@ -100,7 +92,7 @@ class ParentChecks:
             table = self._current.table(parent.table)
             assert table
             if broken := self._identity.parent_break(reference, parent, since, end):  # it may be another row by now
-                yield name, Check(broken.why, is_uncertain=broken.is_uncertain)
+                yield name, broken
             if name not in compared:
                 compared.add(name)
                 is_same = exists(table.name, is_row(table, parent, self._steady_values(table.name, parent.after or {})))

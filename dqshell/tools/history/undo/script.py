@@ -42,11 +42,10 @@ from ....sqltext.quoting import fold
 from ..log import Log, open_rest
 from .checks import Checks
 from .current_schema import CurrentDatabase, CurrentTable, open_copy
-from .findings import THE_SCHEMA, make_finding, record, verdict, with_reason
+from .findings import THE_SCHEMA, Check, make_finding, record, verdict, with_reason
 from .identity import may_be_another
 from .later import LaterEntries
 from .merges import MergeFinder, is_merged
-from .parents import Check
 from .plan import TablePlan, UndoPlan, make_plan
 from .result import ResultCheck
 from .rows import UndoneChanges, UndoneRow
