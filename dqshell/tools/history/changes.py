@@ -25,7 +25,7 @@ from ...wire.values import Value
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import DatabasePages, Moment, earlier_parents
 from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, TableScan, UnreadableRows, version
-from .touched import Side, TouchedRows, identity_of
+from .touched import Side, TouchedRows, cell_key
 from .trees import OverflowOwners, Trees
 
 Key = Value | tuple[Value, ...]
@@ -287,7 +287,7 @@ class RowChanges:
             for cell in cells(page, leaf):
                 if cell.overflow and (pages := loose.keys() & set(chain(cell, after))):
                     unexplained -= pages
-                    touched.continued.add((name, identity_of(cell)))
+                    touched.continued.add((name, cell_key(cell)))
 
     def _changes_of(self, name: str, touched: TouchedRows, before: Read, after: Read) -> list[Change]:
         """Return the changed rows of a table, or one UNREADABLE change if SQLite cannot decode them."""

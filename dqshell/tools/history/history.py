@@ -117,18 +117,12 @@ def _with_ordered_times(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]
     held: deque[HistoryEntry] = deque()
     for step in steps:
         if step.is_exact:
-            held = deque(_no_later_than(step.time, earlier) for earlier in held)
+            held = deque(replace(earlier, time=min(earlier.time, step.time)) for earlier in held)
         held.append(step)
         is_large = len(step.changes) > _LARGE_STEP_CHANGES
         while held and (step.is_exact or is_large or len(held) > _MAX_HELD_STEPS):
             yield held.popleft()
     yield from held
-
-
-def _no_later_than(time: float, step: HistoryEntry) -> HistoryEntry:
-    if step.time > time:
-        return replace(step, time=time)
-    return step
 
 
 class _HistoryReader:
@@ -208,11 +202,9 @@ class _HistoryReader:
                 changes = rows.take(moment.new_pages(event), self._sift)
             tables = rows.schema.tables
         except (IndexError, ValueError, struct_error, UnreadableRows) as error:
-            why = (
-                error.message
-                if isinstance(error, UnreadableRows)
-                else (f"the database {database!r} is damaged in this log")
-            )
+            why = f"the database {database!r} is damaged in this log"
+            if isinstance(error, UnreadableRows):
+                why = error.message
             changes, tables = [Change("", UNREADABLE, None, None, None, why=why)], frozenset()
             # Later entries may be readable again, so the pages must move on all the same.
             for number, page in moment.new_pages(event).items():

@@ -40,6 +40,9 @@ SCHEMA_ROOT_PAGE = 1
 
 # A table with the columns of sqlite_schema, whose own name is reserved. It serves to decode the rows of the schema.
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
+OLD_SQLITE = (
+    f"The node's SQLite may be newer than the SQLite that dqshell uses on this machine, {sqlite3.sqlite_version}."
+)
 _CELLS_AT_ONCE = 64  # cells that are offered for one page; `leaf` takes as many of them as fit
 _ENCODINGS = "UTF-8", "UTF-16le", "UTF-16be"  # the header of a database numbers them from 1
 
@@ -119,11 +122,7 @@ class TableDecoder:
             return UnreadableRows(f"the table {self.name!r} is damaged: {error}")
         needed = ", ".join(self._missing_functions)
         why = str(error).replace("user-defined function raised exception", f"it needs {needed}")
-        advice = (
-            "The node's SQLite may be newer than the SQLite that dqshell uses on this machine, "
-            f"{sqlite3.sqlite_version}."
-        )
-        return UnreadableRows(f"SQLite on this machine cannot read the table {self.name!r}: {why}", advice=advice)
+        return UnreadableRows(f"SQLite on this machine cannot read the table {self.name!r}: {why}", advice=OLD_SQLITE)
 
     def decode(self, cells: Sequence[Cell], read: Read) -> Iterator[Row]:
         """Yield the row in each cell. `read` returns the overflow pages. Raises UnreadableRows."""

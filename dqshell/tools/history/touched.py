@@ -154,9 +154,9 @@ def _add_cells(sides: dict[str, Side], name: str, definition: SchemaObject, rows
     raise_if_interrupted()
     side = sides.setdefault(name, Side(definition))
     for cell in rows:
-        side.cells[identity_of(cell)] = cell
+        side.cells[cell_key(cell)] = cell
 
 
-def identity_of(cell: Cell) -> int | bytes:
+def cell_key(cell: Cell) -> int | bytes:
     """Return what tells a cell from the others in its tree, without decoding it."""
     return cell.data if cell.rowid is None else cell.rowid

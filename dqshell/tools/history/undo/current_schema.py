@@ -26,6 +26,7 @@ from ...recovery.soundness import is_damaged_page
 from ..changes import Fields
 from ..log import Log
 from ..opened import FileNode, open_moment
+from ..schema import OLD_SQLITE
 
 _WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
 # The first of these that a declared type contains decides its affinity (https://sqlite.org/datatype3.html).
@@ -102,11 +103,7 @@ def open_copy(log: Log, database: str, entry: int) -> Iterator[FileNode]:
         except sqlite3.Error as error:
             if is_damaged_page(error):
                 raise Error(f"{node.name} is damaged: {error}") from None
-            advice = (
-                "The node's SQLite may be newer than the SQLite that dqshell uses on this machine, "
-                f"{sqlite3.sqlite_version}."
-            )
-            raise Error(f"cannot read the tables of the database {database!r}: {error}", advice=advice) from None
+            raise Error(f"cannot read the tables of the database {database!r}: {error}", advice=OLD_SQLITE) from None
 
 
 class CurrentDatabase:
