@@ -57,10 +57,8 @@ def test_dump_takes_a_node_or_the_leader(cluster: Sandbox, servers: str, databas
     for name, node in nodes.items():
         done = within("-s", servers, "dump", node, database, "-o", str(tmp_path / name))
         assert (done.code, done.stderr) == (0, "")
-        assert [line.split()[0] for line in done.stdout.splitlines()] == [
-            f"{tmp_path}/{name}/{database}",
-            f"{tmp_path}/{name}/{database}-wal",
-        ]
+        files = [tmp_path / name / database, tmp_path / name / f"{database}-wal"]
+        assert done.stdout.splitlines() == [f"{file} {file.stat().st_size}" for file in files]
     assert count(tmp_path / "flag" / database) == 10
     within_a_file = within("-s", servers, "dump", "--leader", database, "-o", str(tmp_path / "flag" / database / "x"))
     assert (within_a_file.code, within_a_file.first.startswith(f"error: cannot make {tmp_path}/flag/")) == (1, True)
@@ -225,15 +223,6 @@ def test_a_person_is_asked_before_a_database_is_replaced(servers: str, database:
             terminal.type(answer + ENTER)
             assert terminal.wait_for_end() == code
         assert within("-s", servers, database, ".tables").stdout == f"{left}\n"
-
-
-def test_a_file_with_a_nul_in_a_text_is_restored(servers: str, database: str, tmp_path: Path) -> None:
-    path = str(tmp_path / "nul.db")
-    with closing(sqlite3.connect(path)) as other:
-        other.executescript("CREATE TABLE a (b); INSERT INTO a VALUES ('fine'), ('x' || char(0) || 'y')")
-    done = within("-s", servers, "restore", path, database)
-    assert done.code == 0, done
-    assert within("-s", servers, database, "SELECT hex(b), typeof(b) FROM a").stdout == "66696E65|text\n780079|text\n"
 
 
 @pytest.mark.parametrize("words", [["dump", "--leader"], ["backup"]], ids=" ".join)

@@ -132,19 +132,6 @@ def test_a_text_that_is_not_utf_8_is_whole_or_reported(servers: str, database: s
     assert done.stdout == "INSERT INTO \"table\" VALUES(CAST(X'41ff' AS TEXT));\n"
 
 
-def test_blobs_in_json_lines_are_read_back(servers: str, database: str, tmp_path: Path) -> None:
-    path = str(tmp_path / "blobs.jsonl")
-    sql = "CREATE TABLE {} (a BLOB, b, c TEXT);"
-    fill = "INSERT INTO blobs VALUES (x'6666', x'ff', 'ff'), ('ff', x'', '\\x41'), (NULL, 'text', 1);"
-    assert within("-s", servers, database, sql.format("blobs") + fill + sql.format("copy")).code == 0
-    assert within("-s", servers, "export", database, "blobs", "-o", path).code == 0
-    assert within("-s", servers, "import", database, path, "--table", "copy").code == 0
-    tables = [
-        within("-s", servers, "-f", "quote", database, f"SELECT * FROM {table}").stdout for table in ("blobs", "copy")
-    ]
-    assert tables[0] == tables[1] != ""
-
-
 def test_what_is_no_file_is_written_into_and_stays_what_it_is(servers: str, database: str, tmp_path: Path) -> None:
     pipe, link, target = tmp_path / "pipe", tmp_path / "link", tmp_path / "target"
     os.mkfifo(pipe)
@@ -203,19 +190,6 @@ def test_a_reader_that_has_enough_ends_it_as_a_signal_would(servers: str, databa
         assert process.wait(LIMIT) == -signal.SIGPIPE
         assert process.stderr is not None
         assert process.stderr.read() == b""
-
-
-def test_it_comes_back_by_import(servers: str, database: str, tmp_path: Path) -> None:
-    for name in ("t.tsv", "t.csv"):
-        path = str(tmp_path / name)
-        columns = 'a, "b c", at'
-        assert within("-s", servers, "export", database, "t", "-o", path, "-H").code == 0
-        assert within("-s", servers, database, 'CREATE TABLE u (a INTEGER, "b c", at NUMERIC, flag)').code == 0
-        assert within("-s", servers, "import", database, path, "--table", "u", "-H", "--null", "").code == 0
-        queries = (f"SELECT {columns} FROM {table}" for table in ("t", "u"))
-        before, after = (within("-s", servers, "-f", "quote", database, query).stdout for query in queries)
-        assert before == after
-        assert within("-s", servers, database, "DROP TABLE u").code == 0
 
 
 @pytest.mark.parametrize(

@@ -271,7 +271,7 @@ def test_a_table_that_our_sqlite_cannot_read_comes_from_the_server(node, databas
     whole = run(node, database, ".dump").stdout
     monkeypatch.setattr(consistent_read, "_is_small", lambda *_: False)
     done = run(node, "export", database, "item")
-    assert (done.code, done.stdout, done.stderr) == (0, "2.675|one\n1.005|two\n", "")
+    assert (done.code, done.stdout, done.stderr) == (0, "2.675,one\n1.005,two\n", "")
     done = run(node, database, ".dump")
     assert (done.code, done.stdout, done.stderr) == (0, whole, Facts("warning", "cannot read", "33 MB")), done
 

@@ -70,18 +70,6 @@ def rows_of(path: Path) -> list[tuple[object, ...]]:
         return database.execute("SELECT n, hex(data) FROM t ORDER BY n").fetchall()
 
 
-def test_a_dump_is_two_files_that_sqlite3_opens_as_one_database(
-    cluster: Sandbox, database: str, tmp_path: Path
-) -> None:
-    fill(cluster, database)
-    with leader(cluster) as connection:
-        files = dump(connection, database, str(tmp_path), silence)
-    assert [path for path, _ in files] == [f"{tmp_path}/{database}", f"{tmp_path}/{database}-wal"]
-    assert [size for _, size in files] == [os.path.getsize(path) for path, _ in files]
-    assert sorted(os.listdir(tmp_path)) == [database, f"{database}-wal"]
-    assert len(rows_of(tmp_path / database)) == 100
-
-
 def test_the_name_of_a_database_leads_a_dump_to_no_other_place(cluster: Sandbox, tmp_path: Path) -> None:
     name = "../../etc/x.db"
     fill(cluster, name, 1)
@@ -334,14 +322,6 @@ def test_where_only_the_end_of_a_copy_has_no_room_its_file_is_named(
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, usual)
     assert os.listdir(tmp_path) == ["whole"]
-
-
-def test_a_log_that_would_spoil_the_backup_is_in_the_way(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    fill(cluster, database, 1)
-    (tmp_path / "copy.db-wal").write_bytes(b"of another database")
-    with pytest.raises(Refused, match="-wal exists"):
-        back_up_leader(cluster, database, tmp_path / "copy.db")
-    assert os.listdir(tmp_path) == ["copy.db-wal"]
 
 
 def test_a_copy_that_is_damaged_is_kept_without_a_manifest(cluster: Sandbox, database: str, tmp_path: Path) -> None:

@@ -6,8 +6,10 @@ import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.backups.test_by_table import Database, in_file
+from tests.tools.backups.test_by_table import in_file, live
 from tests.tools.backups.test_every_backup import commands_in
+
+__all__ = ["live"]
 
 PROFILES = """
     CREATE TABLE profiles (id INTEGER PRIMARY KEY, name);
@@ -16,12 +18,6 @@ PROFILES = """
     INSERT INTO profiles VALUES (1, 'default'), (2, 'web'), (3, 'db');
     INSERT INTO devices VALUES (1, 1, 'root'), (2, '2', 'data'), (3, 3, 'data');
     INSERT INTO options VALUES (1, '/'), (2, '/srv'), (3, '/db');"""
-
-
-@pytest.fixture
-def live(cluster, database, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    return Database(cluster, database)
 
 
 def follow(live, done):

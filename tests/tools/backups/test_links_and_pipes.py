@@ -53,9 +53,12 @@ def test_the_manifest_is_found_through_a_link(node):
     Path("latest.db").symlink_to("monday.db")
     assert within("backup", "--verify", "latest.db").code == 0
     Path("monday.db").write_bytes(Path("monday.db").read_bytes().replace(b"intact", b"INTACT"))
-    assert dqshell(node, *FORCE, "latest.db", "library").stderr == Facts("not the original", "monday.db.json")
+    done = dqshell(node, *FORCE, "latest.db", "library")
+    assert (done.code, done.stderr) == (1, Facts("not the original", "monday.db.json"))
     Path("monday.db.json").rename("latest.db.json")
     assert dqshell(node, *FORCE, "latest.db", "library").stderr == Facts("not the original", "latest.db.json")
+    Path("latest.db.json").unlink()
+    assert dqshell(node, *FORCE, "latest.db", "library").code == 0
 
 
 def test_no_backup_is_made_or_passed_beside_a_foreign_wal(node):
@@ -64,8 +67,9 @@ def test_no_backup_is_made_or_passed_beside_a_foreign_wal(node):
     for name in "a.db-wal", "b.db-wal":
         Path(name).write_bytes(b"changes")
     assert within("backup", "--verify", "a.db").stderr == Facts("error", "a.db-wal")
-    for at in (), ("--at", "2"):
-        done = within("backup", "library", "b.db", "--directory", str(Path(node.directory, "node1")), *at)
+    directory = "--directory", str(Path(node.directory, "node1"))
+    for source in ("-s", node.addresses[0]), directory, (*directory, "--at", "2"):
+        done = within("backup", "library", "b.db", *source)
         assert (done.code, done.stderr) == (7, Facts("b.db-wal"))
 
 

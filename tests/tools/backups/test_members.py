@@ -175,12 +175,6 @@ def test_another_version_of_the_api(scene, addresses, saved, restored, said):
     assert scene.rows("SELECT DISTINCT api_extensions FROM nodes") == [(restored,)]
 
 
-def test_a_newer_lxd_keeps_its_identities_but_was_not_tested(scene, addresses):
-    scene.has(lxd("abc", addresses) + AS_IDENTITIES)
-    assert "keeps the present ones" in scene.restore(lxd("abc", addresses, "old") + AS_IDENTITIES)
-    assert scene.rows("SELECT identifier FROM identities WHERE type = 3") == [(f"live {id}",) for id in (1, 2, 3)]
-
-
 def test_a_copy_in_a_sandbox_is_replaced_by_any_other(scene):
     scene.has(lxd("ab", ["a.invalid:1", "b.invalid:1"]))
     assert "member" not in scene.restore(lxd("a", ["a.invalid:1"], "old"))

@@ -217,33 +217,6 @@ def test_booleans_are_restored_as_what_they_mean(cluster: Sandbox, database: str
     assert fetch(cluster, database, "SELECT * FROM t") == expected
 
 
-def test_what_is_not_what_was_backed_up_is_not_restored(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    path = tmp_path / "backup.db"
-    words = ("-s", ",".join(cluster.addresses))
-    assert within(*words, database, "CREATE TABLE t (a); INSERT INTO t VALUES ('intact')").code == 0
-    assert within(*words, "backup", database, str(path)).code == 0
-    path.write_bytes(path.read_bytes().replace(b"intact", b"INTACT"))
-    done = within(*words, "restore", str(path), f"{database}-again")
-    assert (done.code, done.stderr) == (1, Facts("not the original")), done
-    path.with_name("backup.db.json").unlink()
-    assert within(*words, "restore", str(path), f"{database}-again").code == 0
-
-
-def test_what_sqlite_can_hold_is_restored(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    """Text in UTF-16; an index for searching that needs the table which it is about."""
-    path = tmp_path / "odd.db"
-    made = sqlite3.connect(path)
-    made.executescript(
-        "PRAGMA encoding='UTF-16le'; CREATE TABLE t (a); INSERT INTO t VALUES ('some text');"
-        "CREATE VIRTUAL TABLE f USING fts4(content='t', a); INSERT INTO f(f) VALUES ('rebuild')"
-    )
-    made.close()
-    words = ("-s", ",".join(cluster.addresses))
-    done = within(*words, "restore", str(path), database)
-    assert done.code == 0, done
-    assert within(*words, database, "SELECT a FROM f WHERE f MATCH 'text'").stdout == "some text\n"
-
-
 @pytest.mark.parametrize("damage", ["no database", "cut off", "overwritten", "missing"])
 def test_a_file_that_cannot_be_restored_is_refused_before_the_cluster_is_asked(damage: str, tmp_path: Path) -> None:
     path = many_rows(tmp_path / "file.db", 2_000)

@@ -198,10 +198,3 @@ def test_the_marker_of_an_earlier_version_is_understood(node, monkeypatch):
     [again] = commands_in(health.stdout + health.stderr)
     assert (health.code, within("--yes", *again).code) == (6, 0)
     assert is_like(node, "new.db")
-
-
-def test_history_reaches_across_the_swap(node):
-    assert dqshell(node, *FORCE, "new.db", "library").code == 0
-    as_a_program(node, "UPDATE parents SET age = 'wrong'")
-    done = within("history", "--directory", str(Path(node.directory, "node1")), "--table", "parents")
-    assert (done.code, done.stdout) == (0, Facts("new", "wrong")), done

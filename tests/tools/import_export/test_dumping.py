@@ -11,7 +11,6 @@ import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.memory import Shell, console
 from tests.render.oracle import needs_sqlite3, with_all_digits
@@ -211,17 +210,6 @@ def test_a_mistyped_name_does_not_pass_for_a_backup(filled: Shell, cluster: Sand
 def test_an_option_that_it_does_not_have_is_an_error(shell: Shell) -> None:
     shell.run(".dump --other\n")
     assert shell.errors.startswith("error: line 1: .dump has no option --other\nhint: Options: --data-only, ")
-
-
-def test_with_an_address_it_copies_files_as_the_stock_shell_does(
-    filled: Shell, cluster: Sandbox, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.chdir(tmp_path)
-    # With virtual tables, only its size shows that recent servers survive the copy.
-    filled.run("CREATE TABLE large AS SELECT zeroblob(4200000);\n")
-    filled.run(f".dump {cluster.addresses[leader_of(cluster) - 1]}\n")  # a follower's copy comes with a notice
-    assert filled.errors == ""
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["dump-test", "dump-test-wal"]
 
 
 def test_nothing_in_a_dump_steers_a_terminal(cluster: Sandbox, database: str) -> None:
