@@ -4,7 +4,7 @@ from tests.mutants.area import Area
 
 RECOVERY = "losses node_directory plan_lines planning recovery".split()
 RECOVERY_TESTS = "losses recovery_plan recovery_dangers recovery_files recovery placing".split()
-UNDO = "checks parents later identity script result findings plan signature timestamps".split()
+UNDO = "checks parents later identity script result side_effects findings plan signature timestamps".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
 KUBE += "declared references editing ownership old_policies omissions pods".split()
 UNDO_TESTS = "identity references script triggers later reasons steps signature timestamps".split()
