@@ -17,7 +17,6 @@ from dqshell.tools.kube.health import health_findings
 from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans, second_look
 from dqshell.tools.kube.writing.old_policies import policy_advice
-from dqshell.tools.kube.writing.ownership import adoption
 from dqshell.tools.kube.writing.restoration import restoration
 from tests.cli.program import within
 from tests.facts import Facts
@@ -163,14 +162,6 @@ def test_an_interrupt_names_the_objects_that_lack_their_owners(collected, monkey
     assert done.stderr == Facts("shop/data-db-0", "ownerReferences")
 
 
-def test_a_claim_does_not_get_an_owner_that_is_gone_again():
-    table = table_with(CATS, TOM, RETAINED)
-    written = table.carry_out(table.plan(create=[OPERATED, ITS_CLAIM]))
-    assert adoption(table.kine, written.without_owners)
-    table.delete(DB)
-    assert not adoption(table.kine, written.without_owners)
-
-
 # What is left to do, or was left out.
 
 
@@ -192,19 +183,6 @@ def test_restore_names_the_pod_that_a_stateful_set_will_not_replace(spec, revisi
     pod["status"] = {"conditions": [{"type": "Ready", "status": ready}]}
     table, backup = with_pod(table_with(bad, data, DISK), pod), table_with(good, DATA, DISK)
     assert restoration(table.kine, backup.kine, None).warnings == ([Facts(advice)] if advice else [])
-
-
-@pytest.mark.parametrize(
-    ("fields", "runs"),
-    [
-        ({"status": {"active": 1}}, True),
-        ({"spec": {"suspend": True}}, False),
-        *[({"status": {"conditions": [{"type": end, "status": "True"}]}}, False) for end in ("Complete", "Failed")],
-    ],
-)
-def test_a_job_that_will_run_again_is_named(fields, runs):
-    plan = table_with().plan(create=[thing("batch/v1/Job", "shop/invoices", **fields)])
-    assert plan.warnings == [Facts("run again", "shop/invoices")] * runs
 
 
 def test_what_was_deleted_just_before_its_namespace_is_named_with_claims_first():

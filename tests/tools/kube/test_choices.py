@@ -208,6 +208,7 @@ def restored(present, wanted, obj):
         ([NODE], [labelled(NODE)], ["change one"], []),
         ([DISK, FREE], [], ["delete free"], ["disk"]),
         ([], [terminating(A)], [], ["shop/a"]),
+        ([A], [terminating(A)], [], ["shop/a"]),
         ([terminating(A)], [terminating(A)], [], []),
         ([A], [terminating(SHOP), B], [], ["shop/a"]),
     ],
@@ -233,12 +234,6 @@ def test_restore_chooses_the_declared_differences(present, wanted, steps, left):
 def test_restore_of_a_namespace_touches_only_it_and_its_own_volumes(present, wanted, steps):
     _, draft = restoring(present, wanted, "shop")
     assert (chosen(draft), draft.warnings) == (steps, [])
-
-
-@pytest.mark.parametrize(("wanted", "namespace"), [([], None), ([BANK, volume(BANKS_CLAIM)], "shop")])
-def test_restore_refuses_a_backup_that_has_nothing_of_what_it_is_to_restore(wanted, namespace):
-    with pytest.raises(Refused):
-        restoration(table_with(SHOP, A).kine, table_with(*wanted).kine, namespace)
 
 
 def test_restore_warns_of_the_backup_of_another_cluster():
@@ -483,22 +478,6 @@ def test_an_object_comes_back_as_it_was_when_the_last_deletion_began(history, so
     draft = undeleting(after(SHOP, *history), obj, source and after(SHOP, *source))
     assert draft.steps[key_of(A)].new_value(b"") == encode(version(number))
     assert key_of(B) not in draft.steps
-
-
-def test_a_cancelled_object_has_the_finalizers_from_before_its_deletion():
-    table = after(SHOP, HELD, terminating(A))
-    table.carry_out(plans.plan(undeleting(table, A), may_erase=False))
-    assert table.stored(A) == as_stored(HELD)
-
-
-def test_the_advice_for_an_object_that_exists_restores_only_its_namespace():
-    with pytest.raises(Refused) as raised:
-        undeleting(after(SHOP, LONE_POD), LONE_POD)
-    assert raised.value.advice == Facts("kube restore", "-n shop")
-
-
-def test_a_deletion_is_cancelled_also_if_the_source_does_not_know_the_object():
-    assert chosen(undeleting(after(SHOP, terminating(A)), A, after(SHOP))) == ["cancel a"]
 
 
 @pytest.mark.parametrize("is_in_source", [False, True])

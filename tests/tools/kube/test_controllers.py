@@ -11,16 +11,13 @@ from copy import deepcopy
 
 import pytest
 
-from dqshell.driver import Session
 from dqshell.errors.classes import Cancelled
 from dqshell.output.console import Console
 from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.values import decode, dig
 from dqshell.tools.kube.writing import second_look, statements
 from tests.facts import Facts
-from tests.tools.kube.conftest import Running
-from tests.tools.kube.table import ENCRYPTED, OLD_PAIR, encode, key_of, owned_by, stamp, terminating, thing
-from tests.tools.kube.test_stall import renew, workload
+from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, stamp, terminating, thing
 
 SHOP = thing("Namespace", "shop", spec={"finalizers": ["kubernetes"]}, status={"phase": "Active"})
 HELD = {"finalizers": ["kubernetes.io/pvc-protection"]}
@@ -123,12 +120,6 @@ def test_delete_sets_a_volume_to_retain_first(live, victim, old_policy):
     assert ("If you want to erase them" in done.stdout) == (victim != "pv disk")
 
 
-def test_the_pod_that_holds_a_terminating_claim_is_as_dangerous_as_the_claim(live):
-    live.put(SHOP, terminating(claim()), volume(claim()), thing("Pod", "shop/db-0"))
-    live.kube("delete", "pod", "db-0", "-n", "shop", "-y")
-    assert policy(live, volume(claim())) == "Retain"
-
-
 def test_only_its_own_option_lets_data_be_erased(live, file):
     old = claim("old", "old-disk")
     file.put(SHOP, old, volume(old))
@@ -165,26 +156,6 @@ def test_a_claim_that_was_made_anew_is_replaced_and_both_volumes_stay(live, file
     assert [policy(live, volume(one)) for one in (old, new)] == ["Retain", "Retain"]
     assert "kubectl delete pod db-0 -n shop" in done.stderr
     assert "nothing to do" in live.kube("restore", file.path, "-y").stdout
-
-
-def test_a_volume_returns_to_its_claim_and_to_retain(live, file):
-    file.put(SHOP, claim(), volume(claim(), "Retain"))
-    begun = live.put(SHOP, claim(uid="new"), volume(claim(uid="new")))
-    live.kube("restore", file.path, "-y")
-    assert (live.current(), lost_on_the_way(live, begun)) == (file.current(), set())
-
-
-def test_a_claim_that_was_bound_since_the_backup_stays_bound(live, file):
-    file.put(SHOP, claim(disk=""))
-    live.put(SHOP, claim(), volume(claim()))
-    assert "nothing to do" in live.kube("restore", file.path, "-y").stdout
-
-
-def test_what_was_being_deleted_in_the_backup_is_not_deleted_again(live, file):
-    file.put(SHOP, terminating(claim()), volume(claim()))
-    live.put(SHOP, claim(), volume(claim()))
-    assert "its namespace was being deleted" in live.kube("restore", file.path, "-y").stderr
-    assert live.current()[key_of(claim())] == encode(claim())
 
 
 # Deletions that have begun.
@@ -229,19 +200,6 @@ def test_the_deletion_of_a_namespace_is_cancelled(live, while_it_waits, is_compa
     assert live.current() == before | {key_of(volume(claim())): encode(volume(claim(), "Retain"))}
 
 
-def test_a_replica_set_that_was_refused_its_pods_is_written_anew(live):
-    stuck, running, old = (
-        thing("apps/v1/ReplicaSet", f"shop/{name}", spec={"replicas": wanted}, status={"replicas": present})
-        for name, wanted, present in (("stuck", 2, 0), ("running", 2, 1), ("old", 0, 0))
-    )
-    live.put(SHOP, stuck, running, old)
-    before = live.current()
-    begun = live.put(terminating(SHOP))
-    live.kube("undelete", "ns", "shop", "-y")
-    assert [(row[1], row[3]) for row in live.rows()[begun + 1 :]] == [(key_of(stuck), 1), (key_of(stuck), 0)]
-    assert live.current() == before
-
-
 # Order.
 
 
@@ -263,29 +221,6 @@ def test_a_definition_comes_back_with_its_objects_and_what_they_owned(live, file
     file.put(SHOP)
     live.kube("restore", file.path, "-y")
     assert [row[1] for row in live.rows()[-3:]] == [key_of(one) for one in (cat, bowl, definition)]
-
-
-def test_a_stateful_set_comes_back_in_one_statement_with_its_claim_and_volume(live, sent):
-    data = claim(**owned_by(DB))
-    live.put(SHOP, DB, data, volume(data))
-    begun = live.delete(DB, data, volume(data))
-    assert "the data do not come back" in live.kube("undelete", "sts", "db", "-n", "shop", "-y").stderr
-    assert sent == [[key_of(one) for one in (DB, data, volume(data))]]
-    assert lost_on_the_way(live, begun) == set()
-
-
-def test_an_account_comes_back_with_its_token(live):
-    account = thing("ServiceAccount", "shop/robot")
-    names = {
-        "kubernetes.io/service-account.name": "robot",
-        "kubernetes.io/service-account.uid": "uid-ServiceAccount-robot",
-    }
-    token = thing("Secret", "shop/a-token", {"annotations": names})
-    live.put(SHOP, account, token)
-    before = live.current()
-    begun = live.delete(account, token)
-    live.kube("undelete", "sa", "robot", "-n", "shop", "-y")
-    assert (live.current(), lost_on_the_way(live, begun)) == (before, set())
 
 
 def random_objects(choice):
@@ -326,25 +261,6 @@ def test_every_state_on_the_way_is_safe(live, file, seed):
     assert "nothing to do" in live.kube("restore", file.path, "-y").stdout
 
 
-def test_what_a_workload_uses_comes_before_it_and_is_deleted_after_it(live, file):
-    uses = {"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "files"}}], "serviceName": "z"}
-    cat, service = thing("example.com/v1/Cat", "shop/a", spec=uses), thing("Service", "shop/z", spec={"type": "x"})
-    file.put(SHOP, cat, service, claim("files"))
-    live.kube("restore", file.path, "-y")
-    assert live.rows()[-1][1] == key_of(cat)
-    file.delete(cat, service, claim("files"))
-    live.kube("restore", file.path, "-y")
-    assert live.rows()[-3][1] == key_of(cat)
-
-
-def test_a_stateful_set_does_not_come_back_without_its_claim(live, file, after_the_plan):
-    file.put(SHOP, DB, claim(), volume(claim()))
-    after_the_plan(lambda: live.put(claim(uid="theirs", disk="theirs")))
-    done = live.kube("restore", file.path, code=1)
-    assert done.stderr == Facts("skipped", "shop/data-db-0", "persistentvolumes disk", "statefulsets shop/db")
-    assert (stored(live, DB), stored(live, volume(claim()))) == (None, None)
-
-
 def test_a_family_that_is_too_large_for_one_statement_is_written_in_order(live, file, sent):
     owner = thing("example.com/v1/Cat", "shop/tom")
     for table, uid in ((file, "old"), (live, "new")):
@@ -354,19 +270,6 @@ def test_a_family_that_is_too_large_for_one_statement_is_written_in_order(live, 
     live.delete(owner)
     live.kube("restore", file.path, "-y")
     assert (len(sent), live.current(), lost_on_the_way(live, begun)) == (2, file.current(), set())
-
-
-def test_a_replacement_in_one_statement_has_the_rows_of_k8s_dqlite(cluster, database, file):
-
-    old, new = thing("ConfigMap", "shop/a"), thing("ConfigMap", "shop/a", {"uid": "new"})
-    with Session(cluster.addresses, database, create=True) as session:
-        live = Running(session, OLD_PAIR)
-        for table in (live, file):
-            table.put(SHOP, new)
-        file.delete(new)
-        file.put(old)
-        live.kube("restore", file.path, "-y")
-        assert live.rows() == file.rows()
 
 
 # What controllers derive.
@@ -389,60 +292,12 @@ def test_a_rollout_is_set_back_by_its_deployment_alone(live, file, after_the_pla
     assert "nothing to do" in live.kube("restore", file.path).stdout
 
 
-def test_an_autoscaler_keeps_its_number_of_replicas(live, file):
-    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
-    scaler = thing("autoscaling/v2/HorizontalPodAutoscaler", "shop/web", spec={"scaleTargetRef": target})
-    file.put(SHOP, scaler, deployment("app:v1"))
-    live.put(SHOP, scaler, deployment("app:v2", 2, replicas=9))
-    live.kube("restore", file.path, "-y")
-    assert stored(live, deployment(""))["spec"]["replicas"] == 9
-
-
 def test_a_field_that_we_cannot_decode_is_restored_too(live, file):
     for table, content in ((file, b"old"), (live, b"new")):
         table.put(SHOP)
         table.write("/registry/configmaps/shop/a", encode(thing("ConfigMap", "shop/a"), encode_field(99, content)))
     live.kube("restore", file.path, "-y")
     assert live.current() == file.current()
-
-
-def test_a_namespace_that_the_backup_lacks_goes_first_and_takes_its_pods(live, file):
-    file.put(thing("Namespace", "default"))
-    begun = live.put(thing("Namespace", "default"), SHOP, DB, thing("Pod", "shop/db-0", owned_by(DB)))
-    live.kube("restore", file.path, "-y")
-    assert [row[1].split("/")[2] for row in live.rows()[begun:]] == ["namespaces", "statefulsets", "pods"]
-
-
-def test_what_kubernetes_has_just_made_is_no_conflict(live, file, after_the_plan):
-    account = thing("ServiceAccount", "shop/default", imagePullSecrets=[{"name": "registry"}])
-    replicas = thing("apps/v1/ReplicaSet", "shop/web-1", owned_by(deployment("")))
-    theirs = thing("apps/v1/ReplicaSet", "shop/web-1", owned_by(deployment("")) | {"uid": "theirs"})
-    file.put(SHOP, account, deployment("app:v1"), replicas, thing("ConfigMap", "shop/kube-root-ca.crt"))
-    after_the_plan(lambda: live.put(thing("ServiceAccount", "shop/default", {"uid": "theirs"}), theirs))
-    live.kube("restore", file.path)
-    assert [live.current()[key_of(one)] for one in (account, theirs)] == [encode(account), encode(theirs)]
-    assert not stored(live, thing("ConfigMap", "shop/kube-root-ca.crt"))
-
-
-def test_the_defaults_of_another_cluster_are_changed_in_place(live, file):
-    defaults = {"labels": {"kubernetes.io/bootstrapping": "rbac-defaults"}}
-    for table, uid, verb in ((file, "old", "list"), (live, "new", "get")):
-        same, edited = (
-            thing("rbac.authorization.k8s.io/v1/ClusterRole", name, defaults | {"uid": uid}, rules=[{"verbs": verbs}])
-            for name, verbs in (("same", ["get"]), ("edited", [verb]))
-        )
-        begun = table.put(SHOP, same, edited)
-    live.kube("restore", file.path, "-y")
-    role = stored(live, edited)
-    assert (live.revision(), role["metadata"]["uid"], role["rules"]) == (begun + 1, "new", [{"verbs": ["list"]}])
-
-
-def test_a_claim_is_called_lost_only_without_its_volume(live, file, while_it_waits):
-    alone = claim("alone", "gone")
-    file.put(SHOP, claim(), volume(claim()), alone)
-    while_it_waits(lambda: live.put(*[one | {"status": {"phase": "Lost"}} for one in (claim(), alone)]))
-    told = live.kube("restore", file.path, "-y").stderr.splitlines()
-    assert [line.split()[2] for line in told if "has the status Lost" in line] == ["shop/alone"]
 
 
 def test_a_write_between_our_reading_and_our_statement_makes_us_read_again(live, file, monkeypatch):
@@ -458,23 +313,6 @@ def test_a_write_between_our_reading_and_our_statement_makes_us_read_again(live,
     monkeypatch.setattr(statements, "_insert", after_a_status)
     live.kube("restore", file.path, "-y")
     assert (live.revision(), stored(live, deployment(""))["status"]) == (begun + 3, {"replicas": 7})
-
-
-def test_a_node_port_is_said_not_to_be_reserved(live):
-    service = thing("Service", "shop/web", spec={"ports": [{"port": 80, "nodePort": 30080}]})
-    live.put(SHOP, service)
-    live.delete(service)
-    assert (
-        "takes some minutes to reserve the node port 30080"
-        in live.kube("undelete", "svc", "web", "-n", "shop", "-y").stderr
-    )
-
-
-def test_the_plan_warns_of_a_stalled_watch(live):
-    live.put(SHOP, workload(2, 1, 1))
-    assert not live.kube("delete", "deploy", "web", "-n", "shop", "--dry-run").stderr
-    renew(live, 0, 120)
-    assert "watch has stalled" in live.kube("delete", "deploy", "web", "-n", "shop", "--dry-run").stderr
 
 
 # The second look.

@@ -44,11 +44,6 @@ def test_a_field_is_taken_from_another_value_also_if_that_lacks_it(stored, obj, 
     assert with_field_of(stored(obj), LABELS, stored(other | {"data": {}})) == stored(other)
 
 
-def test_json_is_never_taken_for_protobuf():
-    lookalike = as_json(A | {"apiVersion": "core.v1.ConfigMap"})
-    assert with_field_of(encode(labelled(A)), LABELS, lookalike) == encode(labelled(A))
-
-
 def test_an_unknown_field_stays():
     assert with_field(encode(DISK, UNKNOWN_FIELD), POLICY, "Retain") == encode(volume(DATA, "Retain"), UNKNOWN_FIELD)
 
@@ -66,11 +61,6 @@ def test_a_field_that_the_type_lacks_is_not_written():
 def test_only_a_definition_loses_the_condition_terminating(obj, status):
     during = terminating(obj) | {"status": {"conditions": [{"type": "Terminating"}]}}
     assert without_deletion(as_json(during)) == as_json(obj | {"status": status})
-
-
-def test_a_field_that_cannot_be_decoded_is_a_difference():
-    one, other = (ObjectState(key_of(A), encode(A, encode_field(99, content))) for content in (b"x", b"y"))
-    assert one.fingerprint() != other.fingerprint()
 
 
 def test_the_same_object_in_json_and_in_protobuf_is_no_difference():

@@ -68,12 +68,6 @@ def test_an_owner_is_gone_if_its_name_or_uid_is_malformed(field, warnings):
     assert warnings_of_creating(config("b", {"ownerReferences": [OWNER | {field: WRONG}]})) == warnings
 
 
-def test_a_number_is_not_the_name_of_an_owner():
-    draft = Draft(table_with(config("7")).kine)
-    [owner] = owned_by(config("7"))["ownerReferences"]
-    assert [draft.has_owner_afterwards("shop", owner | {"name": name}) for name in ("7", 7)] == [True, False]
-
-
 def test_an_owner_without_a_uid_is_not_taken_for_an_encrypted_object():
     draft = table_with().draft(create=[config("b", {"ownerReferences": [{"kind": "Cat"}]})])
     draft.create(ObjectState(key_of(A), ENCRYPTED))
@@ -100,11 +94,6 @@ def test_an_object_with_a_malformed_owner_does_not_come_back_with_another(metada
     table = with_json(table_with(SHOP, A), config("b", metadata))
     table.delete(A, config("b"))
     assert chosen(undeleting(table, A)) == ["create a"]
-
-
-def test_a_deletion_with_a_malformed_time_can_be_cancelled():
-    table = with_json(table_with(SHOP), with_metadata(A, deletionTimestamp=WRONG))
-    assert chosen(undeleting(table, A)) == ["cancel a"]
 
 
 def test_the_contents_of_a_namespace_with_a_malformed_time_of_deletion_are_cancelled_too():

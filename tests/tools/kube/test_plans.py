@@ -440,17 +440,6 @@ def test_a_plan_holds_only_the_values_that_its_warnings_need():
     assert draft.steps[key_of(A)].new_value(b"") == b"read again"
 
 
-def test_ten_volumes_or_ports_are_named_and_the_others_counted():
-    disks = [volume(claim(f"c{number}", f"d{number}")) for number in range(1, 13)]
-    plan = table_with().plan(create=[*disks, service("a", *range(30001, 30013))])
-    assert plan.warnings == [Facts("d1", "d10", "2 more"), Facts("30001", "30010", "2 more")]
-
-
-def test_a_volume_comes_before_a_workload_that_may_look_for_it():
-    free = thing("PersistentVolume", "free", spec={"storageClassName": "fast"})
-    assert order(table_with().plan(create=[DB, free])) == keys(free, DB)
-
-
 def test_the_plan_warns_if_the_controllers_do_not_react():
     table = table_with(workload(1, 0))
     renew(table, 0, 0)

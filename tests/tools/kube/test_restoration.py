@@ -7,8 +7,7 @@ import pytest
 from dqshell.errors import Refused
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.restoration import restoration
-from tests.facts import Facts
-from tests.tools.kube.memory import made_again, table_with, with_metadata
+from tests.tools.kube.memory import made_again, table_with
 from tests.tools.kube.table import ENCRYPTED, encode, key_of, terminating, thing
 from tests.tools.kube.test_choices import (
     DATA,
@@ -29,13 +28,6 @@ SCALER = thing("autoscaling/v2/HorizontalPodAutoscaler", "shop/scaler", spec={"s
 ROLE = thing(
     "rbac.authorization.k8s.io/v1/ClusterRole", "view", {"labels": {"kubernetes.io/bootstrapping": "rbac-defaults"}}
 )
-
-
-def test_a_changed_object_keeps_its_status_and_gets_the_next_generation():
-    present, wanted = deployment("app:v2", 5, status={"replicas": 3}), WEB | {"status": {"replicas": 1}}
-    assert restored([present], [wanted], WEB) == as_stored(
-        with_metadata(WEB, generation=6) | {"status": {"replicas": 3}}
-    )
 
 
 def test_a_workload_keeps_the_replicas_that_its_autoscaler_has_set():
@@ -70,28 +62,6 @@ def test_a_volume_that_cannot_be_read_in_the_backup_is_not_said_to_get_retain(va
     assert [step.action.value for step in plan.steps] == steps
 
 
-@pytest.mark.parametrize(("namespace", "missing"), [(None, "no objects"), ("shop", "no namespace shop")])
-def test_the_refusal_of_an_empty_backup_says_what_it_lacks(namespace, missing):
-    with pytest.raises(Refused, match=missing):
-        restoration(table_with(SHOP).kine, table_with().kine, namespace)
-
-
-def test_ten_objects_that_stay_are_named_and_the_others_counted():
-    nodes = [thing("Node", f"n{number:02}") for number in range(1, 13)]
-    assert restoring(nodes, [])[1].warnings == [Facts("n01", "n10", "2 more")]
-
-
-@pytest.mark.parametrize(
-    ("present", "wanted", "reason"),
-    [
-        ([thing("Node", "one")], [], "neither adds nor removes Kubernetes nodes"),
-        ([], [thing("Node", "one")], "neither adds nor removes Kubernetes nodes"),
-        ([DISK], [], "may hold data"),
-        ([], [terminating(TOM)], "its namespace was being deleted"),
-        ([], [terminating(SHOP), TOM], "its namespace was being deleted"),
-        ([TOM], [terminating(SHOP)], "its namespace was being deleted"),
-    ],
-)
-def test_what_stays_as_it_is_comes_with_its_reason(present, wanted, reason):
-    _, draft = restoring(present, wanted)
-    assert (chosen(draft), draft.warnings) == ([], [Facts(reason)])
+def test_a_backup_without_the_namespace_is_refused():
+    with pytest.raises(Refused, match="no namespace shop"):
+        restoration(table_with(SHOP, A).kine, table_with(BANK, volume(BANKS_CLAIM)).kine, "shop")

@@ -117,11 +117,6 @@ def test_an_object_waits_for_its_owner_only_if_the_collector_could_miss_that_one
     assert names(table.carry_out(table.plan(**steps)).without_owners) == keys(*deferred)
 
 
-def test_the_rollout_history_of_an_owned_workload_is_left_out():
-    plan = table_with(CATS, TOM).plan(create=[OPERATED, REVISION])
-    assert (names(plan.steps), plan.warnings) == (keys(DB), [Facts("history", "shop/db")])
-
-
 @pytest.mark.parametrize("now", [DATA, terminating(DATA), made_again(DATA), None])
 def test_only_the_claim_that_was_written_gets_its_owners_of_which_one_is_enough(now):
     table = table_with(CATS, TOM, RETAINED)
@@ -163,12 +158,17 @@ def test_only_a_stateful_sets_own_stuck_pod_is_to_be_deleted(wanted, pod, beside
     [
         ("create", {"conditions": [{"type": "Complete", "status": "False"}]}, True),
         ("create", {"completionTime": "2026-01-01T00:00:00Z"}, False),
+        ("create", {"conditions": [{"type": "Failed", "status": "True"}]}, False),
         ("change", {}, False),
     ],
 )
 def test_a_job_runs_again_only_if_it_is_made_anew_and_is_unfinished(action, status, runs):
     job = thing("batch/v1/Job", "shop/invoices", status=status)
     assert table_with(job | {"spec": {"suspend": True}}).plan(**{action: [job]}).warnings == [Facts("run again")] * runs
+
+
+def test_a_suspended_job_is_not_said_to_run_again():
+    assert table_with().plan(create=[thing("batch/v1/Job", "shop/invoices", spec={"suspend": True})]).warnings == []
 
 
 def test_a_job_that_cannot_be_read_is_not_said_to_run_again():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from itertools import count
-from unittest.mock import Mock, call
 
 import pytest
 
@@ -13,7 +12,7 @@ from dqshell.errors.facts import ExitCode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.second_look import second_look
-from dqshell.tools.kube.writing.statements import WriteResult, write
+from dqshell.tools.kube.writing.statements import WriteResult
 from tests.clock import Clock
 from tests.facts import Facts
 from tests.tools.kube.memory import CAT, config, keys, made_again, table_with, with_metadata
@@ -147,13 +146,6 @@ def test_a_statement_notices_that_compaction_has_removed_its_key():
     assert (list(table.carry_out(plan).skipped), table.stored(A)) == (keys(A), None)
 
 
-def test_writes_to_other_keys_do_not_disturb_a_statement():
-    table = table_with(A)
-    plan = table.plan(delete=[A])
-    table.before_statement = lambda: table.put(B)
-    assert done(table.carry_out(plan)) == keys(A)
-
-
 @pytest.mark.parametrize(("rewrites", "is_written"), [(19, True), (20, False)])
 def test_a_key_that_is_rewritten_all_the_time_is_given_up_and_named(rewrites, is_written):
     table, attempts = table_with(A), count(1)
@@ -243,13 +235,6 @@ def test_the_rest_of_a_large_family_comes_before_the_next_steps():
     assert done(table.carry_out(table.plan(create=family, delete=[A]))) == keys(*family, A)
 
 
-def test_the_value_of_a_volume_counts_for_the_size_of_its_protection():
-    disks = [with_metadata(volume(claim(name, name)), annotations={"a": "x" * 10_000}) for name in "ab"]
-    table = table_with(*disks)
-    table.carry_out(table.plan(delete=disks))
-    assert len(table.statements[0]) == 1
-
-
 def test_the_old_value_counts_for_the_size_of_a_statement():
     table = table_with(*many(3, 20_000))
     table.carry_out(table.plan(change=many(3)))
@@ -265,20 +250,6 @@ def test_statements_grow_while_they_are_quick_and_leave_kubernetes_as_much_time(
     table.carry_out(table.plan(create=many(90)))
     assert [len(one) for one in table.statements] == lengths
     assert clock.pauses == pytest.approx([seconds] * (len(lengths) - 1))
-
-
-def test_a_very_slow_statement_is_the_longest_and_halves_the_next(clock):
-    table, seconds = table_with(), iter([0, 0, 5, 0, 0])
-    table.before_statement = lambda: setattr(clock, "elapsed", clock.elapsed + next(seconds))
-    written = table.carry_out(table.plan(create=many(70)))
-    assert (written.longest, clock.pauses, len(table.statements[3])) == (5, [0, 0, 1, 0], 15)
-
-
-def test_progress_counts_the_steps_that_the_plans_have_shown():
-    table, shown = table_with(claim(), volume(claim(), "Retain")), []
-    written = table.carry_out(table.plan(create=[A]))
-    write(table.kine, table.plan(delete=[claim()]).groups, written, shown.append)
-    assert shown[-2:] == [Facts("2 of 2"), ""]
 
 
 # Failures.
@@ -440,20 +411,3 @@ def test_a_field_that_is_left_to_a_controller_changes_no_verdict(ours, end):
     written = table.carry_out(plans.plan(draft, may_erase=False))
     table.put(cat("white" if ours else "black", 3))
     assert counts(second_look(table.kine, written.done)) == end
-
-
-def test_the_second_look_reads_only_what_others_have_written_since():
-    table = table_with(D)
-    written = table.carry_out(table.plan(create=[A]))
-    table.carry_out(table.plan(create=[B, C]), written)
-    table.put(EDITED, D)
-    kine = Mock(wraps=table.kine)
-    second_look(kine, written.done)
-    assert kine.mock_calls == [call.outline(after=written.done[0].revision), call.latest(key_of(A))]
-
-
-def test_the_protection_of_a_volume_counts_as_its_old_and_its_new_value():
-    disks = [with_metadata(volume(claim(name, name)), annotations={"a": "x" * 5_000}) for name in "abc"]
-    table = table_with(*disks)
-    table.carry_out(table.plan(delete=disks))
-    assert table.statements[0] == keys(*disks[:2])

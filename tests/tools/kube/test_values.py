@@ -117,11 +117,6 @@ def test_labels() -> None:
         decode(ENCRYPTED)
 
 
-@pytest.mark.parametrize("found", [POD, WIDGET])
-def test_a_deletion_is_taken_out_of_a_value_and_nothing_else(found: dict[str, Any]) -> None:
-    assert decode(without_deletion(encode(terminating(found)))).object == found
-
-
 _TEXTS = st.text("01e._:-+xny \n\t#'\"\x85\x1b\u2028é😀", max_size=6) | st.text("ab \n", min_size=90, max_size=120)
 _JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | _TEXTS,

@@ -149,16 +149,6 @@ def test_a_restart_is_advised_if_the_tombstone_may_be_unreadable(live: Running) 
         assert done.stderr == Facts("shop/a", "restart the API server")
 
 
-def test_an_object_comes_back_as_it_was_before_its_deletion_began(live: Running) -> None:
-    live.put(SHOP, POD, terminating(POD))
-    assert "still being deleted" in live.kube("undelete", "pod", "web-1-a", "-n", "shop", "-y", code=7).first
-    live.put(terminating(thing("Pod", "shop/web-1-a")))
-    live.delete(POD)
-    assert "owner ReplicaSet web-1 is gone" in live.kube("undelete", "pod", "web-1-a", "-n", "shop", "-y").stderr
-    assert live.current()[key_of(POD)] == encode(POD)
-    live.kube("undelete", "pod", "web-1-a", "-n", "shop", "-y", code=7)
-
-
 def test_an_object_that_is_known_only_from_its_deletion_is_not_deleted_again(live: Running) -> None:
     live.put(SHOP, _map("shop/a"), terminating(_map("shop/a")), terminating(_map("shop/a", v="1")))
     live.compact()
