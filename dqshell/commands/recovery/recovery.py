@@ -59,7 +59,7 @@ from ...tools.recovery.node_directory import (
 )
 from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
-from ...tools.recovery.plan_lines import Weight, plan_lines
+from ...tools.recovery.plan_lines import Urgency, plan_lines
 from ...tools.recovery.planning import plan
 from ...tools.recovery.recovery import Recovery, carry_out
 from ...tools.recovery.recovery_steps import next_steps
@@ -215,10 +215,10 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
     in all other cases           all lines are messages; in a real run, losses, risks and doubts are caveats
     """
     console = call.console
-    for text, weight in plan_lines(recovery):
+    for text, urgency in plan_lines(recovery):
         line = on_one_line(text)
         if console.on_terminal and console.shows_progress and not call.has_format:  # a person reads both streams
-            if dry_run or weight is not Weight.MINOR:
+            if dry_run or urgency is not Urgency.MINOR:
                 console.tell("notice", line, shown=False)  # for the log
                 console.paragraph(text)
             else:
@@ -226,7 +226,7 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
         elif dry_run and not call.has_format:
             console.paragraph(text if console.on_terminal else line)
         else:
-            tell = console.caveat if weight is Weight.CAVEAT and not dry_run else console.notice
+            tell = console.caveat if urgency is Urgency.CAVEAT and not dry_run else console.notice
             tell(text if call.environment.stderr_is_terminal else line)
 
 

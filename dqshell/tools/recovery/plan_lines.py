@@ -1,8 +1,8 @@
 """Put the plan of a recovery into words, for the user who must confirm it.
 
 The lines say which data is used, who the new members are, what is written and what may be lost. Then come the doubts,
-which are warnings about the other machines, and no reason to refuse the recovery. Each line has a Weight, by which the
-command decides where to show it.
+which are warnings about the other machines, and no reason to refuse the recovery. Each line has an Urgency, by which
+the command decides where to show it.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from .data_owner import INFO
 from .recovery import Recovery
 
 
-class Weight(Enum):
+class Urgency(Enum):
     """How much a line of the plan matters."""
 
     MINOR = auto()  # it says only what the user expects
@@ -25,35 +25,36 @@ class Weight(Enum):
     CAVEAT = auto()  # a loss, a risk or a doubt
 
 
-def plan_lines(recovery: Recovery) -> Iterator[tuple[str, Weight]]:
-    """Yield each line of the plan with its weight."""
+def plan_lines(recovery: Recovery) -> Iterator[tuple[str, Urgency]]:
+    """Yield each line of the plan with its urgency."""
     yield from _about_the_nodes(recovery)
     yield from _about_the_target(recovery)
     if recovery.losses.all_clear:
-        yield recovery.losses.all_clear, Weight.MAJOR
-    for caveat in (*recovery.losses.caveats, *recovery.abort_risks, *_doubts(recovery)):
-        yield caveat, Weight.CAVEAT
+        yield recovery.losses.all_clear, Urgency.MAJOR
+    risks = [f"the recovered node may abort, because {why}" for why in recovery.abort_risks]
+    for caveat in (*recovery.losses.caveats, *risks, *_doubts(recovery)):
+        yield caveat, Urgency.CAVEAT
 
 
-def _about_the_nodes(recovery: Recovery) -> Iterator[tuple[str, Weight]]:
+def _about_the_nodes(recovery: Recovery) -> Iterator[tuple[str, Urgency]]:
     source = recovery.source
     others = [home for home in recovery.homes if home is not source]
-    yield f"newest data: {source.shown}, {source.position}", Weight.MAJOR if others else Weight.MINOR
+    yield f"newest data: {source.shown}, {source.position}", Urgency.MAJOR if others else Urgency.MINOR
     for home in others:
-        yield f"also read: {home.shown}, {home.position}", Weight.MAJOR
+        yield f"also read: {home.shown}, {home.position}", Urgency.MAJOR
     members = ", ".join(f"{member.address} ({ROLE_NAMES[member.role]})" for member in recovery.kept)
-    yield f"new cluster: {members}", Weight.MAJOR
+    yield f"new cluster: {members}", Urgency.MAJOR
     for old, new in recovery.moved:
-        yield f"new address: {new.address} instead of {old.address}", Weight.MAJOR
+        yield f"new address: {new.address} instead of {old.address}", Urgency.MAJOR
     if left_out := ", ".join(member.address for member in recovery.lost):
         if recovery.application.keeps_lost:
             left_out += f" (still listed as spares, until you remove them from {recovery.application.title})"
-        yield f"left out: {left_out}", Weight.MAJOR
+        yield f"left out: {left_out}", Urgency.MAJOR
     if stopped := [address for address in recovery.answers.stopped if address not in _read_addresses(recovery)]:
-        yield f"no node seems to run at {', '.join(stopped)} (the connection is refused)", Weight.MINOR
+        yield f"no node seems to run at {', '.join(stopped)} (the connection is refused)", Urgency.MINOR
 
 
-def _about_the_target(recovery: Recovery) -> Iterator[tuple[str, Weight]]:
+def _about_the_target(recovery: Recovery) -> Iterator[tuple[str, Urgency]]:
     source, target, title = recovery.source, recovery.target, recovery.application.title
     if not (recovery.machine or recovery.is_in_place) and (needed := recovery.files_not_beside):
         unchecked = (
@@ -61,20 +62,20 @@ def _about_the_target(recovery: Recovery) -> Iterator[tuple[str, Weight]]:
             f"({listed(needed)}). The member does not work without these files, so make sure that {title} has them "
             "before you start the node"
         )
-        yield unchecked, Weight.MAJOR
+        yield unchecked, Urgency.MAJOR
     if recovery.is_written:
-        yield f"already recovered with these members: {target.shown}. The directory is not changed again", Weight.MAJOR
+        yield f"already recovered with these members: {target.shown}. The directory is not changed again", Urgency.MAJOR
         return
     written = f"to be written: {target.shown}; its present contents will be kept in a folder beside it"
     if source is target:
-        yield written, Weight.MINOR
+        yield written, Urgency.MINOR
     else:
-        yield f"{written}, and it gets the data of {source.shown}", Weight.MAJOR
+        yield f"{written}, and it gets the data of {source.shown}", Urgency.MAJOR
     texts = recovery.texts()
     if INFO in texts:
-        yield f"{INFO} gets: ID {recovery.after[0].id}, address {recovery.after[0].address}", Weight.MAJOR
+        yield f"{INFO} gets: ID {recovery.after[0].id}, address {recovery.after[0].address}", Urgency.MAJOR
     if JOIN in texts:
-        yield f"the file {JOIN} is removed, because the node is a member", Weight.MAJOR
+        yield f"the file {JOIN} is removed, because the node is a member", Urgency.MAJOR
 
 
 def _doubts(recovery: Recovery) -> Iterator[str]:

@@ -78,7 +78,7 @@ def plan(
     directories = {home.shown: (home.id, home.directory) for home in homes}
     losses = describe_losses(source.shown, directories, source.left_behind)
     recovery = Recovery(application, list(homes), source, target, before, after, losses, machine=machine)
-    recovery.abort_risks = [f"the recovered node may abort, because {why}" for why in _abort_risks(recovery, library)]
+    recovery.abort_risks = list(_abort_risks(recovery, library))
     return recovery
 
 

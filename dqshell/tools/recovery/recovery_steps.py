@@ -145,8 +145,8 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     command = service.start if recovery.abort_risks or recovery.lacks else service.with_quorum().start
     start = partial(NextStep, f"Start {named(first)}", command)
     if recovery.abort_risks:
-        for risk in recovery.abort_risks:
-            yield NextStep(f"Before the start, be aware that {risk}")
+        for why in recovery.abort_risks:
+            yield NextStep(f"Before you start the node, note that it may abort, because {why}")
         yield start()
         yield NextStep(
             "If the node aborts, keep the data of all nodes. Back up the data that is still readable, so that you can "

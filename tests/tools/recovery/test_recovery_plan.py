@@ -223,7 +223,7 @@ def test_the_library_is_not_loaded_for_an_ordinary_snapshot():
     assert planning.plan([home(1, log(10, snapshot()))], ["1"], {}, None, pytest.fail).abort_risks == []
 
 
-@pytest.mark.parametrize(("library", "risks"), [("1.18.0", [Facts("old", "may abort", "1.18.3")]), ("1.18.7", [])])
+@pytest.mark.parametrize(("library", "risks"), [("1.18.0", [Facts("old", "may crash", "1.18.3")]), ("1.18.7", [])])
 def test_a_deleted_database_is_an_obstacle_for_an_older_release(library, risks):
     directory = log(10, lambda directory: directory.deleted.append("old"))
     assert plan(home(1, directory), library=library).abort_risks == risks
