@@ -6,8 +6,8 @@ import pytest
 
 from dqshell.driver import Session
 from tests.tools.kube.conftest import Running
+from tests.tools.kube.shop import SHOP, claim, volume
 from tests.tools.kube.table import BEGUN, lease, managed, owned_by, stamp, terminating, thing
-from tests.tools.kube.test_controllers import SHOP, claim, volume
 
 AGE = {"creationTimestamp": stamp(time.time() - 12.5 * 86400)}
 CLAIM = claim("data-postgresql-0", "pvc-3f2b8c1e-7a94-4d06-b5e3-9c1d2a6f8e47", **AGE)

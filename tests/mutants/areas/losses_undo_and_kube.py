@@ -9,7 +9,6 @@ KUBE = "statements order second_look volumes obstacles steps draft plans deletio
 KUBE += "declared references editing ownership old_policies omissions pods".split()
 UNDO_TESTS = "identity references script triggers later reasons steps signature timestamps".split()
 KUBE_TESTS = "statements plans choices write controllers editing malformed restoration undeletion advice".split()
-KUBE_TESTS += ["side_effects"]
 
 AREAS = {
     "losses": Area(

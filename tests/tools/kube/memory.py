@@ -15,14 +15,7 @@ from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.draft import Draft
 from dqshell.tools.kube.writing.statements import WriteResult, write
 from dqshell.tools.kube.writing.undeletion import undeletion
-from tests.tools.kube.table import OLD_PAIR, Table, encode, key_of, thing
-
-CAT = "example.com/v1/Cat"
-CATS = thing(
-    "apiextensions.k8s.io/v1beta1/CustomResourceDefinition",
-    "cats.example.com",
-    spec={"group": "example.com", "names": {"plural": "cats", "kind": "Cat"}},
-)
+from tests.tools.kube.table import ENCRYPTED, OLD_PAIR, Table, encode, key_of
 
 
 class Memory(Table):
@@ -104,14 +97,33 @@ def keys(*objects):
     return [key_of(obj) for obj in objects]
 
 
-def config(name, metadata=None, **data):
-    return thing("ConfigMap", f"shop/{name}", metadata, data=data)
+def chosen(draft):
+    return sorted(f"{step.action.value} {step.key.name}" for step in draft.steps.values())
 
 
-def with_metadata(obj, **fields):
-    return obj | {"metadata": obj["metadata"] | fields}
+class Gone:
+    """In a history: the tombstones of these objects."""
+
+    def __init__(self, *objects):
+        self.objects = objects
 
 
-def made_again(obj):
-    """Another object of the same name."""
-    return with_metadata(obj, uid="another")
+COMPACTION = object()
+
+
+def after(*history):
+    table = table_with()
+    for event in history:
+        if event is COMPACTION:
+            table.compact()
+        elif isinstance(event, Gone):
+            table.delete(*event.objects)
+        else:
+            table.put(event)
+    return table
+
+
+def with_encrypted(table, *objects):
+    for obj in objects:
+        table.write(key_of(obj), ENCRYPTED)
+    return table

@@ -17,27 +17,8 @@ from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.values import decode, dig
 from dqshell.tools.kube.writing import second_look, statements
 from tests.facts import Facts
+from tests.tools.kube.shop import DB, SHOP, claim, deployment, volume
 from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, stamp, terminating, thing
-
-SHOP = thing("Namespace", "shop", spec={"finalizers": ["kubernetes"]}, status={"phase": "Active"})
-HELD = {"finalizers": ["kubernetes.io/pvc-protection"]}
-DB = thing("apps/v1/StatefulSet", "shop/db", spec={"volumeClaimTemplates": [{"metadata": {"name": "data"}}]})
-
-
-def claim(name="data-db-0", disk="disk", **metadata):
-    return thing("PersistentVolumeClaim", f"shop/{name}", HELD | metadata, spec={"volumeName": disk})
-
-
-def volume(of, policy="Delete", phase="Bound"):
-    reference = {name: of["metadata"][name] for name in ("namespace", "name", "uid")}
-    spec = {"persistentVolumeReclaimPolicy": policy, "claimRef": reference}
-    return thing("PersistentVolume", of["spec"]["volumeName"], spec=spec, status={"phase": phase})
-
-
-def deployment(image, generation=1, replicas=2, **more):
-    spec = {"replicas": replicas, "template": {"spec": {"containers": [{"name": "c", "image": image}]}}}
-    metadata = {"generation": generation, "annotations": {"deployment.kubernetes.io/revision": str(generation)}}
-    return thing("apps/v1/Deployment", "shop/web", metadata, spec=spec, **more)
 
 
 def stored(table, obj):
@@ -198,6 +179,19 @@ def test_the_deletion_of_a_namespace_is_cancelled(live, while_it_waits, is_compa
         while_it_waits(lambda: live.delete(late))  # the controller had not seen our row yet
         assert "created 2 objects" in live.kube("undelete", "ns", "shop", "-y").stdout
     assert live.current() == before | {key_of(volume(claim())): encode(volume(claim(), "Retain"))}
+
+
+def test_a_replica_set_that_was_refused_its_pods_is_written_anew(live):
+    stuck, running, old = (
+        thing("apps/v1/ReplicaSet", f"shop/{name}", spec={"replicas": wanted}, status={"replicas": present})
+        for name, wanted, present in (("stuck", 2, 0), ("running", 2, 1), ("old", 0, 0))
+    )
+    live.put(SHOP, stuck, running, old)
+    before = live.current()
+    begun = live.put(terminating(SHOP))
+    live.kube("undelete", "ns", "shop", "-y")
+    assert [(row[1], row[3]) for row in live.rows()[begun + 1 :]] == [(key_of(stuck), 1), (key_of(stuck), 0)]
+    assert live.current() == before
 
 
 # Order.

@@ -9,10 +9,9 @@ import pytest
 from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.writing.declared import POLICY, ObjectState
 from dqshell.tools.kube.writing.editing import FINALIZERS, with_field, with_field_of, without_deletion
-from tests.tools.kube.memory import CATS, as_json, config, with_metadata
+from tests.tools.kube.memory import as_json
+from tests.tools.kube.shop import CATS, DATA, DISK, FREE, TOM, WEB, config, labelled, volume, with_metadata, with_spec
 from tests.tools.kube.table import encode, key_of, terminating
-from tests.tools.kube.test_choices import DATA, DISK, FREE, TOM, WEB, labelled, with_spec
-from tests.tools.kube.test_controllers import volume
 
 LABELS, UNKNOWN_FIELD = ("metadata", "labels"), encode_field(99, b"x")
 A = config("a", text="é")

@@ -13,10 +13,9 @@ from dqshell.tools.kube.writing.references import claim_of, references_of, volum
 from dqshell.tools.kube.writing.restoration import restoration
 from dqshell.tools.kube.writing.steps import policy_of
 from tests.facts import Facts
-from tests.tools.kube.memory import as_json, config, table_with, with_metadata
+from tests.tools.kube.memory import Gone, after, as_json, chosen, table_with, undeleting
+from tests.tools.kube.shop import DATA, DB, DISK, FREE, SHOP, TOM, A, config, labelled, with_metadata, with_spec
 from tests.tools.kube.table import ENCRYPTED, key_of, owned_by, terminating, thing
-from tests.tools.kube.test_choices import DATA, DISK, FREE, TOM, A, Gone, after, chosen, labelled, undeleting, with_spec
-from tests.tools.kube.test_controllers import DB, SHOP
 
 WRONG = [7]  # no text, no number and no object
 [OWNER] = owned_by(A)["ownerReferences"]

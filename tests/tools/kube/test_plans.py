@@ -15,30 +15,34 @@ from dqshell.tools.kube.writing.old_policies import policy_advice
 from dqshell.tools.kube.writing.references import references_of
 from dqshell.tools.kube.writing.steps import WriteAction
 from tests.facts import Facts
-from tests.tools.kube.memory import CAT, CATS, config, keys, made_again, state, table_with, with_metadata
+from tests.tools.kube.memory import keys, state, table_with, with_encrypted
+from tests.tools.kube.shop import (
+    ACCOUNT,
+    CATS,
+    CHILD,
+    DATA,
+    DB,
+    DISK,
+    ELSEWHERE,
+    MOUNT,
+    RELEASED,
+    RETAINED,
+    SHOP,
+    TOKEN,
+    TOM,
+    A,
+    cat,
+    claim,
+    config,
+    labelled,
+    made_again,
+    volume,
+)
 from tests.tools.kube.table import ENCRYPTED, key_of, owned_by, terminating, thing
-from tests.tools.kube.test_controllers import DB, SHOP, claim, volume
 from tests.tools.kube.test_stall import renew, workload
 
-A, TOM = config("a"), thing(CAT, "shop/tom")
-DATA, DISK = claim(), volume(claim())
 OWNED = claim(**owned_by(A))
-ELSEWHERE = thing("ConfigMap", "bank/a")
 SHRINKING = DB | {"spec": DB["spec"] | {"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}}
-
-
-def labelled(obj):
-    return with_metadata(obj, labels={"new": "label"})
-
-
-def cat(name, metadata=None, **spec):
-    return thing(CAT, f"shop/{name}", metadata, spec=spec)
-
-
-def with_encrypted(table, *objects):
-    for obj in objects:
-        table.write(key_of(obj), ENCRYPTED)
-    return table
 
 
 def creating_encrypted(draft, obj):
@@ -212,8 +216,6 @@ def test_a_damaged_volume_can_be_replaced_and_deleted():
 
 # The order.
 
-ACCOUNT = thing("ServiceAccount", "shop/robot")
-TOKEN = thing("Secret", "shop/token", {"annotations": {"kubernetes.io/service-account.name": "robot"}})
 SERVICE = thing("Service", "shop/web", spec={"type": "ClusterIP"})
 
 
@@ -311,9 +313,6 @@ def test_a_definition_uses_nothing_that_its_schema_names():
 
 # Warnings.
 
-CHILD = config("child", owned_by(A))
-MOUNT = {"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data-db-0"}}]}
-RETAINED, RELEASED = volume(DATA, "Retain"), volume(DATA, phase="Released")
 OTHER_CLAIM = claim(disk="other", uid="another")
 
 

@@ -5,29 +5,189 @@ from __future__ import annotations
 import pytest
 
 from dqshell.errors import Refused
+from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.restoration import restoration
-from tests.tools.kube.memory import made_again, table_with
-from tests.tools.kube.table import ENCRYPTED, encode, key_of, terminating, thing
-from tests.tools.kube.test_choices import (
+from tests.facts import Facts
+from tests.tools.kube.memory import chosen, table_with, undeleting
+from tests.tools.kube.shop import (
+    BANK,
+    CATS,
     DATA,
     DISK,
+    ELSEWHERE,
+    FREE,
+    LONE_POD,
+    NODE,
+    POD,
+    SET,
+    SHOP,
     TOM,
     WEB,
-    as_stored,
-    chosen,
+    A,
+    B,
+    claim,
+    deployment,
     labelled,
-    restored,
-    restoring,
+    made_again,
+    volume,
+    with_metadata,
     with_spec,
 )
-from tests.tools.kube.test_controllers import SHOP, deployment
+from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, terminating, thing
 
 TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
 SCALER = thing("autoscaling/v2/HorizontalPodAutoscaler", "shop/scaler", spec={"scaleTargetRef": TARGET})
 ROLE = thing(
     "rbac.authorization.k8s.io/v1/ClusterRole", "view", {"labels": {"kubernetes.io/bootstrapping": "rbac-defaults"}}
 )
+BANKS_CLAIM = thing("PersistentVolumeClaim", "bank/x", spec={"volumeName": "disk"})
+
+
+def as_stored(obj):
+    return decode(encode(obj)).object
+
+
+def restoring(present, wanted, namespace=None):
+    table = table_with(SHOP, *present)
+    return table, restoration(table.kine, table_with(SHOP, *wanted).kine, namespace)
+
+
+def restored(present, wanted, obj):
+    table, draft = restoring(present, wanted)
+    table.carry_out(plans.plan(draft, may_erase=False))
+    return table.stored(obj)
+
+
+@pytest.mark.parametrize(
+    ("present", "wanted", "steps", "left"),
+    [
+        ([A, B], [labelled(A), made_again(B)], ["change a", "replace b"], []),
+        ([A], [B], ["create b", "delete a"], []),
+        ([terminating(A)], [A], ["cancel a"], []),
+        ([terminating(LONE_POD)], [LONE_POD], [], ["shop/p"]),
+        ([thing("Event", "shop/x")], [thing("coordination.k8s.io/v1/Lease", "shop/y")], [], []),
+        ([POD], [], [], []),
+        ([], [POD], [], []),
+        ([POD], [labelled(LONE_POD)], [], []),
+        ([LONE_POD], [POD], [], []),
+        ([], [WEB, SET, POD], ["create web", "create web-1"], []),
+        ([made_again(WEB)], [WEB, SET], ["create web-1", "replace web"], []),
+        ([labelled(WEB)], [WEB, SET], ["change web"], []),
+        ([labelled(SET)], [WEB, SET], ["create web"], []),
+        ([], [WEB, terminating(SET), thing("Pod", "shop/p", owned_by(WEB))], ["create web"], []),
+        ([BANK, thing("Pod", "bank/p", owned_by(WEB))], [], ["delete bank", "delete p"], []),
+        ([thing("Pod", "bank/p", owned_by(WEB)), thing("storage.k8s.io/v1/CSINode", "one")], [], [], []),
+        ([NODE], [], [], ["one"]),
+        ([DATA], [claim(disk="old")], [], []),
+        ([DISK], [with_spec(DISK, claimRef=DISK["spec"]["claimRef"] | {"resourceVersion": "7"})], [], []),
+        ([], [NODE], [], ["one"]),
+        ([NODE], [made_again(NODE)], [], ["one"]),
+        ([NODE], [labelled(NODE)], ["change one"], []),
+        ([DISK, FREE], [], ["delete free"], ["disk"]),
+        ([], [terminating(A)], [], ["shop/a"]),
+        ([A], [terminating(A)], [], ["shop/a"]),
+        ([terminating(A)], [terminating(A)], [], []),
+        ([A], [terminating(SHOP), B], [], ["shop/a"]),
+    ],
+)
+def test_restore_chooses_the_declared_differences(present, wanted, steps, left):
+    _, draft = restoring(present, wanted)
+    assert (chosen(draft), draft.warnings) == (steps, list(map(Facts, left)))
+
+
+@pytest.mark.parametrize(
+    ("present", "wanted", "steps"),
+    [
+        ([ELSEWHERE, BANK, labelled(SHOP), A], [NODE, CATS], ["change shop", "delete a"]),
+        ([], [DISK, FREE], ["create disk"]),
+        ([], [volume(BANKS_CLAIM)], []),
+        ([], [volume(with_metadata(DATA, namespace="shopping"))], []),
+        ([DISK, FREE], [], []),
+        ([volume(BANKS_CLAIM)], [DISK], []),
+        ([volume(made_again(DATA))], [DISK], ["change disk"]),
+        ([thing("PersistentVolume", "disk")], [DISK], ["change disk"]),
+    ],
+)
+def test_restore_of_a_namespace_touches_only_it_and_its_own_volumes(present, wanted, steps):
+    _, draft = restoring(present, wanted, "shop")
+    assert (chosen(draft), draft.warnings) == (steps, [])
+
+
+def test_restore_warns_of_the_backup_of_another_cluster():
+    own = thing("Namespace", "kube-system")
+    pairs = [([own], [made_again(own)]), ([own], [own]), ([own], []), ([], [own])]
+    assert [restoring(*pair)[1].warnings for pair in pairs] == [[Facts("kube-system")], [], [], []]
+
+
+@pytest.mark.parametrize(
+    ("present", "wanted", "result"),
+    [
+        (NODE, labelled(with_spec(NODE, podCIDR="old")), labelled(NODE)),
+        (DATA, labelled(claim(disk="old", **owned_by(A))), labelled(claim(**owned_by(A)))),
+        (FREE, labelled(with_metadata(FREE, **owned_by(A))), labelled(FREE)),
+        (DISK, labelled(thing("PersistentVolume", "disk")), labelled(volume(DATA, "Retain"))),
+        (volume(made_again(DATA)), labelled(DISK), labelled(volume(DATA, "Retain"))),
+        (DISK, volume(DATA, "Retain"), volume(DATA, "Retain")),
+        (DISK, volume(DATA, "Recycle"), DISK),
+        (with_spec(LONE_POD, nodeName="new"), labelled(with_spec(LONE_POD, nodeName="old")), None),
+    ],
+)
+def test_things_that_exist_keep_their_size_and_place(present, wanted, result):
+    assert restored([present], [wanted], present) == as_stored(result or labelled(present))
+
+
+def test_a_policy_that_the_backup_sets_to_retain_needs_no_command_afterwards():
+    assert plans.plan(restoring([DISK], [volume(DATA, "Retain")])[1], may_erase=False).retained == []
+
+
+@pytest.mark.parametrize(("now", "then"), [(True, False), (False, True)])
+def test_replicas_are_restored_unless_both_sides_have_an_autoscaler(now, then):
+    present, wanted = [deployment("app:v1", replicas=9)], [WEB]
+    (present if now else wanted).append(SCALER)
+    assert restored(present, wanted, WEB)["spec"]["replicas"] == 2
+
+
+@pytest.mark.parametrize(
+    ("present", "wanted"),
+    [
+        (ENCRYPTED, encode(A)),
+        (encode(A), ENCRYPTED),
+        (ENCRYPTED, ENCRYPTED + b"x"),
+        (encode(terminating(A)), ENCRYPTED),
+    ],
+)
+def test_an_encrypted_value_is_restored_as_it_is(present, wanted):
+    table, source = table_with(), table_with()
+    table.write(key_of(A), present)
+    source.write(key_of(A), wanted)
+    draft = restoration(table.kine, source.kine, None)
+    assert (chosen(draft), len(draft.warnings)) == (["change a"], wanted != encode(A))
+    assert draft.steps[key_of(A)].new_value(present) == wanted
+
+
+def test_restore_writes_no_damaged_value_and_deletes_no_volume_that_it_cannot_read():
+    table, source = table_with(SHOP, A), table_with(SHOP)
+    table.write(key_of(DISK), ENCRYPTED)
+    for obj in A, B:
+        source.write(key_of(obj), encode(obj)[:30])
+    plan = plans.plan(restoration(table.kine, source.kine, None), may_erase=False)
+    assert (plan.steps, plan.is_partial, plan.warnings) == ([], True, [Facts("shop/a"), Facts("shop/b"), Facts("disk")])
+
+
+def test_restore_deletes_an_encrypted_object_that_the_backup_lacks():
+    table = table_with(SHOP)
+    table.write(key_of(A), ENCRYPTED)
+    assert chosen(restoration(table.kine, table_with(SHOP).kine, None)) == ["delete a"]
+
+
+def test_an_object_comes_back_with_its_lease():
+    table, source = table_with(), table_with()
+    for one in table, source:
+        one.write(key_of(A), encode(A), lease=60)
+    table.write(key_of(A), None, lease=60)
+    drafts = undeleting(table, A), undeleting(table, A, source), restoration(table.kine, source.kine, None)
+    assert [draft.steps[key_of(A)].lease for draft in drafts] == [60, 60, 60]
 
 
 def test_a_workload_keeps_the_replicas_that_its_autoscaler_has_set():

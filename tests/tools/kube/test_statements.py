@@ -15,16 +15,15 @@ from dqshell.tools.kube.writing.second_look import second_look
 from dqshell.tools.kube.writing.statements import WriteResult
 from tests.clock import Clock
 from tests.facts import Facts
-from tests.tools.kube.memory import CAT, config, keys, made_again, table_with, with_metadata
+from tests.tools.kube.memory import keys, table_with
+from tests.tools.kube.shop import CAT, DB, DISK, claim, config, made_again, volume, with_metadata
 from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, terminating, thing
-from tests.tools.kube.test_controllers import DB, claim, volume
 
 A, B, C, D = (config(name) for name in "abcd")
 EDITED, THEIRS = config("a", v="ours"), config("a", v="theirs")
 OWNER = thing(CAT, "shop/tom")
 POD = thing("Pod", "shop/p", owned_by(OWNER))
 ACCOUNT = thing("ServiceAccount", "shop/default")
-DISK = volume(claim())
 
 
 @pytest.fixture(autouse=True)

@@ -4,33 +4,184 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.errors import Error
+from dqshell.errors import Error, Refused
 from dqshell.tools.kube.writing import plans
+from dqshell.tools.kube.writing.undeletion import NotInSource, PartlyInSource
 from tests.facts import Facts
-from tests.tools.kube.memory import CATS, config, made_again, with_metadata
-from tests.tools.kube.table import encode, key_of, owned_by, terminating, thing
-from tests.tools.kube.test_choices import (
+from tests.tools.kube.memory import COMPACTION, Gone, after, chosen, table_with, undeleting
+from tests.tools.kube.shop import (
+    ACCOUNT,
+    CATS,
     CHILD,
-    COMPACTION,
     DATA,
+    DB,
     DISK,
-    HELD,
+    ELSEWHERE,
     LONE_POD,
     NODE,
+    POD,
+    SET,
+    SHOP,
     TOM,
     WEB,
     A,
     B,
-    Gone,
-    after,
-    chosen,
+    claim,
+    config,
     labelled,
-    undeleting,
-    version,
+    made_again,
+    with_metadata,
 )
-from tests.tools.kube.test_controllers import SHOP
+from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, stamp, terminating, thing
 
-ACCOUNT = thing("ServiceAccount", "shop/robot")
+
+def ending(obj, seconds):
+    return with_metadata(obj, deletionTimestamp=stamp(seconds))
+
+
+GRANDCHILD = config("grandchild", owned_by(CHILD))
+HELD = with_metadata(A, finalizers=["example.com/hold"])
+DOG = thing("example.com/v1/Dog", "shop/rex")
+
+
+@pytest.mark.parametrize(
+    ("history", "obj", "steps", "warnings"),
+    [
+        ([A, B, CHILD, GRANDCHILD, Gone(A, B, CHILD, GRANDCHILD)], A, "create a, create child, create grandchild", []),
+        ([A, CHILD, Gone(CHILD, A)], A, "create a", []),
+        ([A, terminating(CHILD), Gone(A, CHILD)], A, "create a", []),
+        ([A, CHILD, Gone(A, CHILD), made_again(CHILD)], A, "create a", []),
+        ([A, CHILD, terminating(A), Gone(CHILD)], A, "cancel a, create child", []),
+        ([A, config("x"), Gone(A), with_metadata(ELSEWHERE, **owned_by(A)), Gone(ELSEWHERE)], A, "create a", []),
+        (
+            [A, with_metadata(ELSEWHERE, name="x", **owned_by(A)), Gone(A, thing("ConfigMap", "bank/x"))],
+            A,
+            "create a",
+            [],
+        ),
+        ([WEB, SET, POD, Gone(WEB, SET, POD)], WEB, "create web, create web-1", []),
+        ([WEB, thing("Pod", "shop/p", owned_by(WEB)), Gone(WEB, POD)], WEB, "create web", []),
+        ([WEB, SET, terminating(SHOP), Gone(SET)], SHOP, "cancel shop", []),
+        ([A, B, ELSEWHERE, Gone(SHOP, A, ELSEWHERE)], SHOP, "create a, create shop", []),
+        ([A, Gone(SHOP, A), made_again(SHOP), made_again(A), B], SHOP, "", ["shop", "shop/a"]),
+        ([A, Gone(SHOP, A), terminating(made_again(A))], SHOP, "create shop", []),
+        ([CATS, TOM, DOG, A, Gone(CATS, TOM, DOG, A)], CATS, "create cats.example.com, create tom", []),
+        ([HELD, terminating(HELD)], A, "cancel a", ["example.com/hold"]),
+        ([terminating(A)], A, "cancel a", []),
+        ([NODE, config("a", owned_by(NODE)), Gone(NODE, A)], NODE, "create a, create one", []),
+        ([A, Gone(A), made_again(A), terminating(made_again(A))], A, "cancel a", []),
+        ([terminating(with_metadata(DISK, finalizers=["kubernetes.io/pv-protection"]))], DISK, "cancel disk", []),
+        ([A, terminating(A), Gone(A), CHILD, Gone(CHILD)], A, "create a", []),
+        ([A, terminating(SHOP), B, Gone(A, B, SHOP)], SHOP, "create a, create shop", ["shop/b"]),
+        ([claim(disk=""), Gone(DATA)], DATA, "create data-db-0", []),
+        ([terminating(A), COMPACTION, Gone(A)], A, "create a", ["shop/a"]),
+        ([DATA, DISK, Gone(DATA)], DATA, "create data-db-0", []),
+        ([DATA, DISK, Gone(DATA, DISK)], DATA, "create data-db-0, create disk", []),
+        ([DATA, DISK, Gone(DATA), terminating(DISK)], DATA, "cancel disk, create data-db-0", []),
+        ([DATA, Gone(DATA)], DATA, "create data-db-0", []),
+        (
+            [DB, claim(**owned_by(DB)), Gone(DB), terminating(claim(**owned_by(DB)))],
+            DB,
+            "cancel data-db-0, create db",
+            [],
+        ),
+        (
+            [ending(A, 1), ending(SHOP, 2), ending(B, 2), ending(POD, 3), ending(ELSEWHERE, 3), COMPACTION],
+            SHOP,
+            "cancel b, cancel shop",
+            ["shop"],
+        ),
+        (
+            [LONE_POD, terminating(SHOP), terminating(with_metadata(LONE_POD, finalizers=["x"]))],
+            SHOP,
+            "cancel shop",
+            None,
+        ),
+    ],
+)
+def test_undelete_brings_back_what_was_deleted_because_of_the_object(history, obj, steps, warnings):
+    draft = undeleting(after(SHOP, *history), obj)
+    assert ", ".join(chosen(draft)) == steps
+    assert draft.is_partial if warnings is None else draft.warnings == list(map(Facts, warnings))
+
+
+@pytest.mark.parametrize(
+    ("history", "source", "obj", "error"),
+    [
+        ([SHOP], None, A, NotInSource),
+        ([SHOP, A, Gone(A), COMPACTION], None, A, NotInSource),
+        ([SHOP], None, SHOP, NotInSource),
+        ([SHOP, A, Gone(A), A], None, A, Refused),
+        ([SHOP, LONE_POD, terminating(LONE_POD)], None, LONE_POD, Refused),
+        ([SHOP, A, Gone(A, SHOP)], [A], A, Refused),
+        ([SHOP, A, Gone(A), terminating(SHOP)], None, A, Refused),
+        ([], [SHOP, A], A, Refused),
+        ([SHOP, terminating(SHOP), COMPACTION, Gone(SHOP)], None, SHOP, PartlyInSource),
+        ([terminating(SHOP), Gone(SHOP)], None, SHOP, PartlyInSource),
+        ([terminating(SHOP), Gone(SHOP), made_again(SHOP)], None, SHOP, PartlyInSource),
+    ],
+)
+def test_undelete_refuses_what_it_cannot_bring_back_whole(history, source, obj, error):
+    with pytest.raises(Error) as raised:
+        undeleting(after(*history), obj, source and after(*source))
+    assert type(raised.value) is error
+
+
+@pytest.mark.parametrize(("obj", "history"), [(SHOP, []), (CATS, [Gone(CATS)])])
+def test_a_part_is_enough_for_what_is_urgent_or_useful_unless_an_older_source_may_have_all(obj, history):
+    table = after(obj, terminating(obj), COMPACTION, *history)
+    draft = undeleting(table, obj)
+    assert (len(draft.steps), draft.is_partial) == (1, True)
+    with pytest.raises(PartlyInSource):
+        undeleting(table, obj, has_earlier=True)
+
+
+def test_an_encrypted_namespace_is_refused_but_not_an_encrypted_definition():
+    table = table_with()
+    for obj in SHOP, CATS:
+        table.write(key_of(obj), ENCRYPTED)
+        table.delete(obj)
+    with pytest.raises(Refused):
+        undeleting(table, SHOP)
+    assert chosen(undeleting(table, CATS)) == ["create cats.example.com"]
+
+
+def test_undelete_only_warns_of_a_namespace_that_nobody_knows():
+    assert undeleting(after(A, Gone(A)), A).warnings == [Facts("shop")]
+    assert undeleting(after(NODE, Gone(NODE)), NODE).warnings == []
+
+
+def version(number):
+    return config("a", version=str(number))
+
+
+@pytest.mark.parametrize(
+    ("history", "source", "obj", "number"),
+    [
+        ([version(1), Gone(A), version(2), version(3), Gone(A)], None, A, 3),
+        ([version(1), terminating(version(2)), terminating(version(3)), Gone(A)], None, A, 1),
+        ([version(1), Gone(A), terminating(version(2)), Gone(A)], None, A, 2),
+        ([version(1), terminating(SHOP), version(2), Gone(A, SHOP)], None, SHOP, 1),
+        ([version(1), Gone(A)], [version(2), Gone(A), version(3)], A, 3),
+        ([version(1), Gone(A)], [version(2), Gone(A)], A, 2),
+        ([Gone(SHOP), made_again(SHOP)], [version(1), Gone(SHOP, A), SHOP, version(2)], SHOP, 1),
+        ([Gone(SHOP)], [version(1), B, Gone(B)], SHOP, 1),
+        ([Gone(SHOP), made_again(SHOP)], [version(1)], SHOP, 1),
+    ],
+)
+def test_an_object_comes_back_as_it_was_when_the_last_deletion_began(history, source, obj, number):
+    draft = undeleting(after(SHOP, *history), obj, source and after(SHOP, *source))
+    assert draft.steps[key_of(A)].new_value(b"") == encode(version(number))
+    assert key_of(B) not in draft.steps
+
+
+@pytest.mark.parametrize("is_in_source", [False, True])
+def test_the_volume_of_a_claim_comes_from_the_source_or_else_from_the_cluster(is_in_source):
+    source = after(DATA, labelled(DISK)) if is_in_source else after(DATA)
+    draft = undeleting(after(SHOP, DISK, Gone(DISK)), DATA, source)
+    assert draft.wanted[key_of(DISK)].value == encode(labelled(DISK) if is_in_source else DISK)
+
+
 TOKEN = thing(
     "Secret", "shop/token", {"annotations": {"kubernetes.io/service-account.uid": ACCOUNT["metadata"]["uid"]}}
 )

@@ -22,6 +22,7 @@ from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.facts import Facts
 from tests.tools.kube.conftest import File, Running
+from tests.tools.kube.shop import SET, WEB
 from tests.tools.kube.table import (
     BEGUN,
     ENCRYPTED,
@@ -36,8 +37,6 @@ from tests.tools.kube.table import (
 )
 
 SHOP = thing("Namespace", "shop")
-WEB = thing("apps/v1/Deployment", "shop/web")
-SET = thing("apps/v1/ReplicaSet", "shop/web-1", owned_by(WEB))
 POD = thing("Pod", "shop/web-1-a", owned_by(SET) | {"finalizers": ["example.com/keep"]})
 
 
