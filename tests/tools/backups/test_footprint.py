@@ -192,7 +192,6 @@ def test_a_command_does_only_what_it_has_declared(name: str, site: Site, tmp_pat
         (f"export {DATABASE} model", set()),
         ("-e '.dump model'", set()),
         pytest.param(f"restore --dry-run --force {{files}}/shop.db {DATABASE}", set(), marks=whole_names),
-        ("compare", {COPY}),
         ("health --write", {LOCK, WRITE, ROLL_CALL}),
         ("health --write -q", {LOCK, WRITE}),
         ("drain {follower} --yes", {ROLL_CALL, WEIGHT}),
@@ -204,6 +203,14 @@ def test_the_usual_case_does_exactly_this(line: str, expected: set[Action], site
     site.record("-e 'SELECT 1'")
     done, actions = site.record(line)
     assert (done.code, set(actions)) == (0, expected), done
+
+
+def test_compare_usually_only_copies(fresh_cluster, files: Path, tmp_path: Path) -> None:
+    """In the shared cluster, other tests drop tables. That looks like a VACUUM, after which the roll is called."""
+    cluster = fresh_cluster(3, STEADY_LATENCY_MS)
+    check.on_leader(cluster, DATABASE, shop.fill, "make the tables")
+    done, actions = Site(cluster, files, tmp_path).record("compare")
+    assert (done.code, set(actions)) == (0, {COPY}), done
 
 
 def test_the_rarer_effects_of_add_and_remove_are_declared(site: Site) -> None:
