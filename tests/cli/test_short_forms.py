@@ -19,7 +19,7 @@ from tests.cli.program import within
 
 # For each command with an argument DATABASE: a line without it, and a part of what it prints.
 WITHOUT_DATABASE = {
-    "backup": ("backup copy.db", "bytes of {database} from"),
+    "backup": ("backup copy.db", "KB of {database} from"),
     "compare": ("compare", "{database}"),
     "dump": ("dump {node}", "{database}-wal"),
     "export": ("export books", "1,Emma"),
