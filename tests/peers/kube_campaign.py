@@ -39,7 +39,8 @@ from tests.peers.kube_workload import (
 _AFTERMATH = 3  # seconds, in which the volume controller looks at each volume once more
 _POLICY = "persistentVolumeReclaimPolicy"
 _AT_ONCE = 9  # trials in one cluster
-_COMMAND = re.compile(r"(?:^ +|: )((?:kubectl|dqshell) .*)", re.MULTILINE)
+# A command is indented, or follows a colon. But a message may also begin with "warning: dqshell does not".
+_COMMAND = re.compile(r"(?:^ +|(?<!warning)(?<!error): )((?:kubectl|dqshell) .*)", re.MULTILINE)
 
 
 class Trial:
