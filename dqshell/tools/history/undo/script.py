@@ -291,9 +291,8 @@ class _ScriptWriter:
         """
         table = plan.table
         policy = self._conflict_policy(table)
-        if (
-            not self._plan.is_partial
-        ):  # a partial undo commits even if the result differs, and so might keep a random value
+        # A partial undo commits even if the result differs, and so might keep a random value.
+        if not self._plan.is_partial:
             yield from self._put_aside(plan, policy)
         is_parent = any(reference.parent == table.name for reference in self._current.references)
         may_skip = self._plan.is_partial and not self._current.triggered_tables(table, updates=table.columns)
@@ -366,9 +365,8 @@ class _ScriptWriter:
         if not values:
             return
         condition = self._may_change(table, row)
-        if (
-            table.name in self._plan.watched or self._plan.is_partial
-        ):  # a trigger or an earlier undo may have set the row back
+        # A trigger or an earlier undo may have set the row back.
+        if table.name in self._plan.watched or self._plan.is_partial:
             condition += f" AND NOT {is_back(table, row)}"
         if merge := self._merges.rows.get(row):
             for column in values.keys() - merge.columns:
