@@ -19,13 +19,13 @@ from tests.cli.program import within
 
 # For each command with an argument DATABASE: a line without it, and a part of what it prints.
 WITHOUT_DATABASE = {
-    "backup": ("backup copy.db", "bytes of {database} from"),
+    "backup": ("backup copy.db", "KB of {database} from"),
     "compare": ("compare", "{database}"),
     "dump": ("dump {node}", "{database}-wal"),
     "export": ("export books", "1,Emma"),
     "health": ("health --write", "green"),
     "import": ("import people.csv", "1 row imported into people"),
-    "sessions": ("sessions --expire 1", "0 removed"),
+    "sessions": ("sessions --expire 1", "0 sessions removed"),
     "size": ("size", "books|table"),
     "sql": ("sql 'SELECT title FROM books'", "Emma"),
     "undrain": ("undrain {node} --dry-run", "3 voters"),

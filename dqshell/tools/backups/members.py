@@ -12,9 +12,9 @@ So the list in the file (`saved`) is compared with the one in the cluster (`live
     is only in the cluster                refused                 refused
     is only in the file                   a warning               a warning
 
-A member "keeps its identity" through edits of a temporary copy of the file (member_edits.py, certificate_edits.py).
-These are read back before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept:
-it would have no settings for the file's storage pools and networks.
+A member "keeps its identity" through edits of a temporary copy of the file (member_edits.py). These are read back
+before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept: it would have no
+settings for the file's storage pools and networks.
 
 `application.identities` describes the columns that must be edited to keep an identity. Only LXD and Incus have it.
 
@@ -43,7 +43,6 @@ from ...errors import Refused
 from ...shell_command import shell_command
 from ...wording import listed
 from . import member_edits
-from .certificate_edits import CertificateEdits
 from .member_readback import edit_and_check
 from .obstacles import refusal
 from .reloading import Reloading
@@ -169,7 +168,7 @@ class MemberCheck:
             raise refusal(
                 f"{file} has no list of the members of {application.title}, so {application.title} could not start "
                 "after the restore",
-                f"Name a backup of {application.database}.{self._how_to_look()}",
+                f"Name a backup of {application.database}.{self._source.how_to_look()}",
             )
         self._refuse_newer(saved, live)
         pairs = pair_up(saved, live, application)
@@ -243,7 +242,7 @@ class MemberCheck:
             "ids": list(member_edits.renumber(identities, saved, pairs, self._source.schema)),
         }
         if live.trust and live.trust == saved.trust:
-            certificates = CertificateEdits(identities, live.trust, self._source, saved)
+            certificates = member_edits.CertificateEdits(identities, live.trust, self._source, saved)
             edits["certificates"] = list(certificates.replace(live, pairs))
         elif not live.certificates.keys() <= saved.certificates.keys():
             raise refusal(
@@ -283,13 +282,9 @@ class MemberCheck:
             f"from the files of one of its members: see `{shell_command('dqshell', 'recover', '--help')}`."
         )
         if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
-            names = listed([member.name for member in saved.members if not member.is_pending])
-            advice = (
-                "The members have other names than in the backup, which may be the cause. If so, build the cluster "
-                f"again with the backup's member names: {names}.\nOtherwise, {advice[0].lower()}{advice[1:]}"
-            )
+            advice += f" It may also help to give the members the names that they have in the backup: {_names(saved)}."
         what = f"dqshell cannot adapt {self._source.name} to the present members of {self._application.title}"
-        return refusal(f"{what}. {fault}", advice + self._how_to_look())
+        return refusal(f"{what}. {fault}", advice + self._source.how_to_look())
 
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
@@ -333,10 +328,9 @@ class MemberCheck:
     def _how_to_rebuild(self, saved: Roster) -> str:
         if not self._application.identities:
             return self._without_identities()
-        names = listed([member.name for member in saved.members if not member.is_pending])
         return (
             "Check that this is the right backup. A restore matches members by name, so the cluster needs members "
-            f"named {names}. Rename or add members until it has them, and run the restore again."
+            f"named {_names(saved)}. Rename or add members until it has them, and run the restore again."
         )
 
     def _without_identities(self) -> str:
@@ -344,15 +338,13 @@ class MemberCheck:
         return (
             "Use a backup that was made with the present members, or recover the old cluster from an archive. "
             "A restore into a cluster with other members was not tested with "
-            f"{self._application.title}.{self._how_to_look()}"
+            f"{self._application.title}.{self._source.how_to_look()}"
         )
-
-    def _how_to_look(self) -> str:
-        if self._source.origin == "-":  # the file has come from standard input
-            return ""
-        look = shell_command("dqshell", "--directory", self._source.name)
-        return f" To read the file without restoring it, run:\n  {look}"
 
 
 def _named(members: Sequence[ListedMember]) -> str:
     return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])
+
+
+def _names(roster: Roster) -> str:
+    return listed([member.name for member in roster.members if not member.is_pending])

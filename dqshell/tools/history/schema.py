@@ -31,8 +31,7 @@ from ..backups.unfinished import own_name, staged_among
 from ..recovery.page_file import PageFile, is_machine_failure, scratch_database
 from ..recovery.soundness import is_damaged_page
 from ..recovery.unknown_schema import missing_function
-from .btree import Cell, Read, cells, chain, leaf, next_page
-from .trees import Trees
+from .btree import Cell, Read, cells, chain, children, leaf, next_page
 
 Row = tuple[Value, ...]
 
@@ -41,6 +40,9 @@ SCHEMA_ROOT_PAGE = 1
 
 # A table with the columns of sqlite_schema, whose own name is reserved. It serves to decode the rows of the schema.
 OBJECTS = "CREATE TABLE objects(type TEXT, name TEXT, tbl_name TEXT, rootpage INTEGER, sql TEXT)"
+OLD_SQLITE = (
+    f"The node's SQLite may be newer than the SQLite that dqshell uses on this machine, {sqlite3.sqlite_version}."
+)
 _CELLS_AT_ONCE = 64  # cells that are offered for one page; `leaf` takes as many of them as fit
 _ENCODINGS = "UTF-8", "UTF-16le", "UTF-16be"  # the header of a database numbers them from 1
 
@@ -120,11 +122,7 @@ class TableDecoder:
             return UnreadableRows(f"the table {self.name!r} is damaged: {error}")
         needed = ", ".join(self._missing_functions)
         why = str(error).replace("user-defined function raised exception", f"it needs {needed}")
-        advice = (
-            "The node's SQLite may be newer than the SQLite that dqshell uses on this machine, "
-            f"{sqlite3.sqlite_version}."
-        )
-        return UnreadableRows(f"SQLite on this machine cannot read the table {self.name!r}: {why}", advice=advice)
+        return UnreadableRows(f"SQLite on this machine cannot read the table {self.name!r}: {why}", advice=OLD_SQLITE)
 
     def decode(self, cells: Sequence[Cell], read: Read) -> Iterator[Row]:
         """Yield the row in each cell. `read` returns the overflow pages. Raises UnreadableRows."""
@@ -248,11 +246,31 @@ def version(first_page: bytes | None) -> bytes | None:
     return None
 
 
-def read_table(read: Read, root: int, table: TableDecoder) -> tuple[list[Row], bool]:
-    """Return the known rows of a small table, and whether these are all of its rows."""
-    tree = Trees()
-    tree.add([root], read)
-    pages = {number: read(number) for number in tree.pages()}
-    all_cells = [cell for number, page in pages.items() if page for cell in cells(page, number)]
-    known = [cell for cell in all_cells if None not in map(read, chain(cell, read))]
-    return list(table.decode(known, read)), all(pages.values()) and len(known) == len(all_cells)
+class TableScan:
+    """Yields each row of the table with this root, with its cell, as far as its pages are known.
+
+    Afterwards, `is_whole` says whether all were known. Raises UnreadableRows, and ValueError for a damaged tree.
+    """
+
+    def __init__(self, decoder: TableDecoder, root: int, read: Read) -> None:
+        self.is_whole = True
+        self.decoder = decoder
+        self._root = root
+        self._read = read
+
+    def __iter__(self) -> Iterator[tuple[Cell, Row]]:
+        waiting, seen = [self._root], set()
+        while waiting:
+            number = waiting.pop()
+            if number in seen:
+                raise ValueError(f"page {number} is in its tree twice")
+            seen.add(number)
+            page = self._read(number)
+            if page is None:
+                self.is_whole = False
+                continue
+            waiting += reversed(children(page, number))
+            found = cells(page, number)
+            known = [cell for cell in found if not cell.overflow or all(map(self._read, chain(cell, self._read)))]
+            self.is_whole &= len(known) == len(found)
+            yield from zip(known, self.decoder.decode(known, self._read), strict=True)

@@ -5,7 +5,7 @@ after a majority is lost. Both read the files through the package data_directory
 
     Finding directories
     data_places                            at a path, or in a tar file
-    local_directories, running_directory   those of this machine's nodes
+    local_directories, running_directory   those of this machine's nodes; processes reads /proc for them
     data_owner, spares                     whose directory it is, whether that node runs, and whether it gets entries
 
     Inspecting
@@ -16,13 +16,13 @@ after a majority is lost. Both read the files through the package data_directory
     soundness, unknown_schema              SQLite's check, of copies that database_copies and page_file write
 
     Recovering
-    recovery                               the plan: start here
-    losses, other_members, unchanged       what it loses, and whether it is safe
+    node_directory, planning               read the directories, and make the plan: start here
+    recovery, plan_lines                   the plan, whether it is safe, and its text
+    losses, other_members                  what it loses, and whether the old cluster still runs
     recover_directory, file_copies         replace the directory, or undo that
     recovery_steps, new_machine, placing   what the user must do afterwards
 
     Reading what `dqshell archive` has written
     packed, packed_file, file_times        its log
-    saved_member                           the member's other files; member_flaws, member_database and private_keys
-                                           examine them
+    saved_member                           the member's other files; member_flaws and member_database examine them
 """

@@ -2,17 +2,17 @@
 
 from tests.mutants.area import Area
 
+RECOVERY = "losses node_directory plan_lines planning recovery".split()
 RECOVERY_TESTS = "losses recovery_plan recovery_dangers recovery_files recovery placing".split()
-UNDO = "checks parents later identity script result findings plan signature timestamps".split()
+UNDO = "checks parents later identity script result side_effects findings plan signature timestamps".split()
 KUBE = "statements order second_look volumes obstacles steps draft plans deletion restoration undeletion".split()
 KUBE += "declared references editing ownership old_policies omissions pods".split()
 UNDO_TESTS = "identity references script triggers later reasons steps signature timestamps".split()
 KUBE_TESTS = "statements plans choices write controllers editing malformed restoration undeletion advice".split()
-KUBE_TESTS += ["side_effects"]
 
 AREAS = {
     "losses": Area(
-        sources={"dqshell/tools/recovery/losses.py": "*", "dqshell/tools/recovery/recovery.py": "*"},
+        sources={f"dqshell/tools/recovery/{name}.py": "*" for name in RECOVERY},
         tests=[f"tests/tools/recovery/test_{name}.py" for name in RECOVERY_TESTS],
     ),
     "undo": Area(

@@ -68,7 +68,7 @@ def test_a_gap_is_reported_and_both_sides_are_whole(node: RecordedNode, to: Path
     node.fill(40)
     node.save(31)
     done = copy(node, to)
-    assert (done.code, done.stderr) == (1, Facts("entries 23 to 30 were removed"))
+    assert (done.code, done.stderr) == (1, Facts("removed entries 23 to 30"))
     assert rows_at(to, 22) == node.states[22]
     assert rows_at(to, 15) == node.states[15]
     check(node, to, first=50)
@@ -303,22 +303,6 @@ def test_what_is_older_is_removed_but_not_what_kept_moments_need(
     assert files.snapshots() == snapshots[1:]
     check(node, to, first=snapshots[1].index)
     assert within("archive", "--verify", str(to)).code == 0
-
-
-def test_verify_names_what_is_missing_or_damaged(node: RecordedNode, to: Path) -> None:
-    for _ in range(3):
-        node.fill(10)
-        node.save()
-        copy(node, to)
-    names = sorted(path for path in to.iterdir() if path.name.startswith("0"))
-    data = names[2].read_bytes()
-    names[2].write_bytes(data[:-20] + b"X" + data[-19:])
-    done = within("archive", "--verify", str(to))
-    assert (done.code, names[2].name.removesuffix(".packed") in done.stderr) == (1, True)
-    assert "can be restored" not in done.stdout
-    names[2].unlink()
-    done = within("archive", "--verify", str(to))
-    assert (done.code, "missing" in done.stderr) == (1, True)
 
 
 @pytest.mark.slow

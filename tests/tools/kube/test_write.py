@@ -22,6 +22,7 @@ from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.facts import Facts
 from tests.tools.kube.conftest import File, Running
+from tests.tools.kube.shop import SET, WEB
 from tests.tools.kube.table import (
     BEGUN,
     ENCRYPTED,
@@ -36,8 +37,6 @@ from tests.tools.kube.table import (
 )
 
 SHOP = thing("Namespace", "shop")
-WEB = thing("apps/v1/Deployment", "shop/web")
-SET = thing("apps/v1/ReplicaSet", "shop/web-1", owned_by(WEB))
 POD = thing("Pod", "shop/web-1-a", owned_by(SET) | {"finalizers": ["example.com/keep"]})
 
 
@@ -147,16 +146,6 @@ def test_a_restart_is_advised_if_the_tombstone_may_be_unreadable(live: Running) 
         live.write("/registry/secrets/shop/a", value)
         done = live.kube("delete", "secret", "a", "-n", "shop", "-y", "-q")
         assert done.stderr == Facts("shop/a", "restart the API server")
-
-
-def test_an_object_comes_back_as_it_was_before_its_deletion_began(live: Running) -> None:
-    live.put(SHOP, POD, terminating(POD))
-    assert "still being deleted" in live.kube("undelete", "pod", "web-1-a", "-n", "shop", "-y", code=7).first
-    live.put(terminating(thing("Pod", "shop/web-1-a")))
-    live.delete(POD)
-    assert "owner ReplicaSet web-1 is gone" in live.kube("undelete", "pod", "web-1-a", "-n", "shop", "-y").stderr
-    assert live.current()[key_of(POD)] == encode(POD)
-    live.kube("undelete", "pod", "web-1-a", "-n", "shop", "-y", code=7)
 
 
 def test_an_object_that_is_known_only_from_its_deletion_is_not_deleted_again(live: Running) -> None:

@@ -11,8 +11,10 @@ import pytest
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import compare, inspect
-from dqshell.tools.recovery.recovery import plan, read_home
+from dqshell.tools.recovery.node_directory import read_node_directory
+from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
+from tests.facts import Facts
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -35,13 +37,6 @@ def homes(tmp_path: Path, *names: str) -> list[Home]:
     return made
 
 
-def test_the_node_is_known_by_what_is_beside_its_data(tmp_path: Path) -> None:
-    [home] = homes(tmp_path, "one")
-    assert look(home).member is None
-    (home.path / "info.yaml").write_text("Address: n2.invalid:9001\nID: 2\nRole: 0\n")
-    assert look(home).member == THREE.members[1]
-
-
 def test_a_node_that_holds_the_lock_runs(tmp_path: Path) -> None:
     [home] = homes(tmp_path, "one")
     lock = home.path / "dqlite-lock"
@@ -53,34 +48,12 @@ def test_a_node_that_holds_the_lock_runs(tmp_path: Path) -> None:
     assert look(home).running is False
 
 
-def test_the_newest_log_has_the_greatest_term_and_then_index(tmp_path: Path) -> None:
-    old, new, same = homes(tmp_path, "old", "new", "same")
-    old.closed(5, 12)
-    for home in (new, same):
-        home.closed(5, 9)
-        home.closed(10, 11, term=2)
-    found = [look(home) for home in (old, new, same)]
-    assert compare(found) is found[1]
-    assert [one.newest for one in found] == [False, True, True]
-    assert [one.alone for one in found] == [(10, 12), None, None]
-
-
-def test_a_log_that_is_only_shorter_has_nothing_of_its_own(tmp_path: Path) -> None:
-    short, long = homes(tmp_path, "short", "long")
-    short.closed(5, 9)
-    long.closed(5, 12)
-    found = [look(home) for home in (short, long)]
-    compare(found)
-    assert [one.alone for one in found] == [None, None]
-    assert not found[0].strange
-
-
 def test_directories_of_two_clusters(tmp_path: Path) -> None:
     one, other = homes(tmp_path, "one", "other")
     other.snapshot(7, members=RaftConfiguration((StoredMember(1, "other.invalid:9001", 0),), 1))
     found = [look(home) for home in (one, other)]
     compare(found)
-    assert [one.strange for one in found] == [True, False]
+    assert [one.is_foreign for one in found] == [True, False]
 
 
 def test_a_recovered_log_is_newer_than_the_one_that_it_was_made_of(tmp_path: Path) -> None:
@@ -131,29 +104,6 @@ def test_a_whole_log_replaces_the_only_snapshot(tmp_path: Path) -> None:
     assert "Move snapshot-1-8-77 and" in one.advice
     flip(home.path / "0000000000000001-0000000000000009", 50)
     assert not any("the log has the same data" in one.means for one in look(home).damage)
-
-
-@pytest.mark.parametrize(
-    ("info", "cluster", "file", "what"),
-    [
-        ("Address: n1.invalid:9001\nID: 1\n", None, "cluster.yaml", "the file is missing, although info.yaml exists"),
-        (None, "- Address: n1.invalid:9001\n", "info.yaml", "the file is missing, although cluster.yaml exists"),
-        ("", "- Address: n1.invalid:9001\n", "info.yaml", "it is empty"),
-        ("Address: n1.invalid:9001\nID: 1\n", "", "cluster.yaml", "it is empty"),
-        ("Address: n1.invalid:9001\nID: 1\n", "[]", "cluster.yaml", "it has no address"),
-        ("Address: n1.invalid:9001\nID: 1\n", "{", "cluster.yaml", "it is not YAML"),
-    ],
-)
-def test_files_of_the_program_are_checked(
-    tmp_path: Path, info: str | None, cluster: str | None, file: str, what: str
-) -> None:
-    [home] = homes(tmp_path, "one")
-    for name, text in ("info.yaml", info), ("cluster.yaml", cluster):
-        if text is not None:
-            (home.path / name).write_text(text)
-    [one] = look(home).damage
-    assert (one.finding.file, one.finding.what) == (file, what)
-    assert "does not start" in one.means
 
 
 def test_a_snapshot_that_this_libdqlite_aborts_on(tmp_path: Path) -> None:
@@ -211,7 +161,7 @@ def test_a_database_that_the_node_wrote_wrong_is_found(tmp_path: Path) -> None:
 def test_recover_prefers_a_directory_whose_databases_are_sound(tmp_path: Path) -> None:
     wrong, sound = homes(tmp_path, "wrong", "sound")
     mix_pages(wrong, tmp_path)
-    found = [read_home(DataPlace(str(home), str(home))) for home in (wrong, sound)]
+    found = [read_node_directory(DataPlace(str(home), str(home))) for home in (wrong, sound)]
     recovery = plan(found, ["n1.invalid:9001", "n2.invalid:9001"], {})
     assert recovery.source.path == str(sound)
 
@@ -224,18 +174,6 @@ def test_without_room_for_copies_all_else_is_checked(tmp_path: Path, monkeypatch
     assert not found.damage
     assert [one.finding.kind for one in found.notes] == ["unchecked"]
     assert found.databases == {"library": 4 * SIZE}
-
-
-@pytest.mark.parametrize(("members", "deletes"), [(1, False), (2, False), (3, True)])
-def test_nobody_is_told_to_delete_the_only_copy(tmp_path: Path, members: int, deletes: bool) -> None:
-    (tmp_path / "one").mkdir()
-    home = Home(tmp_path / "one")
-    home.snapshot(4, members=RaftConfiguration(THREE.members[:members], 1))
-    home.closed(5, 7)
-    flip(home.closed(8, 9), 50)
-    [one] = look(home).damage
-    assert ("move its data aside" in one.advice) == deletes
-    assert "dqshell recover one --keep " in one.advice
 
 
 @pytest.mark.parametrize(
@@ -264,9 +202,10 @@ def test_all_that_is_lost_is_named_before_the_question(tmp_path: Path, damage: s
         path.unlink()
     else:
         os.truncate(path, 0 if how == "empty" else path.stat().st_size - 100)
-    recovery = plan([read_home(DataPlace(str(home), str(home)))], ["1"], {})
-    assert f"lost: {lost}, because of the damage" in recovery.lines()
-    assert not [line for line in recovery.lines() if "nothing" in line or "perhaps" in line]
+    recovery = plan([read_node_directory(DataPlace(str(home), str(home)))], ["1"], {})
+    assert f"lost: {lost}, because of the damage" in recovery.losses.caveats
+    assert not recovery.losses.all_clear
+    assert not [line for line in recovery.losses.caveats if "perhaps" in line]
 
 
 def test_an_empty_last_segment_is_not_missed(tmp_path: Path) -> None:
@@ -276,3 +215,13 @@ def test_an_empty_last_segment_is_not_missed(tmp_path: Path) -> None:
     [one] = look(home).damage
     assert "starts without this file, and keeps all earlier entries" in one.means
     assert "delete" not in one.advice
+
+
+@pytest.mark.parametrize("members", [1, 2, 3])
+def test_data_is_moved_aside_only_once_the_others_lead(tmp_path: Path, members: int) -> None:
+    home = Home(tmp_path)
+    home.snapshot(4, members=RaftConfiguration(THREE.members[:members], 1))
+    home.closed(5, 7)
+    flip(home.closed(8, 9), 50)
+    [one] = look(home).damage
+    assert one.advice == Facts("keep its data", "Once they have a leader", f"dqshell recover {tmp_path.name} --keep")

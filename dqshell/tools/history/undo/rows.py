@@ -16,6 +16,7 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 
+from ....data_directory.damage import entries
 from ....driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ....errors import InterfaceError
 from ....shell_command import shell_command
@@ -23,7 +24,7 @@ from ..changes import SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_
 from ..history import HistoryEntry, history
 from ..log import Log
 from ..moment import Moment
-from ..schema import read_table
+from ..schema import TableScan
 
 Span = tuple[int, int]
 """The first and the last entry."""
@@ -38,11 +39,16 @@ class UndoneRow:
     rowid: int | None
     before: Fields | None  # before the first of the transactions; None if they have inserted it
     after: Fields | None  # after the last of them; None if they have deleted it
-    entry: int  # the first one that changed it
+    first_entry: int  # the first of them that changed it
     conflict: str = ""  # why it cannot be undone, if the log already shows that
     is_replaced: bool = False  # whether it was deleted, and another row got its key
     changes: list[tuple[int, Change]] = field(default_factory=list)  # by these transactions, each with its entry
-    kept: tuple[str, ...] = ()  # timestamps that a later entry has set, and that therefore are not set back
+    later_times: tuple[str, ...] = ()  # update times that a later entry has set, and that therefore are not set back
+
+    @property
+    def last_entry(self) -> int:
+        """The last of the transactions that changed it."""
+        return self.changes[-1][0]
 
     @property
     def changed(self) -> list[str]:
@@ -50,7 +56,8 @@ class UndoneRow:
         before = self.before or {}
         if not self.after:
             return list(before)
-        return [name for name in changed_columns(before, self.after) if name in before and name not in self.kept]
+        differing = changed_columns(before, self.after)
+        return [name for name in differing if name in before and name not in self.later_times]
 
     def changes_only(self, columns: Sequence[str]) -> bool:
         return bool(self.before and self.after) and set(self.changed) <= set(columns)
@@ -136,7 +143,7 @@ def _only_database(log: Log, spans: Sequence[Span], wanted: str | None) -> str:
         log.check(first)
         log.check(last)
         changed = {event.frames.database for event in log.events if event.frames and first <= event.index <= last}
-        subject = f"entry {first}" if first == last else f"entries {first} to {last}"
+        subject = entries(first, last)
         if not changed:
             raise InterfaceError(f"there is nothing to undo: {subject} changed no database")
         if wanted is not None and wanted not in changed:
@@ -246,10 +253,10 @@ def _counter_of(log: Log, database: str, dropped: UndoneRow) -> Iterator[tuple[s
 
     The counter is read from sqlite_sequence as it was before the first undone entry that changed the definition.
     """
-    with closing(Moment(log, dropped.entry - 1, database)) as moment, closing(rows_at(moment, database)) as rows:
+    with closing(Moment(log, dropped.first_entry - 1, database)) as moment, closing(rows_at(moment, database)) as rows:
         if counters := rows.schema.all.get(("table", "sqlite_sequence")):
             # SQLite reserves the name sqlite_sequence, so the decoder gets a table of the same shape.
             decoder = rows.table("counters", "CREATE TABLE counters(name, seq)")
-            for name, count in read_table(rows.pages.read, counters.root, decoder)[0]:
+            for _, (name, count) in TableScan(decoder, counters.root, rows.pages.read):
                 if name == dropped.key and isinstance(count, int):
                     yield dropped.table, count
