@@ -86,7 +86,7 @@ def text_without_damage(done: Finished) -> str:
         "differs",
         "has different contents for entry",
     ):
-        assert claim not in said.lower(), done
+        assert claim not in said.lower().replace("no damage found", ""), done
     return said
 
 

@@ -26,6 +26,7 @@ from dqshell.cluster.status.lookup import connect_to_leader
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Network, Session
 from dqshell.errors import Error
+from dqshell.tools.backups.dump import CopyOptions
 from dqshell.tools.compare.comparison import NodeComparison
 from dqshell.tools.compare.results import DIFFERS, SAME
 from tests.conftest import UNHURRIED_MS, running_sandbox
@@ -91,7 +92,7 @@ def comparisons(cluster: Sandbox, count: int, *, in_trouble: bool) -> Counter[st
     while found.total() < count:
         try:
             with closing(
-                NodeComparison(target, "library", partial(connect_to_leader, console(), target), bool)
+                NodeComparison(target, "library", partial(connect_to_leader, console(), target), bool, CopyOptions())
             ) as comparison:
                 for address in comparison.others() * 10:
                     one = comparison.compare(address)
