@@ -204,6 +204,19 @@ def test_what_is_made_again_in_the_same_words_is_not_missed_any_more(session: Se
     assert (numbers_in(session, "main.t"), numbers_in(session, "temp.t")) == ([], [1])
 
 
+def test_a_notice_does_not_repeat_the_loss_that_an_error_has_told(session: Session, notices: Notices) -> None:
+    made = "CREATE TEMP TABLE mine (n)"
+    session.run(made)
+    cut(session)
+    with pytest.raises(NotApplied, match="mine"):
+        session.run("SELECT 1")
+    session.run(made)
+    assert not [notice for notice in notices.heard if "mine" in notice]
+    cut(session)
+    session.run("BEGIN")
+    assert [notice for notice in notices.heard if "mine" in notice]
+
+
 def test_a_temporary_table_that_took_too_long_is_missed_and_may_be_tried_again(
     fresh_cluster: ClusterFactory, trusting: None
 ) -> None:

@@ -169,7 +169,7 @@ class State:
             return self.link.connection
         losses = (
             f"temporary objects or attached databases were lost with the last connection: {self.temporary.lost}"
-            if self.temporary.lost
+            if self.temporary.lost and not self.temporary.is_loss_reported
             else ""
         )
         connection = self.link.get(then, is_for_reading, losses)
