@@ -172,7 +172,7 @@ def test_a_mistyped_command_without_input_is_no_success(cluster: Sandbox) -> Non
 def test_a_mistyped_command_is_not_told_that_an_address_is_bad_sql() -> None:
     done = within("-s", NOBODY, "transfr", "--yes", "n2.invalid:9001")
     assert (done.code, done.first) == (2, "error: 'transfr' is not a command")
-    assert f"Type: dqshell -s {NOBODY} --yes transfer n2.invalid:9001" in done.stderr
+    assert "Did you mean transfer?" in done.stderr
     assert within("-s", NOBODY, "library", "SELECT:1", "--param", ":1=2").code == 3, "which is SQL"
 
 
@@ -308,7 +308,7 @@ def test_options_that_mean_something_else_here_are_explained(cluster: Sandbox) -
     servers = ("-s", cluster.addresses[0], "library")
     for words, hint in (
         (("-c", "select 1"), "-e in place of -c"),
-        (("-f", "file.sql"), "--read file.sql"),
+        (("-f", "file.sql"), "--read FILE"),
         (("-separator", ";"), "-e '.separator X'"),
         (("-F", ";"), "Replace X with"),
     ):

@@ -94,6 +94,11 @@ def test_sql_for_a_database_with_the_name_of_an_alias_is_not_ignored(fresh_clust
         ("switchover --leader a.invalid:1", "--expect-leader"),
         ("switchover --force", "--yes"),
         ("list -W", "--watch"),
+        ("restore x.db shop --clean", "--force"),
+        ("failover --candidate a.invalid:1", "transfer"),
+        ("failover --force", "transfer"),
+        ("member add n4 --peer-urls=a.invalid:1", "add"),
+        ("endpoint health --cluster", "health"),
     ],
 )
 def test_the_hint_names_our_word(line, meant):
@@ -103,13 +108,13 @@ def test_the_hint_names_our_word(line, meant):
 @pytest.mark.parametrize(
     ("line", "facts"),
     [
-        ("-d shop", ["DATABASE as an argument"]),
-        ("switchover --candidate a.invalid:1", ["VOTER as an argument"]),
-        ("backup shop -o x.db", ["FILE as an argument"]),
+        ("-d shop", ["without -d"]),
+        ("switchover --candidate a.invalid:1", ["voter as an argument"]),
+        ("backup shop -o x.db", ["file as an argument"]),
         ("shop -c 'SELECT 1'", ["-e in place of -c"]),
         ("shop -c 'SELECT\n1'", ["-e in place of -c"]),
-        ("shop -f mig.sql", ["--read mig.sql"]),
-        ("shop -tAc 'SELECT 1'", ["-f list"]),
+        ("shop -f mig.sql", ["--read FILE", "ON_ERROR_STOP"]),
+        ("shop -tAc 'SELECT 1'", ["-f list", "-e in place of -c"]),
         ("-U admin shop", ["no users"]),
         ("-h localhost shop", ["-s HOST:PORT"]),
         ("shop backup x.db", ["backup --help"]),
@@ -136,6 +141,8 @@ def test_the_hint_says_what_differs(line, facts):
         "kube delete pvc data --keep-volumes",
         # These only look like one of ours.
         "pause a.invalid:9001",
+        "reload --force",
+        f"restore --clean-up {__file__}",
         "member update 2",
         "snapshot list",
         "user add bob",
@@ -171,6 +178,12 @@ def test_sql_may_begin_with_a_comment(sql, cluster, database):
     assert within(*servers, database, "CREATE TABLE t (a)").code == 0
     assert within(*servers, database, sql).stdout == "7\n"
     assert within(*servers, sql, DQSHELL_DATABASE=database).stdout == "7\n"
+
+
+@pytest.mark.parametrize("word", ["--readonly\n", "--readonyl\n", "--readonly\n--yes", "--readonly\nSELECT 1"])
+def test_an_option_with_a_line_end_is_no_comment(word):
+    done = within("-s", NOBODY, "shop", word, "DELETE FROM t")
+    assert (done.code, done.stderr) == (2, Facts("no option"))
 
 
 def test_the_value_of_an_option_may_have_a_line_end(cluster, database):

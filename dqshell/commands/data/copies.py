@@ -290,8 +290,8 @@ def restore(
     if table and (clean_up or save_first):
         raise InterfaceError(f"--table and {'--clean-up' if clean_up else '--save-first'} exclude each other")
     if clean_up:
-        if len(words) != 1:
-            raise InterfaceError("--clean-up takes only the database")
+        if len(words) != 1 or (os.path.isfile(words[0]) and not is_database(call, words[0])):
+            raise InterfaceError("--clean-up takes only the database, and restores no file")
         return restoring.clean_up(call, call.database_named(words[0]), dry_run)
     command = "restore", *typed_options(call, "force", "table", "save_first", "dry_run", "exactly_once", "yes"), "--"
     if len(words) == 1:

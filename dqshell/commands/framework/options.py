@@ -20,7 +20,7 @@ from ...config.schema import CLUSTER as SETTINGS
 from ...config.schema import SECONDS
 from ...errors import InterfaceError
 from ...render.settings import Settings
-from ...shell_command import shell_command
+from .other_tools import OPTIONS_OF_PSQL
 from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, PathKind, ValueKind, given_options, together
 from .words import split_words
 
@@ -155,14 +155,14 @@ def _read_certificate(text: str) -> str:
     line = " ".join(text.split())  # a certificate may be given as text, whose line ends do not make it SQL
     is_command = line.startswith("\\") or line.upper().startswith(("SHOW ", "DESC ", "DESCRIBE "))
     if (is_command or is_to_be_run(line)) and not os.path.exists(text):
-        raise ValueError("a certificate", "To run SQL, write -e in place of -c.")
+        raise ValueError("a certificate", OPTIONS_OF_PSQL)
     return text
 
 
 def _read_mode(text: str) -> str:
     """Check the value of -f, which psql uses for a script. Raises ValueError."""
     if text.endswith(".sql") or text == "-" or (("." in text or "/" in text) and os.path.exists(text)):
-        raise ValueError("a format", f"To run a script, use `{shell_command('--read', text)}`.")
+        raise ValueError("a format", OPTIONS_OF_PSQL)
     return text
 
 

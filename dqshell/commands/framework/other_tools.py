@@ -4,7 +4,7 @@ People often type what they know from another tool. The error then has one hint 
 
     snapshot save copy.db    Did you mean backup?
     nodes --endpoints X      Did you mean --servers?
-    -d shop                  Give DATABASE as an argument, without -d.
+    transfer --candidate X   Give the voter as an argument, without --candidate.
 
 A hint names our word, and never a whole command line, because the other words may mean something else here, too. The
 few words of other tools that are simply run are the `ALIASES` of catalog.py.
@@ -30,7 +30,7 @@ FOREIGN_COMMANDS = {
     **dict.fromkeys(("shell", "connect", "open", "query", "exec", "use"), "sql DATABASE"),
     **dict.fromkeys(("context", "show-config"), "config"),
     **{name: f"DATABASE .{name}" for name in ("databases", "schema", "tables")},
-    **dict.fromkeys(("pause", "resume", "reinit", "alarm disarm", "member update", "snapshot list"), ""),
+    **dict.fromkeys(("pause", "resume", "reinit", "reload", "alarm disarm", "member update", "snapshot list"), ""),
     "delete node": "remove",
     "demote": "assign NODE standby",
     "endpoint hashkv": "compare",
@@ -60,6 +60,7 @@ _OUR_OPTIONS = by_word(
         "--data-dir --datadir": "--directory",
         "--leader --master --primary": "--expect-leader",
         "--force": "--yes",
+        "--clean": "--force",  # of pg_restore; our --clean-up means something else
         "-W": "--watch",
         "-t": "--table",
     }
@@ -84,6 +85,12 @@ def _first(command: str, x: str = "") -> str:
 
 
 ECHO_OF_PSQL = "If you want to echo statements as in psql, make `.echo on` the first line of the input."
+# One hint for all of these, because they usually come together.
+OPTIONS_OF_PSQL = (
+    "The options of psql have other names here. Write -e in place of -c, `--read FILE` in place of `-f FILE`, "
+    "`-f list` in place of -At, and `-f csv` in place of `-F,`. Give the database without -d, and leave out "
+    "ON_ERROR_STOP."
+)
 _NO_USE = "Leave it out, because dqshell has no such setting."
 
 # For options that the command `sql` lacks. An option of sqlite3 stands here with one dash, although it may have two.
@@ -119,7 +126,8 @@ SQL_OPTION_HINTS = by_word(
         "-S --single-line": "Leave it out, and end each statement with a semicolon, or give each with its own `-e`.",
         "--single-step": "Leave it out, and type the statements at the prompt, one by one.",
         "--set --variable": "`--param NAME=VALUE` gives a value to :NAME in the SQL. ON_ERROR_STOP is on by default.",
-        "-A -t -N --no-align --tuples-only --skip-column-names": "`-f list` writes only the rows, without alignment.",
+        "-A -t -d --no-align --tuples-only": OPTIONS_OF_PSQL,
+        "-N --skip-column-names": "`-f list` writes only the rows, without alignment.",
         "-B": "`-f tabs` separates the columns by tabs.",
         "-x -E --expanded": "`-f vertical` writes one column per line.",
         "-o --output": "To write the results to a file, use > FILE. The command `export` writes a table to a file.",
@@ -144,11 +152,11 @@ def instead_of_option(flag: str, known: Collection[str], arguments: str) -> str:
     names = re.findall("[A-Z]+", arguments)
     for name in names:
         if flag in _ARGUMENTS.get(name, ()):
-            return f"Give {name} as an argument, without {flag}."
+            return f"Give the {name.lower()} as an argument, without {flag}."
     near = [name for name in known if name == _OUR_OPTIONS.get(flag)] or mistyped(flag, known)
     if not near and len(flag) > 2 and flag != "--dir":  # --dir may mean a place to write, unlike --directory
         near = [name for name in known if name.startswith(flag)]
     # `--host X` may mean only the node X. With --servers, a restart would hit all nodes.
     if {"NODE", "VOTER", "ADDRESS"}.intersection(names) and flag != "--endpoints":
         near = [name for name in near if not name.startswith("--server")]
-    return did_you_mean(near)
+    return f"{did_you_mean(near)} It takes HOST:PORT." if near == ["--servers"] else did_you_mean(near)

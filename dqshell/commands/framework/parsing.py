@@ -23,6 +23,7 @@ import click
 from ...errors import Error, InterfaceError
 from ...errors.classes import Cancelled
 from ...shell_command import shell_command
+from .other_tools import instead_of_option
 from .result import CommandResult
 
 if TYPE_CHECKING:
@@ -148,8 +149,6 @@ class Command(click.Command):
 
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
         """The error for an unknown option, with the likeliest advice."""
-        from .other_tools import instead_of_option  # only a mistake needs it
-
         known = [flag for option in self.options for flag in option.opts]
         if hint := instead_of_option(flag, known, self.arguments):
             advice = hint

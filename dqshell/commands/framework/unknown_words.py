@@ -142,9 +142,8 @@ def mistaken_words(words: Sequence[str]) -> ConfigurationError | None:
     message = f"{shortened(first)!r} is not a command, and {shortened(second)!r} is not SQL"
     if first in ("completion", "completions"):
         return ConfigurationError(f"{first!r} is not a command", advice=how_to_complete(second))
-    if meant := _meant_by_phrase(first, second):
-        phrase = f"{first} {second}" if first in LEADING_WORDS else first
-        return ConfigurationError(f"{shortened(phrase)!r} is not a command", advice=f"Did you mean {meant}?")
+    if error := mistaken_command(first, second):
+        return error
     if os.path.isfile(second) or second.endswith(".sql"):
         return ConfigurationError(
             f"{shortened(first)!r} is not a command, and {shortened(second)!r} is a file name, not SQL",
@@ -163,6 +162,15 @@ def mistaken_words(words: Sequence[str]) -> ConfigurationError | None:
     if names_command or is_address(second) or len(words) > 2:
         return ConfigurationError(message, advice=NO_GUESS)
     return None
+
+
+def mistaken_command(first: str, second: str) -> ConfigurationError | None:
+    """The error for a line that begins with these words, if they stand for one of our commands. `second` may be ""."""
+    meant = _meant_by_phrase(first, second) if second else probable_command(first)
+    if not meant:
+        return None
+    phrase = f"{first} {second}".strip() if first in LEADING_WORDS else first
+    return ConfigurationError(f"{shortened(phrase)!r} is not a command", advice=f"Did you mean {meant}?")
 
 
 def _meant_by_phrase(first: str, second: str) -> str:
