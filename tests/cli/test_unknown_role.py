@@ -42,7 +42,7 @@ def nodes() -> Iterator[list[Newer]]:
         yield nodes
 
 
-@pytest.mark.parametrize("command", ["nodes", "nodes -f json", "health", "db .cluster"])
+@pytest.mark.parametrize("command", ["nodes -f table", "nodes -f json", "health", "db .cluster"])
 def test_the_role_is_shown_as_unknown(command: str, nodes: list[Newer]) -> None:
     assert "unknown (7)" in within("-s", nodes[0].address, *command.split()).stdout
 

@@ -61,9 +61,8 @@ class MemberDifference:
         if self.now is None:
             return f"{self.address} is no longer a member"
         if self.then is None:
-            base = " (hexadecimal)" if self.now.id > 9 else ""
             role = role_name(self.now.role)
-            return f"{self.address} has joined as a {role}, with the id {id_text(self.now.id)}{base}"
+            return f"{self.address} has joined as a {role}, with the id {id_text(self.now.id)}"
         if self.change is DifferenceKind.DOWN and self.now.replaced:
             return f"{self.address} has lost its data, or a different node has taken its address"
         if self.change is DifferenceKind.DOWN and self.now.unusable:

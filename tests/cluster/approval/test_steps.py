@@ -127,7 +127,7 @@ def test_a_member_that_has_got_the_id_of_the_approved_one_is_not_removed(simulat
             connection.add(simulated.id_of("D"), simulated.addresses["F"])
 
     talk = answer_yes(simulated, "remove D", reuse_the_id)
-    assert (talk.code, talk.said) == (7, Facts("<F> has joined", f"{simulated.id_of('D'):x}"))
+    assert (talk.code, talk.said) == (7, Facts("<F> has joined", f"{simulated.id_of('D'):#x}"))
     assert "F" in simulated.state().roles
 
 
