@@ -87,7 +87,7 @@ def test_sql_for_a_database_with_the_name_of_an_alias_is_not_ignored(fresh_clust
         ("help recovery", "--help"),
         ("nodes --endpoints=a.invalid:1", "--servers"),
         ("transfer --endpoints a.invalid:1", "--servers"),
-        ("-h a.invalid -p 9001 shop", "--servers"),
+        ("nodes -h a.invalid -p 9001", "--servers"),
         ("member list -w table", "--format"),
         ("--context prod nodes", "--cluster"),
         ("shop --file mig.sql", "--read"),
@@ -115,6 +115,7 @@ def test_the_hint_names_our_word(line, meant):
         ("shop -c 'SELECT\n1'", ["-e in place of -c"]),
         ("shop -f mig.sql", ["--read FILE", "ON_ERROR_STOP"]),
         ("shop -tAc 'SELECT 1'", ["-f list", "-e in place of -c"]),
+        ("-h a.invalid -p 9001 shop", ["-s HOST:PORT", "-e in place of -c"]),
         ("-U admin shop", ["no users"]),
         ("-h localhost shop", ["-s HOST:PORT"]),
         ("shop backup x.db", ["backup --help"]),
@@ -164,6 +165,13 @@ def test_the_tables_name_only_what_exists():
     assert set(_OUR_OPTIONS.values()) <= flags
 
 
+def test_the_hint_for_psql_leads_to_lines_that_a_shell_can_read(cluster, database):
+    start = "-s", cluster.addresses[0], database
+    assert within(*start, "CREATE TABLE t (a)").code == 0
+    assert within(*start, "-At", "-F,", "-c", "SELECT 1, 2").stderr == Facts("-e in place of -c", "-csv in place of")
+    assert dqshell(*start, "-csv", "-e", "SELECT 1, 2").stdout == "1,2\n"
+
+
 def test_the_hints_for_a_variable_of_psql_lead_to_the_result(cluster, database):
     start = "-s", cluster.addresses[0], database
     assert within(*start, "CREATE TABLE t (a)").code == 0
@@ -180,10 +188,13 @@ def test_sql_may_begin_with_a_comment(sql, cluster, database):
     assert within(*servers, sql, DQSHELL_DATABASE=database).stdout == "7\n"
 
 
-@pytest.mark.parametrize("word", ["--readonly\n", "--readonyl\n", "--readonly\n--yes", "--readonly\nSELECT 1"])
-def test_an_option_with_a_line_end_is_no_comment(word):
+@pytest.mark.parametrize(
+    "word",
+    ["--readonly\n", "--readonyl\n", "--readonly\n--yes", "--readonly\nSELECT 1", " --readonly", "\n--readonly --yes"],
+)
+def test_an_option_with_stray_white_space_is_no_comment(word):
     done = within("-s", NOBODY, "shop", word, "DELETE FROM t")
-    assert (done.code, done.stderr) == (2, Facts("no option"))
+    assert (done.code, done.stderr) == (2, Facts("no option", repr(word)))
 
 
 def test_the_value_of_an_option_may_have_a_line_end(cluster, database):
@@ -231,3 +242,10 @@ def test_tab_is_set_up(guess, monkeypatch):
 def test_the_prompt_has_the_same_hints(word, command, shell):
     advice = unknown_at_prompt(word, shell.interpreter.commands).advice
     assert "".join(re.findall(r"Did you mean (.*)\?", advice)) == command
+
+
+def test_a_known_database_is_not_taken_for_a_command_of_another_tool(fresh_cluster, tmp_path):
+    variables = {"DQSHELL_SERVERS": fresh_cluster(1).addresses[0], "XDG_STATE_HOME": str(tmp_path)}
+    assert dqshell("info", "--formt", "json", **variables).stderr == Facts("Did you mean nodes?")
+    assert dqshell("--yes", "info", "CREATE TABLE t (a)", DQSHELL_CREATE="", **variables).code == 0
+    assert dqshell("info", "--formt", "json", **variables).stderr == Facts("Did you mean --format?")

@@ -88,8 +88,8 @@ ECHO_OF_PSQL = "If you want to echo statements as in psql, make `.echo on` the f
 # One hint for all of these, because they usually come together.
 OPTIONS_OF_PSQL = (
     "The options of psql have other names here. Write -e in place of -c, `--read FILE` in place of `-f FILE`, "
-    "`-f list` in place of -At, and `-f csv` in place of `-F,`. Give the database without -d, and leave out "
-    "ON_ERROR_STOP."
+    "`-f list` in place of -At, -csv in place of `-At -F,`, and `-s HOST:PORT` in place of -h and -p. Give the "
+    "database without -d, and leave out ON_ERROR_STOP."
 )
 _NO_USE = "Leave it out, because dqshell has no such setting."
 
@@ -126,7 +126,7 @@ SQL_OPTION_HINTS = by_word(
         "-S --single-line": "Leave it out, and end each statement with a semicolon, or give each with its own `-e`.",
         "--single-step": "Leave it out, and type the statements at the prompt, one by one.",
         "--set --variable": "`--param NAME=VALUE` gives a value to :NAME in the SQL. ON_ERROR_STOP is on by default.",
-        "-A -t -d --no-align --tuples-only": OPTIONS_OF_PSQL,
+        "-A -t -d -p --no-align --tuples-only": OPTIONS_OF_PSQL,
         "-N --skip-column-names": "`-f list` writes only the rows, without alignment.",
         "-B": "`-f tabs` separates the columns by tabs.",
         "-x -E --expanded": "`-f vertical` writes one column per line.",

@@ -159,7 +159,8 @@ class Command(click.Command):
             advice = f"An option of a command must follow the name of that command. `{usage}` lists those for SQL."
         else:
             advice = f"`{command} --help` lists all options."
-        return InterfaceError(f"{command} has no option {flag}", advice=advice)
+        shown = flag if flag.isprintable() else repr(flag)
+        return InterfaceError(f"{command} has no option {shown}", advice=advice)
 
     def values(self, ctx: click.Context) -> Values:
         """The values of the options only. An argument DATABASE is left out, or it would be taken for --database."""

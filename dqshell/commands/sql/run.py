@@ -232,6 +232,12 @@ def _check_words(call: Call, database: str | None, words: Sequence[str]) -> None
             f"{shortened(database)!r} is not the name of a database",
             advice=f"Put the database's name before the SQL or dot-command. {call.which_databases()}",
         )
+    for word in words[1:]:
+        if re.fullmatch(r"(\s+--\w\S*)+\s*", word):  # as SQL, it would be a comment, and have no effect
+            raise ConfigurationError(
+                f"{word!r} is no option, because it begins with white space",
+                advice="Give each option as an argument of its own, without that space.",
+            )
     if words[1:] and is_address(words[1]):
         raise ConfigurationError(f"{words[1]!r} is a server, not SQL", advice="Name the servers with -s.")
 
