@@ -111,7 +111,7 @@ def test_enter_goes_on_while_a_statement_is_open(keys: str, rows: str, shell: In
 @pytest.mark.parametrize(
     ("word", "meant"),
     [
-        ("status", ".nodes"),
+        ("status", ".health"),
         ("tables", ".tables"),
         ("SELEC", "SELECT"),
         ("clear", "Ctrl-L"),

@@ -248,10 +248,13 @@ def test_a_mistake_is_reported_as_without_the_estimate(session):
     assert typed(session, sql) == typed(session, ".set warn_long off", sql)
 
 
-@pytest.mark.parametrize(("error", "result"), [(ReadCutOff("gone"), "42\n"), (Interrupted("gone"), "")])
-def test_only_an_interrupt_of_the_estimate_stops_the_statement(session, monkeypatch, error, result):
+@pytest.mark.parametrize(
+    ("error", "result", "message"),
+    [(ReadCutOff("gone"), "42\n", "could not estimate"), (Interrupted("gone"), "", "gone")],
+)
+def test_only_an_interrupt_of_the_estimate_stops_the_statement(session, monkeypatch, error, result, message):
     def fail(*_):
         raise error
 
     monkeypatch.setattr(long_statements, "huge_work", fail)
-    assert typed(session, LONG) == (result, Facts("gone"))
+    assert typed(session, LONG) == (result, Facts(message))
