@@ -310,7 +310,7 @@ def test_options_that_mean_something_else_here_are_explained(cluster: Sandbox) -
     servers = ("-s", cluster.addresses[0], "library")
     for words, hint in (
         (("-c", "select 1"), "-e in place of -c"),
-        (("-f", "file.sql"), "--read file.sql"),
+        (("-f", "file.sql"), "--read FILE"),
         (("-separator", ";"), "-e '.separator X'"),
         (("-F", ";"), "Replace X with"),
     ):

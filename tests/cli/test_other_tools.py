@@ -88,13 +88,18 @@ def test_sql_for_a_database_with_the_name_of_an_alias_is_not_ignored(fresh_clust
         ("help recovery", "--help"),
         ("nodes --endpoints=a.invalid:1", "--servers"),
         ("transfer --endpoints a.invalid:1", "--servers"),
-        ("-h a.invalid -p 9001 shop", "--servers"),
+        ("nodes -h a.invalid -p 9001", "--servers"),
         ("member list -w table", "--format"),
         ("--context prod nodes", "--cluster"),
         ("shop --file mig.sql", "--read"),
         ("switchover --leader a.invalid:1", "--expect-leader"),
         ("switchover --force", "--yes"),
         ("list -W", "--watch"),
+        ("restore x.db shop --clean", "--force"),
+        ("failover --candidate a.invalid:1", "transfer"),
+        ("failover --force", "transfer"),
+        ("member add n4 --peer-urls=a.invalid:1", "add"),
+        ("endpoint health --cluster", "health"),
     ],
 )
 def test_the_hint_names_our_word(line, meant):
@@ -104,13 +109,14 @@ def test_the_hint_names_our_word(line, meant):
 @pytest.mark.parametrize(
     ("line", "facts"),
     [
-        ("-d shop", ["DATABASE as an argument"]),
-        ("switchover --candidate a.invalid:1", ["VOTER as an argument"]),
-        ("backup shop -o x.db", ["FILE as an argument"]),
+        ("-d shop", ["without -d"]),
+        ("switchover --candidate a.invalid:1", ["voter as an argument"]),
+        ("backup shop -o x.db", ["file as an argument"]),
         ("shop -c 'SELECT 1'", ["-e in place of -c"]),
         ("shop -c 'SELECT\n1'", ["-e in place of -c"]),
-        ("shop -f mig.sql", ["--read mig.sql"]),
-        ("shop -tAc 'SELECT 1'", ["-f list"]),
+        ("shop -f mig.sql", ["--read FILE", "ON_ERROR_STOP"]),
+        ("shop -tAc 'SELECT 1'", ["-f list", "-e in place of -c"]),
+        ("-h a.invalid -p 9001 shop", ["-s HOST:PORT", "-e in place of -c"]),
         ("-U admin shop", ["no users"]),
         ("-h localhost shop", ["-s HOST:PORT"]),
         ("shop backup x.db", ["backup --help"]),
@@ -137,6 +143,8 @@ def test_the_hint_says_what_differs(line, facts):
         "kube delete pvc data --keep-volumes",
         # These only look like one of ours.
         "pause a.invalid:9001",
+        "reload --force",
+        f"restore --clean-up {__file__}",
         "member update 2",
         "snapshot list",
         "user add bob",
@@ -158,6 +166,13 @@ def test_the_tables_name_only_what_exists():
     assert set(_OUR_OPTIONS.values()) <= flags
 
 
+def test_the_hint_for_psql_leads_to_lines_that_a_shell_can_read(cluster, database):
+    start = "-s", cluster.addresses[0], database
+    assert within(*start, "CREATE TABLE t (a)").code == 0
+    assert within(*start, "-At", "-F,", "-c", "SELECT 1, 2").stderr == Facts("-e in place of -c", "-csv in place of")
+    assert dqshell(*start, "-csv", "-e", "SELECT 1, 2").stdout == "1,2\n"
+
+
 def test_the_hints_for_a_variable_of_psql_lead_to_the_result(cluster, database):
     start = "-s", cluster.addresses[0], database
     assert within(*start, "CREATE TABLE t (a)").code == 0
@@ -172,6 +187,15 @@ def test_sql_may_begin_with_a_comment(sql, cluster, database):
     assert within(*servers, database, "CREATE TABLE t (a)").code == 0
     assert within(*servers, database, sql).stdout == "7\n"
     assert within(*servers, sql, DQSHELL_DATABASE=database).stdout == "7\n"
+
+
+@pytest.mark.parametrize(
+    "word",
+    ["--readonly\n", "--readonyl\n", "--readonly\n--yes", "--readonly\nSELECT 1", " --readonly", "\n--readonly --yes"],
+)
+def test_an_option_with_stray_white_space_is_no_comment(word):
+    done = within("-s", NOBODY, "shop", word, "DELETE FROM t")
+    assert (done.code, done.stderr) == (2, Facts("no option", repr(word)))
 
 
 def test_the_value_of_an_option_may_have_a_line_end(cluster, database):
@@ -220,3 +244,10 @@ def test_tab_is_set_up(guess, monkeypatch):
 def test_the_prompt_has_the_same_hints(word, command, shell):
     advice = unknown_at_prompt(word, shell.interpreter.commands).advice
     assert "".join(re.findall(r"Did you mean (.*)\?", advice)) == command
+
+
+def test_a_known_database_is_not_taken_for_a_command_of_another_tool(fresh_cluster, tmp_path):
+    variables = {"DQSHELL_SERVERS": fresh_cluster(1).addresses[0], "XDG_STATE_HOME": str(tmp_path)}
+    assert dqshell("info", "--formt", "json", **variables).stderr == Facts("Did you mean nodes?")
+    assert dqshell("--yes", "info", "CREATE TABLE t (a)", DQSHELL_CREATE="", **variables).code == 0
+    assert dqshell("info", "--formt", "json", **variables).stderr == Facts("Did you mean --format?")

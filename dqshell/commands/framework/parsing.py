@@ -23,6 +23,7 @@ import click
 from ...errors import Error, InterfaceError
 from ...errors.classes import Cancelled
 from ...shell_command import shell_command
+from .other_tools import instead_of_option
 from .result import CommandResult
 
 if TYPE_CHECKING:
@@ -148,8 +149,6 @@ class Command(click.Command):
 
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
         """The error for an unknown option, with the likeliest advice."""
-        from .other_tools import instead_of_option  # only a mistake needs it
-
         known = [flag for option in self.options for flag in option.opts]
         if hint := instead_of_option(flag, known, self.arguments):
             advice = hint
@@ -160,7 +159,8 @@ class Command(click.Command):
             advice = f"An option of a command must follow the name of that command. `{usage}` lists those for SQL."
         else:
             advice = f"`{command} --help` lists all options."
-        return InterfaceError(f"{command} has no option {flag}", advice=advice)
+        shown = flag if flag.isprintable() else repr(flag)
+        return InterfaceError(f"{command} has no option {shown}", advice=advice)
 
     def values(self, ctx: click.Context) -> Values:
         """The values of the options only. An argument DATABASE is left out, or it would be taken for --database."""

@@ -18,8 +18,6 @@ In the code, a "home" is a `NodeDirectory`. Its name in messages is `shown`. Of 
     kept           the members that remain
     dangers        the reasons to refuse it unless it is forced
     objection      the danger that follows from the answers of the members, if there is one
-    doubts         warnings about the other machines, which are no reason to refuse it
-    obstacles      the reasons why the node may fail to start even afterwards
     is_written     an earlier run has already made the target what this plan would make it
 
 While the cluster works, a dry run usually only warns that a real run would be refused. It exits with 7 in two cases: a
@@ -52,20 +50,19 @@ from ...tools.recovery import recover_directory
 from ...tools.recovery.data_owner import application_of
 from ...tools.recovery.data_places import DataPlace, find_data
 from ...tools.recovery.inspect import election_rank
-from ...tools.recovery.losses import NOTHING_LOST
+from ...tools.recovery.node_directory import (
+    NodeDirectory,
+    as_before_its_recovery,
+    read_node_directory,
+    running,
+    unchanged,
+)
 from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
-from ...tools.recovery.recovery import (
-    NodeDirectory,
-    Recovery,
-    as_before_its_recovery,
-    carry_out,
-    plan,
-    read_home,
-    running,
-)
+from ...tools.recovery.plan_lines import Urgency, plan_lines
+from ...tools.recovery.planning import plan
+from ...tools.recovery.recovery import Recovery, carry_out
 from ...tools.recovery.recovery_steps import next_steps
-from ...tools.recovery.unchanged import unchanged
 from ...wording import on_one_line
 from ..framework.call import Call, remembered_clusters
 from ..framework.options import data_options, dry_run_option, force_option, output_options, readonly_options, yes_option
@@ -141,7 +138,7 @@ def recover(
         for directory in paths:
             recover_directory.put_back(directory)
     with find_data(paths) as places:
-        homes = [_read_settled_home(console, place, dry_run) for place in places]
+        homes = [_read_settled(console, place, dry_run) for place in places]
         homes = [as_before_its_recovery(home, console.progress) for home in homes]
         _check_application(homes, call.application, force)
         recovery = plan(homes, nodes, moves, call.application, installed_version, call.environment.variables)
@@ -201,7 +198,7 @@ def _result(call: Call, recovery: Recovery, dry_run: bool, kept_as: str | None =
         after=_state(recovery.after),
         directory=shown,
         kept_as=kept_as,
-        losses=_possible_losses(recovery),
+        losses=list(map(on_one_line, recovery.losses.caveats)),
         next_steps=list(map(str, left)),
     )
 
@@ -210,24 +207,18 @@ def _state(members: Sequence[Any]) -> Row:
     return {"members": [member_fields(one.id, one.address, one.role) for one in members]}
 
 
-def _possible_losses(recovery: Recovery) -> list[str]:
-    return [on_one_line(line) for line in recovery.losses if not line.startswith(NOTHING_LOST)]
-
-
 def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
-    """Show the lines of the plan, and its doubts, in one of three ways:
+    """Show the lines of the plan in one of three ways:
 
     on a terminal, without -f    the major lines go to stdout, and the others are shown only with -v
     a dry run elsewhere, no -f   all lines go to stdout
-    in all other cases           all lines are messages; in a real run, losses, doubts and obstacles are caveats
+    in all other cases           all lines are messages; in a real run, losses, risks and doubts are caveats
     """
     console = call.console
-    caveats = _possible_losses(recovery) + recovery.doubts
-    major = recovery.lines(with_minor=dry_run) + recovery.doubts
-    for text in recovery.lines() + recovery.doubts:
+    for text, urgency in plan_lines(recovery):
         line = on_one_line(text)
         if console.on_terminal and console.shows_progress and not call.has_format:  # a person reads both streams
-            if text in major:
+            if dry_run or urgency is not Urgency.MINOR:
                 console.tell("notice", line, shown=False)  # for the log
                 console.paragraph(text)
             else:
@@ -235,8 +226,7 @@ def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
         elif dry_run and not call.has_format:
             console.paragraph(text if console.on_terminal else line)
         else:
-            is_caveat = not dry_run and (line in caveats or text in map(str, recovery.obstacles))
-            tell = console.caveat if is_caveat else console.notice
+            tell = console.caveat if urgency is Urgency.CAVEAT and not dry_run else console.notice
             tell(text if call.environment.stderr_is_terminal else line)
 
 
@@ -266,25 +256,25 @@ def _parse_move(text: str) -> tuple[str, str]:
     return node, address
 
 
-def _read_home(console: Console, place: DataPlace) -> NodeDirectory:
+def _read(console: Console, place: DataPlace) -> NodeDirectory:
     console.progress(f"reading {place.shown}")
-    return read_home(place, console.progress)
+    return read_node_directory(place, console.progress)
 
 
-def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> NodeDirectory:
+def _read_settled(console: Console, place: DataPlace, dry_run: bool) -> NodeDirectory:
     """Read a directory, but first finish an interrupted undo of it, or take back an interrupted recovery.
 
     An interrupted recovery is taken back because a second one on top of it would know neither the lost members nor the
     losses. It stays if the node has run since then. A dry run changes nothing.
     """
-    home = _read_home(console, place)
+    home = _read(console, place)
     if not place.path or running([home]):  # a tar file or a running node: nothing may be changed
         return home
     if recovered := recover_directory.interrupted_undo(place.path):
         if not dry_run:
             _put_old_back(console, home, recovered)
             console.notice(f"an interrupted undo of {place.shown} is finished now")
-            return _read_home(console, place)  # the application's files may name other members now
+            return _read(console, place)  # the application's files may name other members now
         return home
     last = recover_directory.unreported(place.path)  # the last entry of a recovery that never printed its steps
     copies = recover_directory.copies_before(place.path)  # the old directories DIR.before-TIME
@@ -308,7 +298,7 @@ def _read_settled_home(console: Console, place: DataPlace, dry_run: bool) -> Nod
         console.notice(
             f"the earlier recovery is undone; the directory that it wrote is kept as {_as_named(place.shown, undone)}"
         )
-        return _read_home(console, DataPlace(place.path, place.shown))
+        return _read(console, DataPlace(place.path, place.shown))
     return home
 
 
@@ -388,11 +378,11 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     copies = recover_directory.copies_before(directory)
     if not (recovered or copies) or (dry_run and recover_directory.is_half_exchanged(directory)):
         raise _nothing_to_undo(directory)
-    now = _read_home(console, DataPlace(directory, directory))
+    now = _read(console, DataPlace(directory, directory))
     call.tell(f"now: {now.shown}, {now.position}", wraps=True)
     other = recovered or copies[0]
     shown = _as_named(directory, other)
-    old = now if recovered else _read_home(console, DataPlace(other, shown))
+    old = now if recovered else _read(console, DataPlace(other, shown))
     if recovered:
         call.tell(
             "an earlier undo was interrupted when the old directory was already back in place; this command finishes "
@@ -512,7 +502,7 @@ def _remedy(recovery: Recovery) -> str:
     2. Members may be running, but cannot be asked (`objection`).
     3. A node is `running` on this machine.
     4. The application does not allow --move. `move_objection` returns the reason, and what to do instead.
-    5. The source is damaged. A finding has a `proper_name` if its file merely has a wrong name or place.
+    5. The source is damaged.
     """
     if recovery.splits_the_cluster and any(new.address in recovery.answers.answering for _, new in recovery.moved):
         return "If this recovery was already done on another machine, follow the steps that were printed there."
@@ -533,13 +523,8 @@ def _remedy(recovery: Recovery) -> str:
         return f"Stop all nodes first. {risk}"
     if recovery.moved and (instead := recovery.application.move_objection(recovery.source.tables)[1]):
         return instead
-    inspect = shell_command("dqshell", "inspect", recovery.source.shown)
-    if any(finding.proper_name for finding in recovery.source.directory.damage):
-        return (
-            f"Some files have a wrong name or place. To see how to put them back, run:\n  {inspect}\n"
-            "Or use --force, which recovers without the data of those files."
-        )
     if recovery.source.directory.damage:
+        inspect = shell_command("dqshell", "inspect", recovery.source.shown)
         return f"--force recovers despite the damage. First see whether the damage has a better remedy:\n  {inspect}"
     return "--force recovers anyway."
 

@@ -6,7 +6,7 @@ So each run of `dqshell archive` copies them to member.tar.gz in the archive. On
     the file on the member                 the archive
     has changed, and is sound              gets the new version
     is damaged, such as an empty key       keeps the earlier version, and the run fails (see setbacks.py)
-    is secret, such as a private key       gets it only with --with-keys; otherwise it is listed as *withheld*
+    is not listed as public, like a key    gets it only with --with-keys; otherwise it is listed as *withheld*
 
 The application says which files it has, by patterns below its *root* folder (applications/member_files.py). A *free*
 folder is one in which users may put anything, so unreadable or very large files in it are left out.
@@ -18,7 +18,7 @@ files of two members are never mixed.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from glob import glob
@@ -32,10 +32,9 @@ from ...system import small_files
 from ...system.atomic_file import AtomicFile, explained
 from ...wording import listed, readable_size
 from ..recovery.data_owner import APP, owner_of
-from ..recovery.member_database import copy_database, is_sound_database, values_in
+from ..recovery.member_database import copy_database
 from ..recovery.member_flaws import Flaw, Grade
 from ..recovery.placing import is_inside
-from ..recovery.private_keys import has_private_key
 from ..recovery.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from .setbacks import setbacks, staying
 
@@ -49,10 +48,25 @@ class FlawedMember(Error):
 
 @dataclass
 class MemberNotes:
-    """What the user should know after the member's files were saved."""
+    """What the user should know about the member's saved files."""
 
-    warnings: list[str] = field(default_factory=list)  # --with-keys has not saved usable keys
+    faults: list[str] = field(default_factory=list)  # a file that the member needs is empty or damaged
+    warnings: list[str] = field(default_factory=list)  # such a file has an unknown form, or no keys were saved
     reminders: list[str] = field(default_factory=list)  # lasting conditions that the user may have chosen
+
+
+def notes_on_flaws(saved: SavedMember) -> MemberNotes:
+    """Sort the flaws of the saved files by how much they matter. Raises OSError, MachineError."""
+    notes = MemberNotes()
+    for name, flaw in saved.flaws().items():
+        problem = f"the saved {name} {flaw.text}"
+        if not saved.is_vital(name):
+            notes.reminders.append(f"{problem}. You can ignore this warning if the member does not use {name}")
+        elif flaw.grade < Grade.UNKNOWN:
+            notes.faults.append(problem)
+        else:
+            notes.warnings.append(f"{problem}. Check the member's files")
+    return notes
 
 
 class LiveMember:
@@ -100,7 +114,7 @@ class LiveMember:
         path = os.path.join(archive, MEMBER)
         with explained("check", self._root):
             flaws = _compare(old, present, path) if old else {}
-            new = present if with_keys else _without_new_keys(present, old)
+            new = present if with_keys else _without_new_secrets(present, old)
             if old and flaws:
                 new = _with_earlier_files(new, old, staying(old, flaws))
             if old and (loss := _loss(old, new)):
@@ -172,54 +186,34 @@ class LiveMember:
         return SavedFile(content, status.st_mode & 0o777, owner_name(status))
 
     def _notes(self, old: SavedMember | None, new: SavedMember, with_keys: bool, path: str) -> MemberNotes:
-        """Say what the saved files lack. Raises FlawedMember if `with_keys` has saved a damaged one.
-
-        A grade below UNKNOWN means that a file is missing, empty or damaged, and not merely of an unknown format.
-        """
-        notes = MemberNotes()
+        """Say what the saved files lack. Raises FlawedMember if `with_keys` has saved a damaged one."""
         if not new.files:
-            if with_keys:
-                notes.warnings.append(f"no keys were kept: {self._directory} has no files of a known application")
-            return notes
-        if unusable := new.unusable():
-            problem = (
-                f"in {self._root}, {_in_words(unusable)}. The archive has no better version, so restoring this member "
-                "from the archive may fail"
-            )
-            if with_keys and any(flaw.grade < Grade.UNKNOWN for flaw in unusable.values()):
-                raise FlawedMember(problem, advice="Repair the member's files, and run this command again.")
-            (notes.warnings if with_keys else notes.reminders).append(f"{problem}. Check the member's files")
-        if others := {name: flaw for name, flaw in new.flaws().items() if name not in unusable}:
-            notes.reminders.append(
-                f"in {self._root}, {_in_words(others)}. You can ignore this warning if the member uses none of the "
-                "files named here"
+            no_keys = f"no keys were kept: {self._directory} has no files of a known application"
+            return MemberNotes(warnings=[no_keys] if with_keys else [])
+        notes = notes_on_flaws(new)
+        if not with_keys:  # the user does not rely on the archive alone to bring the member back
+            notes = MemberNotes(reminders=[*notes.faults, *notes.warnings, *notes.reminders])
+        if notes.faults:
+            raise FlawedMember(
+                f"{listed(notes.faults)}. The archive has no better version, so restoring this member from it may fail",
+                advice=f"Repair the member's files in {self._root}, and run this command again.",
             )
         if new.withheld and with_keys:
-            notes.reminders.extend(self._why_left_out(new.withheld))
+            notes.reminders.append(
+                f"files that this user cannot read, or that are larger than {readable_size(_MAX_FILE_BYTES)}, were "
+                f"left out of the archive: {listed(new.withheld)}. If the member needs them, save them elsewhere"
+            )
         elif new.withheld and (old is None or old.withheld != new.withheld):
             notes.reminders.append(
                 f"{new.application.title} cannot be brought back from the archive alone, because the archive lacks "
                 f"{listed(new.withheld)}. Use --with-keys, or keep a copy elsewhere"
             )
-        if not with_keys and _was_given_keys(new):
-            secrets = "some of the secrets" if new.withheld else "secrets"
+        if not with_keys and (secrets := _secrets(new)):
             notes.reminders.append(
-                f"the archive still has {secrets} from an earlier run with --with-keys. If you want an archive "
-                f"without secrets, move {path} to a safe place"
+                f"the archive still has files from an earlier run that count as secret: {listed(secrets)}. If you want "
+                f"an archive without secrets, move {path} to a safe place"
             )
         return notes
-
-    def _why_left_out(self, names: Sequence[str]) -> Iterator[str]:
-        """Say why --with-keys has not saved these files."""
-        unreadable = [name for name in names if self._is_forbidden(name)]
-        large = [name for name in names if name not in unreadable]
-        too_large = f"are larger than {readable_size(_MAX_FILE_BYTES)}"
-        for group, why in (unreadable, "are unreadable for this user"), (large, too_large):
-            if group:
-                yield (
-                    f"files that {why} were left out of the archive: {listed(group)}. If the member needs them, save "
-                    "them elsewhere"
-                )
 
 
 def _matching(root: str, pattern: str, data: str) -> Iterator[str]:
@@ -276,33 +270,18 @@ def _compare(old: SavedMember, present: SavedMember, path: str) -> dict[str, Fla
     raise _would_lack(f"a usable {listed(list(flaws))}", path)
 
 
-def _without_new_keys(present: SavedMember, old: SavedMember | None) -> SavedMember:
-    """Withhold the secret files. One that --with-keys has saved earlier stays as long as it is unchanged."""
-    asked_for = old.contents if old and _was_given_keys(old) else {}
-    files = {
-        path: file
-        for path, file in present.files.items()
-        if asked_for.get(path) == file.content or not _is_secret(present, path)
-    }
+def _without_new_secrets(present: SavedMember, old: SavedMember | None) -> SavedMember:
+    """Withhold the secret files. One that an earlier run has saved stays as long as it is unchanged."""
+    earlier = old.contents if old else {}
+    new = [path for path in _secrets(present) if present.files[path].content != earlier.get(path)]
+    files = {path: file for path, file in present.files.items() if path not in new}
     return replace(present, files=files, withheld=[path for path in present.paths if path not in files])
 
 
-def _was_given_keys(saved: SavedMember) -> bool:
-    """Whether --with-keys has saved these files.
-
-    Only a secret name or a key in PEM shows that. Older releases of dqshell overlooked keys in other encodings, and
-    saved them without that option.
-    """
-    is_secret = saved.application.files.is_secret
-    return any(is_secret(path) or _PEM_KEY in content for path, content in saved.contents.items())
-
-
-def _is_secret(member: SavedMember, path: str) -> bool:
-    """Whether a file is secret by its name, or has a private key in it."""
-    files, content = member.application.files, member.files[path].content
-    if files.is_secret(path) or has_private_key(content):
-        return True
-    return path in files.databases and is_sound_database(content) and any(map(has_private_key, values_in(content)))
+def _secrets(member: SavedMember) -> list[str]:
+    """The files that are not listed as public, and those that plainly have a key, as a certificate's file may."""
+    is_secret = member.application.files.is_secret
+    return [path for path, content in member.contents.items() if is_secret(path) or _PEM_KEY in content]
 
 
 def _with_earlier_files(new: SavedMember, old: SavedMember, paths: list[str]) -> SavedMember:

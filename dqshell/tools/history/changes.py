@@ -24,8 +24,8 @@ from ...system.interrupts import raise_if_interrupted
 from ...wire.values import Value
 from .btree import LEAVES, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
 from .moment import DatabasePages, Moment, earlier_parents
-from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, UnreadableRows, read_table, version
-from .touched import Side, TouchedRows, identity_of
+from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, TableScan, UnreadableRows, version
+from .touched import Side, TouchedRows, cell_key
 from .trees import OverflowOwners, Trees
 
 Key = Value | tuple[Value, ...]
@@ -114,18 +114,16 @@ class RowChanges:
         if page_format != self._format:
             self.close()
             self._format = page_format
-        return Schema(*read_table(read, SCHEMA_ROOT_PAGE, self.table("objects", OBJECTS)))
+        scan = TableScan(self.table("objects", OBJECTS), SCHEMA_ROOT_PAGE, read)
+        rows = [row for _, row in scan]
+        return Schema(rows, scan.is_whole)
 
     def take(self, written: dict[int, bytes], sift: Sift | None = None) -> list[Change]:
         """Return the rows that a transaction changes by writing these pages, and move `pages` to the state after it.
 
         `sift` is a shortcut from sieve.py. If it returns a list, that list is used, and the rows are not decoded here.
         """
-        before = self.pages.read
-
-        def after(number: int) -> bytes | None:
-            return written.get(number) or before(number)
-
+        before, after = self.pages.read, self.pages.after(written)
         touched = self._begin_transaction(written, after)
         self._collect_rows(touched, written, after)
         old, new = touched.old, touched.new
@@ -243,11 +241,7 @@ class RowChanges:
 
         Of the pages in `differing`, only those cells count. Unlike `take`, this leaves `pages` and `trees` as they are.
         """
-        before = self.pages.read
-
-        def after(number: int) -> bytes | None:
-            return written.get(number) or before(number)
-
+        before, after = self.pages.read, self.pages.after(written)
         touched = TouchedRows(self.schema, self.schema, written)
         touched.differing = differing or {}
         for number in old:
@@ -293,7 +287,7 @@ class RowChanges:
             for cell in cells(page, leaf):
                 if cell.overflow and (pages := loose.keys() & set(chain(cell, after))):
                     unexplained -= pages
-                    touched.continued.add((name, identity_of(cell)))
+                    touched.continued.add((name, cell_key(cell)))
 
     def _changes_of(self, name: str, touched: TouchedRows, before: Read, after: Read) -> list[Change]:
         """Return the changed rows of a table, or one UNREADABLE change if SQLite cannot decode them."""

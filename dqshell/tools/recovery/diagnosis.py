@@ -106,7 +106,7 @@ class Diagnostician:
         self._closed = closed_segments(directory.files.names())
         # The index of the last entry that a sound snapshot includes; 0 if there is no such snapshot.
         self._covered = directory.snapshot.index if directory.snapshot and directory.snapshot.sound else 0
-        self._is_needed = _is_needed_for_majority(member, directory.members)
+        self._is_needed = _is_needed_for_majority(member, len(directory.voters))
 
     @cached_property
     def start(self) -> PredictedStart:
@@ -140,11 +140,10 @@ class Diagnostician:
     def _give_up(self, finding: FileFinding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory. `means` replaces the predicted start.
 
-        The advice depends on whether the other voters need this node for a majority: certainly, perhaps, or not at all.
-
-        Its last resort is `dqshell recover`. That command would refuse a directory whose snapshot is damaged, whose
-        members are unknown, or whose application has its own command for a recovery. In those cases, only a backup of
-        the readable data is advised.
+        The advice is to replace the node, unless the other voters certainly need it for a majority. Its last resort is
+        `dqshell recover`. That command would refuse a directory whose snapshot is damaged, whose members are unknown,
+        or whose application has its own command for a recovery. In those cases, only a backup of the readable data is
+        advised.
         """
         condition = ""
         has_own_recovery = self._directory.path and self._application.recover_command(self._directory.path)
@@ -167,19 +166,12 @@ class Diagnostician:
                 "Do not start this node, and keep its data. The other nodes cannot repair this node, because they "
                 f"have no majority without it.{condition} To {goal}:"
             )
-        elif self._is_needed:
-            remedy = (
-                "Do not start this node, and keep its data. dqshell cannot tell from the files whether the cluster "
-                "works without this node. Start the other nodes, if there are any. Once they have a leader, remove "
-                "this node from the cluster, and add a new node. Only if no other node can become the leader, "
-                f"{last_resort}"
-            )
         else:
             release = " with dqlite 1.18.3 or later" if finding.kind == DELETED else ""
             remedy = (
-                "Do not start this node, but replace it. Make sure that the other nodes run. Once they have a leader, "
-                f"remove this node from the cluster, move its data aside, and add it as a new node{release}. Only if "
-                f"the other nodes cannot elect a leader, {last_resort}"
+                "Do not start this node, and keep its data. Start the other nodes, if there are any. Once they have a "
+                f"leader, remove this node from the cluster, move its data aside, and add it as a new node{release}. "
+                f"Only if no other node can become the leader, {last_resort}"
             )
         return Diagnosis(finding, means or self._prediction, remedy, [command], is_loss=True)
 
@@ -191,7 +183,7 @@ class Diagnostician:
     @property
     def _would_lead_alone(self) -> bool:
         """Whether the entries that can be read list no other voter."""
-        return self._is_needed and sum(member.role == VOTER for member in self._directory.members) <= 1
+        return self._is_needed and len(self._directory.voters) <= 1
 
     @cached_property
     def _prediction(self) -> str:
@@ -379,19 +371,14 @@ class Diagnostician:
         return Diagnosis(finding, means, advice, [shell_command("truncate", "-s", zeros, finding.file)], extends=True)
 
 
-def _is_needed_for_majority(member: StoredMember | None, members: Sequence[StoredMember]) -> bool:
+def _is_needed_for_majority(member: StoredMember | None, voters: int) -> bool:
     """Whether the other voters are too few to elect a leader without this `member`.
 
-    Without a list of voters, the answer is True. If the member is unknown, it is assumed to be a voter.
+    Without any voters, the answer is True. If the member is unknown, it is assumed to be a voter.
     """
-    voters = [voter for voter in members if voter.role == VOTER]
-    if not voters:
-        return True
-    may_vote = member is None or member in voters
-    others = len(voters)
-    if may_vote:
-        others -= 1
-    return others < majority(len(voters))
+    may_vote = member is None or member.role == VOTER
+    others = voters - 1 if may_vote else voters
+    return others < majority(voters)
 
 
 def _harmless(finding: FileFinding, why: str) -> Diagnosis:

@@ -22,13 +22,13 @@ A DataDirectory records its own losses, in these attributes:
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
 
 from ...cluster.status.quorum import majority
-from ...data_directory.damage import DELETED, FileFinding, entries
+from ...data_directory.damage import FileFinding, entries
 from ...data_directory.description import DataDirectory
-from ...data_directory.misplaced import ASIDE, NEWER, SECOND_DIRECTORY
-from ...data_directory.names import METADATA
-from ...driver import SPARE, VOTER
+from ...data_directory.misplaced import ASIDE, NEWER
+from ...driver import SPARE
 from ...shell_command import shell_command
 from ...wording import listed
 from .app_files import unknown_files
@@ -37,13 +37,17 @@ from .inspect import election_rank, only_in
 from .parting import Parting, describe_own_part, find_parting
 
 _MAX_LINES_PER_KIND = 5
-NOTHING_LOST = "lost: nothing"
 _FIND_OUT = "Before you recover, find out whether you need these changes"
 
 
-def describe_losses(
-    source: str, directories: Mapping[str, tuple[int, DataDirectory]], left_behind: str = ""
-) -> list[str]:
+class Losses(NamedTuple):
+    """The lines that say what a recovery loses."""
+
+    caveats: list[str]  # what is or may be lost, and how to find out
+    all_clear: str = ""  # the line which says that nothing is lost, if the directories show that
+
+
+def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirectory]], left_behind: str) -> Losses:
     """Describe the losses, or say that there are none.
 
     `directories` maps the name of each directory, as the user sees it, to its node's id and its content. `source` is
@@ -54,7 +58,7 @@ def describe_losses(
     `is_complete` says that they are a majority.
     """
     used = directories[source][1]
-    voters = _voters(used)
+    voters = used.voters
     whole = voters & {id for id, other in directories.values() if _is_whole(other)}
     # An entry is committed when a majority has it. So any majority of whole logs has all committed entries.
     is_complete = len(whole) >= majority(len(voters))
@@ -74,13 +78,14 @@ def describe_losses(
             lost += _perhaps_lost_in(shown, other, used)
 
     ids = {id for id, _ in directories.values()}
+    all_clear = ""
     if is_complete and not lost and len(whole) > 1:
-        lost.append(
-            f"{NOTHING_LOST} that was committed. dqshell has read the data of a majority of the voters, which has "
+        all_clear = (
+            "lost: nothing that was committed. dqshell has read the data of a majority of the voters, which has "
             "every committed change, unless somebody has deleted segments"
         )
     elif is_complete and not lost:  # the cluster has a single voter
-        lost.append(f"{NOTHING_LOST} that these files hold. The recovery keeps all of their data")
+        all_clear = "lost: nothing that these files hold. The recovery keeps all of their data"
         lost.append(
             f"unknown: whether somebody has deleted the newest segment file in {source}, which dqshell cannot detect. "
             "If so, the last changes are missing"
@@ -100,7 +105,7 @@ def describe_losses(
         read = f"{'only ' if whole else ''}{len(whole)} of {len(voters)} voters"
         lost.append(f"perhaps lost: the last changes may be missing, because dqshell has the complete log of {read}")
         lost += _how_to_find_out(source, used, ids)
-    return _about_files(source, used) + lost + dropped
+    return Losses(_about_files(source, used) + lost + dropped, all_clear)
 
 
 def _odd_entry(source: str, used: DataDirectory, directories: Sequence[DataDirectory]) -> list[str]:
@@ -118,23 +123,18 @@ def _odd_entry(source: str, used: DataDirectory, directories: Sequence[DataDirec
     ]
 
 
-def _voters(directory: DataDirectory) -> set[int]:
-    return {member.id for member in directory.members if member.role == VOTER}
-
-
 def _about_files(source: str, used: DataDirectory) -> list[str]:
     """Name what is damaged, unchecked or unused in the directory that is used."""
     damaged = []
     for finding in used.damage:
         place = f"{finding.file} in {source}" if finding.kind == WRONG_PAGES else f"{source}/{finding.file}"
-        damaged.append(f"{place}: {finding.what}{_effect_of(finding, source)}")
+        line = f"{place}: {finding.what}"
+        if finding.proper_name:
+            line += f". To keep its data, move the file to {source}/{finding.proper_name} before you recover"
+        damaged.append(line)
     lines = _labelled_lines("damaged", damaged)
-    with_changes = {part.file for part in used.left_out}
     unknown = [
-        f"{source}/{finding.file}, which has changes that the log lacks. Nodes and the recovery ignore a file of this "
-        f"name. {_FIND_OUT}"
-        if finding.file in with_changes
-        else f"{source}/{finding.file}, which dqlite does not read. The recovery does not use any data in it"
+        f"{source}/{finding.file}, which dqlite does not read. The recovery does not use any data in it"
         for finding in unknown_files(used)
     ]
     lines += _labelled_lines("unknown file", unknown)
@@ -146,17 +146,6 @@ def _about_files(source: str, used: DataDirectory) -> list[str]:
     lines += _labelled_lines("not checked", unchecked)
     lines += _labelled_lines("not used", [f"{source}/{line}" for line in _notes(used, ASIDE)])
     return lines
-
-
-def _effect_of(finding: FileFinding, source: str) -> str:
-    """What a damaged file means for the recovery, as a sentence to append; "" if the losses say that."""
-    if finding.proper_name:
-        return f". To keep its data, move the file to {source}/{finding.proper_name} before you recover"
-    if finding.file in METADATA:
-        return ". This damage costs no data, because such a file never holds rows, and the recovery replaces it"
-    if finding.kind == DELETED:
-        return ". The recovery leaves this snapshot out, and uses the other files"
-    return ""
 
 
 def _lost_side(shown: str, other: DataDirectory, source: str, parting: Parting) -> str:
@@ -178,7 +167,7 @@ def _newer_files(shown: str, directory: DataDirectory) -> list[str]:
         path = f"{shown}/{note.file}"
         line = f"perhaps lost: the changes in {path}, which the recovery does not use. "
         line += f"{note.what[0].upper()}{note.what[1:]}. {_FIND_OUT}"
-        if note.what.startswith(SECOND_DIRECTORY):
+        if note.file.endswith("/"):  # a subfolder with a log of its own
             line += f":\n  {shell_command('dqshell', 'inspect', shown, path)}"
         lines.append(line)
     return lines

@@ -9,9 +9,8 @@ import pytest
 from dqshell.applications import by_name
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.history.test_undo import run
 from tests.tools.history.test_undo_steps import typed
-from tests.tools.history.undoing import History, undo_of, undone
+from tests.tools.history.undoing import History, run, undo_of, undone
 
 MISTAKE, SALE = "UPDATE p SET price = 0", "UPDATE p SET stock = stock - 1"
 NUMBERS = "CREATE TABLE p(id INTEGER PRIMARY KEY, price, stock)", "INSERT INTO p VALUES (1, 10, 5), (2, 20, 6)"
@@ -176,7 +175,7 @@ def test_a_doubt_about_a_wide_row_is_short_and_shows_what_differs(tmp_path):
 
 
 def test_a_doubt_shows_no_secrets(tmp_path, monkeypatch):
-    monkeypatch.setattr("dqshell.tools.history.undo.application_of", lambda _: by_name("lxd"))
+    monkeypatch.setattr("dqshell.tools.history.undo.merges.application_of", lambda _: by_name("lxd"))
     schema = products(more=", password DEFAULT 'hunter2', token DEFAULT 'hunter3'")
     later = "UPDATE p SET name = 'chai' WHERE id = 1"
     [said] = undo_of(tmp_path, schema, "UPDATE p SET token = ''", later, partial=True).said

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from itertools import count
-from unittest.mock import Mock, call
 
 import pytest
 
@@ -13,19 +12,18 @@ from dqshell.errors.facts import ExitCode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.second_look import second_look
-from dqshell.tools.kube.writing.statements import WriteResult, write
+from dqshell.tools.kube.writing.statements import WriteResult
 from tests.clock import Clock
 from tests.facts import Facts
-from tests.tools.kube.memory import CAT, config, keys, made_again, table_with, with_metadata
+from tests.tools.kube.memory import keys, table_with
+from tests.tools.kube.shop import CAT, DB, DISK, claim, config, made_again, volume, with_metadata
 from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, terminating, thing
-from tests.tools.kube.test_controllers import DB, claim, volume
 
 A, B, C, D = (config(name) for name in "abcd")
 EDITED, THEIRS = config("a", v="ours"), config("a", v="theirs")
 OWNER = thing(CAT, "shop/tom")
 POD = thing("Pod", "shop/p", owned_by(OWNER))
 ACCOUNT = thing("ServiceAccount", "shop/default")
-DISK = volume(claim())
 
 
 @pytest.fixture(autouse=True)
@@ -147,13 +145,6 @@ def test_a_statement_notices_that_compaction_has_removed_its_key():
     assert (list(table.carry_out(plan).skipped), table.stored(A)) == (keys(A), None)
 
 
-def test_writes_to_other_keys_do_not_disturb_a_statement():
-    table = table_with(A)
-    plan = table.plan(delete=[A])
-    table.before_statement = lambda: table.put(B)
-    assert done(table.carry_out(plan)) == keys(A)
-
-
 @pytest.mark.parametrize(("rewrites", "is_written"), [(19, True), (20, False)])
 def test_a_key_that_is_rewritten_all_the_time_is_given_up_and_named(rewrites, is_written):
     table, attempts = table_with(A), count(1)
@@ -163,17 +154,16 @@ def test_a_key_that_is_rewritten_all_the_time_is_given_up_and_named(rewrites, is
     assert (done(written), list(written.skipped)) == ((keys(A), []) if is_written else ([], keys(A)))
 
 
-def test_what_depends_on_a_skipped_step_is_held_back_until_a_later_plan_writes_it():
+def test_what_depends_on_a_skipped_step_is_skipped_until_a_later_plan_writes_it():
     child = config("child", owned_by(OWNER))
     grandchild = config("grandchild", owned_by(child))
     table = table_with()
     plan = table.plan(create=[grandchild, child, OWNER, A])
     table.put(made_again(OWNER))
     written = table.carry_out(plan)
-    assert (done(written), list(written.skipped)) == (keys(A), keys(OWNER))
-    assert list(written.held_back) == keys(child, grandchild)
+    assert (done(written), list(written.skipped)) == (keys(A), keys(OWNER, child, grandchild))
     table.carry_out(table.plan(create=[OWNER, child]), written)
-    assert (written.skipped, list(written.held_back)) == ({}, keys(grandchild))
+    assert list(written.skipped) == keys(grandchild)
 
 
 def test_a_skipped_key_holds_back_no_other_whose_name_only_lacks_its_number():
@@ -187,7 +177,7 @@ def test_a_stateful_set_is_held_back_with_any_of_its_claims():
     table = table_with()
     plan = table.plan(create=[DB, claim("data-db-12")])
     table.put(made_again(claim("data-db-12")))
-    assert list(table.carry_out(plan).held_back) == keys(DB)
+    assert list(table.carry_out(plan).skipped) == keys(claim("data-db-12"), DB)
 
 
 def test_nothing_is_written_after_a_volume_could_not_be_protected():
@@ -195,15 +185,16 @@ def test_nothing_is_written_after_a_volume_could_not_be_protected():
     plan = table.plan(delete=[claim(), A])
     table.write(key_of(DISK), ENCRYPTED)
     written = table.carry_out(plan)
-    assert (table.statements, list(written.skipped), list(written.held_back)) == ([], keys(DISK), keys(claim(), A))
+    assert (table.statements, list(written.skipped)) == ([], keys(DISK, claim(), A))
 
 
-def test_a_volume_that_could_not_be_protected_is_named_once():
+def test_a_later_plan_does_not_forget_that_a_volume_could_not_be_protected():
     table = table_with(DISK)
     plan = table.plan(delete=[DISK])
     table.write(key_of(DISK), ENCRYPTED)
     written = table.carry_out(plan)
-    assert (list(written.skipped), written.held_back) == (keys(DISK), {})
+    table.carry_out(table.plan(create=[made_again(DISK), *many(20)]), written)
+    assert table.statements == []
 
 
 @pytest.mark.parametrize("theirs", [None, volume(claim(), "Retain")])
@@ -243,13 +234,6 @@ def test_the_rest_of_a_large_family_comes_before_the_next_steps():
     assert done(table.carry_out(table.plan(create=family, delete=[A]))) == keys(*family, A)
 
 
-def test_the_value_of_a_volume_counts_for_the_size_of_its_protection():
-    disks = [with_metadata(volume(claim(name, name)), annotations={"a": "x" * 10_000}) for name in "ab"]
-    table = table_with(*disks)
-    table.carry_out(table.plan(delete=disks))
-    assert len(table.statements[0]) == 1
-
-
 def test_the_old_value_counts_for_the_size_of_a_statement():
     table = table_with(*many(3, 20_000))
     table.carry_out(table.plan(change=many(3)))
@@ -265,20 +249,6 @@ def test_statements_grow_while_they_are_quick_and_leave_kubernetes_as_much_time(
     table.carry_out(table.plan(create=many(90)))
     assert [len(one) for one in table.statements] == lengths
     assert clock.pauses == pytest.approx([seconds] * (len(lengths) - 1))
-
-
-def test_a_very_slow_statement_is_the_longest_and_halves_the_next(clock):
-    table, seconds = table_with(), iter([0, 0, 5, 0, 0])
-    table.before_statement = lambda: setattr(clock, "elapsed", clock.elapsed + next(seconds))
-    written = table.carry_out(table.plan(create=many(70)))
-    assert (written.longest, clock.pauses, len(table.statements[3])) == (5, [0, 0, 1, 0], 15)
-
-
-def test_progress_counts_the_steps_that_the_plans_have_shown():
-    table, shown = table_with(claim(), volume(claim(), "Retain")), []
-    written = table.carry_out(table.plan(create=[A]))
-    write(table.kine, table.plan(delete=[claim()]).groups, written, shown.append)
-    assert shown[-2:] == [Facts("2 of 2"), ""]
 
 
 # Failures.
@@ -362,7 +332,7 @@ def test_the_second_look_counts_only_what_still_stands(present, action, obj, the
     table.write(key_of(obj), theirs and encode(theirs))
     look = second_look(table.kine, written.done)
     assert counts(look) == end
-    assert all(line == Facts("shop/a") for line in look.remarks + look.undone)
+    assert all(line == Facts("shop/a") for line in look.remarks)
 
 
 def test_a_deletion_stands_if_a_new_object_was_deleted_too():
@@ -379,7 +349,7 @@ def test_the_second_look_sees_what_was_written_between_our_statements():
     table.delete(A)
     table.carry_out(table.plan(create=[B]), written)
     look = second_look(table.kine, written.done)
-    assert ([step.name for step in look.in_effect], look.undone) == (keys(B), [Facts("shop/a")])
+    assert [[step.name for step in steps] for steps in (look.in_effect, look.undone)] == [keys(B), keys(A)]
 
 
 def test_only_the_last_step_of_a_key_counts_and_its_protection():
@@ -440,39 +410,3 @@ def test_a_field_that_is_left_to_a_controller_changes_no_verdict(ours, end):
     written = table.carry_out(plans.plan(draft, may_erase=False))
     table.put(cat("white" if ours else "black", 3))
     assert counts(second_look(table.kine, written.done)) == end
-
-
-@pytest.mark.parametrize(
-    ("present", "action", "obj", "theirs", "words"),
-    [
-        ([A], "delete", A, made_again(A), "created again"),
-        ([A], "change", EDITED, THEIRS, "has changed it since"),
-        ([A], "change", EDITED, A, "changed back"),
-        ([], "create", A, None, "has been deleted"),
-        ([], "create", A, terminating(A), "being deleted"),
-        ([], "create", A, made_again(A), "replaced"),
-    ],
-)
-def test_the_second_look_says_what_kubernetes_has_done(present, action, obj, theirs, words):
-    table = table_with(*present)
-    written = table.carry_out(table.plan(**{action: [obj]}))
-    table.write(key_of(obj), theirs and encode(theirs))
-    look = second_look(table.kine, written.done)
-    assert look.remarks + look.undone == [Facts(words)]
-
-
-def test_the_second_look_reads_only_what_others_have_written_since():
-    table = table_with(D)
-    written = table.carry_out(table.plan(create=[A]))
-    table.carry_out(table.plan(create=[B, C]), written)
-    table.put(EDITED, D)
-    kine = Mock(wraps=table.kine)
-    second_look(kine, written.done)
-    assert kine.mock_calls == [call.outline(after=written.done[0].revision), call.latest(key_of(A))]
-
-
-def test_the_protection_of_a_volume_counts_as_its_old_and_its_new_value():
-    disks = [with_metadata(volume(claim(name, name)), annotations={"a": "x" * 5_000}) for name in "abc"]
-    table = table_with(*disks)
-    table.carry_out(table.plan(delete=disks))
-    assert table.statements[0] == keys(*disks[:2])

@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.commands.kube import top
 from dqshell.errors import Error
-from dqshell.tools.kube import contents, verdict
+from dqshell.tools.kube import current_values, verdict
 from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.soundness import Soundness
 from dqshell.tools.kube.values import decode
@@ -56,7 +56,7 @@ def test_the_tables_come_before_the_values_are_read(file: File, monkeypatch: pyt
     def fail(*_: object) -> None:
         raise Error("no values")
 
-    monkeypatch.setattr(top, "read_contents", fail)
+    monkeypatch.setattr(top, "check_values", fail)
     file.put(SECRET)
     assert "secrets shop/db" in file.kube("top", code=1).stdout
 
@@ -112,22 +112,20 @@ def test_many_events_or_other_objects(file: File, monkeypatch: pytest.MonkeyPatc
 
 
 def test_clear_text_after_encryption_was_switched_on(live: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(contents, "_ROWS_PER_QUERY", 2)
+    monkeypatch.setattr(current_values, "_ROWS_PER_QUERY", 2)
     first, second = (f"/registry/secrets/shop/{name}" for name in "ab")
     for name in (first, second, first):
         live.write(name, encode(SECRET))
     assert _is_quiet(live)
     live.write(first, ENCRYPTED)
-    assert _texts(live) == [
-        Facts("1 current value", "1 previous value in the column old_value", "kubectl annotate secrets")
-    ]
+    assert _texts(live) == [Facts("clear text", "shop/a", "shop/b", "kubectl annotate secrets")]
     live.write(second, ENCRYPTED)
     live.compact()
-    assert _texts(live) == [Facts("2 previous values in the column old_value")]
+    assert _texts(live) == [Facts("shop/a", "shop/b", "kubectl annotate secrets")]
     live.write(first, ENCRYPTED)
     live.write(second, None)
     [text] = _texts(live)
-    assert text == Facts("2 values in old rows that wait for compaction", "backups")
+    assert text == Facts("shop/a", "shop/b", "Compaction removes", "backups")
     assert "kubectl" not in text
     live.compact()
     assert _is_quiet(live)

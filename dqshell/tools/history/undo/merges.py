@@ -25,15 +25,14 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import NamedTuple
 
-from ....applications import Application
 from ....render.literals import identifier
 from ....wording import counted
 from ..changes import UPDATE, Change, changed_columns
 from ..lines import masked, shown_value
-from .current_schema import CurrentDatabase, CurrentTable
+from ..selection import application_of
+from .current_schema import CurrentTable
+from .findings import Check
 from .identity import natural_keys
-from .later import LaterEntries
-from .parents import Check
 from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import exists, has_key, has_values, is_as_left, is_row, key_of, label, only, values_of
@@ -57,21 +56,13 @@ class MergeFinder:
     """Finds the `rows` of a plan that may be merged with later changes, and writes the SQL conditions for that.
 
     Unless `is_on`, it finds none. A row's `before` has its values before the undone transactions, and `after` its
-    values after them. `application` is needed only to hide its secrets in messages.
+    values after them.
     """
 
-    def __init__(
-        self,
-        plan: UndoPlan,
-        current: CurrentDatabase,
-        later: LaterEntries,
-        application: Application | None,
-        *,
-        is_on: bool,
-    ) -> None:
-        self._application = application
-        self._current = current
-        self._later = later
+    def __init__(self, plan: UndoPlan, *, is_on: bool) -> None:
+        self._application = application_of(plan.undone.tables)  # its secrets are hidden in messages
+        self._current = plan.current
+        self._later = plan.later
         self._shared: dict[tuple[str, tuple[str, ...]], set[Hashable]] = {}  # by table and columns
         self.rows: dict[UndoneRow, MergedColumns] = {}
         if is_on:
@@ -86,17 +77,16 @@ class MergeFinder:
         Only a row that was merely updated can be merged, and only if the log shows no later change of the `columns`
         that are set back. These are the columns that the undone transactions have updated, with two exceptions:
 
-        - Columns like updated_at, which triggers set to the time (`timestamps.moving`), are left out.
-        - Other columns that triggers set (`timestamps.others`), such as a version, go into `triggered`, so a later
-          change of them does not prevent a merge. But if the transactions have updated nothing else, they are the
-          `columns`.
+        - Columns like updated_at, which triggers set to the time, are left out.
+        - Other columns that triggers set, such as a version, go into `triggered`, so a later change of them does not
+          prevent a merge. But if the transactions have updated nothing else, they are the `columns`.
         """
         ours = [change for _, change in row.changes]
         if not all(change.before and change.after for change in ours):
             return None
-        timestamps = self._later.timestamps[table.name]
-        changed = _updated_by(ours).intersection(row.changed, table.columns).difference(timestamps.moving)
-        columns = changed.difference(timestamps.others) or changed
+        by_triggers = self._later.trigger_columns[table.name]
+        changed = _updated_by(ours).intersection(row.changed, table.columns).difference(by_triggers.update_times)
+        columns = changed.difference(by_triggers.others) or changed
         later = self._later_changes(row)
         if table.rowid in key_of(table, row) and any(entry in self._later.schema_changes for entry in later):
             return None  # a copy of the table may have moved another row here
@@ -107,7 +97,7 @@ class MergeFinder:
         return MergedColumns(columns, changed - columns - touched)
 
     def _later_changes(self, row: UndoneRow) -> dict[int, Change]:
-        return dict(self._later.table(row.table).of(row, row.entry, self._later.last + 1))
+        return dict(self._later.table(row.table).of(row, row.first_entry, self._later.last + 1))
 
     def condition(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that one of the `rows` has changed since, but only in other columns.
@@ -187,7 +177,7 @@ class MergeFinder:
 
         Each natural key that no other row shares is such a sign. If there is none, all other values must be unchanged.
         """
-        ignored = {column, *self.rows[row].columns, *self._later.timestamps[table.name].moving}
+        ignored = {column, *self.rows[row].columns, *self._later.trigger_columns[table.name].update_times}
         others = only(row.before, table.columns.keys() - ignored)
         if not others:
             return

@@ -17,26 +17,18 @@ child that equals the old one, and then the log shows no change of the child (se
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
-from ....applications import Application
 from ....wire.values import Value
 from ..changes import Fields
 from ..clock import time_of
-from .current_schema import CurrentDatabase, CurrentTable, Reference
-from .identity import RowIdentity
+from ..selection import application_of
+from .current_schema import CurrentTable, Reference
+from .findings import Check
+from .plan import UndoPlan
 from .rows import UndoneRow
 from .terms import exists, is_row, label, values_of
 
 _MAX_COMPARED_VALUE_LENGTH = 1000  # characters or bytes of a value
-
-
-class Check(NamedTuple):
-    """A reason against an undo, and the SQL condition under which it holds."""
-
-    why: str
-    condition: str = "1"
-    is_uncertain: bool = False  # whether the log cannot tell if the row is still the same one
 
 
 class ParentChecks:
@@ -45,10 +37,10 @@ class ParentChecks:
     A `Reference` is a foreign key: the `columns` of its `child` table refer to the columns `to` of its `parent`.
     """
 
-    def __init__(self, identity: RowIdentity, current: CurrentDatabase, application: Application | None) -> None:
-        self._identity = identity
-        self._current = current
-        self._application = application
+    def __init__(self, plan: UndoPlan) -> None:
+        self._identity = plan.identity
+        self._current = plan.current
+        self._application = application_of(plan.undone.tables)
         self._required: list[tuple[str, Reference, UndoneRow, int]] = []  # name, reference, parent, since
         self._names: dict[tuple[Reference, Sequence[Value], int], str] = {}  # of the parents; "" if none has the key
         self.needs: list[tuple[str, str]] = []  # (child, parent): if the parent fails a check, so does the child
@@ -100,7 +92,7 @@ class ParentChecks:
             table = self._current.table(parent.table)
             assert table
             if broken := self._identity.parent_break(reference, parent, since, end):  # it may be another row by now
-                yield name, Check(broken.why, is_uncertain=broken.is_uncertain)
+                yield name, broken
             if name not in compared:
                 compared.add(name)
                 is_same = exists(table.name, is_row(table, parent, self._steady_values(table.name, parent.after or {})))
@@ -121,4 +113,4 @@ class ParentChecks:
 def _as_row(table: CurrentTable, rowid: int | None, fields: Fields) -> UndoneRow:
     """Wrap a row of the current database in an UndoneRow without changes, as identity.py and terms.py expect."""
     key = tuple([fields[name] for name in table.keys]) or (rowid,)
-    return UndoneRow(table.name, key if len(key) > 1 else key[0], rowid, fields, fields, entry=0)
+    return UndoneRow(table.name, key if len(key) > 1 else key[0], rowid, fields, fields, first_entry=0)

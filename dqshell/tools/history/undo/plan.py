@@ -3,22 +3,23 @@
 The plan is made from the net changes of the undone transactions (rows.py), and script.py turns it into SQL. For an undo
 of `DROP TABLE tags`, it has:
 
-    first     CREATE TABLE tags(name)
-    changed   the rows of tags, to be inserted
-    last      CREATE INDEX by_name ON tags(name)
+    schema_first   CREATE TABLE tags(name)
+    changed        the rows of tags, to be inserted
+    schema_last    CREATE INDEX by_name ON tags(name)
 
 What cannot be undone at all, such as a change of a table that was dropped since, goes into `conflicts`.
 
 The statements of an undo fire triggers and foreign key actions like any others. The tables that these may write to are
-*watched*: the script checks that none of their other rows change. A *log* is a table like `audit`, which triggers write
-to, and in which the transactions have only added rows. A *moving* timestamp is a column like updated_at, which a
-trigger keeps up to date (timestamps.py).
+*watched*: the script checks that none of their other rows change. An *audit table* is one that triggers write to,
+and in which the transactions have only added rows. An *update time* is a column like updated_at, which a trigger keeps
+up to date (timestamps.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterator, Mapping
+from collections.abc import Container
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import chain
 
 from ....render.literals import expression, identifier
@@ -30,7 +31,6 @@ from .later import LaterEntries
 from .order import order_rows, order_tables
 from .rows import UndoneChanges, UndoneRow, identity_of
 from .terms import key_of
-from .timestamps import Timestamps
 
 # FTS and R*Tree keep their data in ordinary "shadow" tables, whose names are that of the virtual table and a suffix.
 _SHADOW_SUFFIXES = "config content data docsize idx node parent rowid segdir segments stat".split()
@@ -44,7 +44,7 @@ class TablePlan:
     table: CurrentTable
     rows: list[UndoneRow]  # in the order of their statements
     aside: list[UndoneRow] = field(default_factory=list)  # rows whose unique values must first be freed for other rows
-    is_log: bool = False  # whether triggers of other tables write to it, and all these rows are new
+    is_audit: bool = False  # whether triggers of other tables write to it, and all these rows are new
 
 
 @dataclass
@@ -52,47 +52,44 @@ class UndoPlan:
     """Everything that an undo script changes and checks. script.py turns it into statements."""
 
     undone: UndoneChanges
-    log_end: int  # the last entry that is known
+    current: CurrentDatabase  # a private copy of the database at the end of the log
+    later: LaterEntries  # the changes by the entries that are not undone
+    identity: RowIdentity  # tells whether a key has meant the same row throughout
+    is_partial: bool  # whether the undo skips what cannot be undone, instead of changing nothing
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
-    timestamps: Mapping[str, Timestamps]  # for any table
     is_signed: bool = False  # whether future undos can recognize this one as an undo (see signature.py)
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be undone, and why
-    first: list[str] = field(default_factory=list)  # statements that change the schema before the rows are undone
-    last: list[str] = field(default_factory=list)  # statements that change the schema after that
+    schema_first: list[str] = field(default_factory=list)  # changes of the schema before the rows are undone
+    schema_last: list[str] = field(default_factory=list)  # changes of the schema after that
     changed: list[TablePlan] = field(default_factory=list)  # tables whose rows are undone, in order
     dropped: list[TablePlan] = field(default_factory=list)  # new tables, which must have just these rows
     created: set[str] = field(default_factory=set)  # tables that come back
     shadows: list[TablePlan] = field(default_factory=list)  # behind virtual tables; only triggers may change them
-    watched: list[CurrentTable] = field(default_factory=list)  # tables that triggers or foreign keys may write to
-    growing: set[str] = field(default_factory=set)  # watched tables to which triggers may add rows
-    kept_logs: list[str] = field(default_factory=list)  # tables whose new rows stay, because a trigger demands it
+    watched: dict[str, CurrentTable] = field(default_factory=dict)  # those that triggers or foreign keys may write to
+    may_gain_rows: set[str] = field(default_factory=set)  # watched tables to which triggers may add rows
+    kept_audits: list[str] = field(default_factory=list)  # audit tables whose new rows stay, as a trigger demands
+
+    @cached_property
+    def tables(self) -> dict[str, TablePlan]:
+        """The changed and the dropped tables, by name. Use it only when the plan is complete."""
+        return {one.table.name: one for one in [*self.changed, *self.dropped]}
 
 
-def make_plan(
-    undone: UndoneChanges, current: CurrentDatabase, later: LaterEntries, identity: RowIdentity, *, partial: bool
-) -> UndoPlan:
+def make_plan(undone: UndoneChanges, current: CurrentDatabase, later: LaterEntries, *, partial: bool) -> UndoPlan:
     """Make the plan, and change the schema of `current` as the undo will.
-
-    `current` is a private copy of the database at the end of the log. `later` has the changes by entries that are not
-    undone, and `identity` tells whether a key has meant the same row throughout. A `partial` undo skips what cannot be
-    undone, where a whole one changes nothing.
 
     In each row, `before` is None if the transactions have inserted it, and `after` is None if they have deleted it.
     """
-    plan = UndoPlan(
-        undone,
-        log_end=identity.end - 1,
-        definitions=current.schema.objects("table", "trigger"),
-        timestamps=later.timestamps,
-    )
+    definitions = current.schema.objects("table", "trigger")
+    plan = UndoPlan(undone, current, later, RowIdentity(later, current), partial, definitions)
     rows: dict[str, list[UndoneRow]] = {}
-    is_only_time = all(row.changes_only(later.timestamps[row.table].moving) for row in undone.rows)
+    is_only_time = all(row.changes_only(later.trigger_columns[row.table].update_times) for row in undone.rows)
     for row in undone.rows:
         rows.setdefault(row.table, []).append(_with_current_timestamps(row, later, is_only_time))
-    _plan_schema(plan, current, rows, partial)
-    tables, virtual = _classify_tables(plan, current, rows)
-    logs = _plan_logs(plan, current, identity, tables, rows)
-    _check_unchanged(plan, current, identity)
+    _plan_schema(plan, rows)
+    tables, virtual = _classify_tables(plan, rows)
+    audits = _plan_audits(plan, tables, rows)
+    _check_unchanged(plan)
     by_triggers = {}
     reached: set[str] = set()
     for name, table in tables.items():
@@ -100,7 +97,7 @@ def make_plan(
         reached |= by_triggers[name] | by_foreign_keys
     for name in order_tables({name: rows[name] for name in tables}, by_triggers, current.references):
         ordered, aside = order_rows(tables[name], rows[name], current.references)
-        plan.changed.append(TablePlan(tables[name], ordered, aside, is_log=name in logs))
+        plan.changed.append(TablePlan(tables[name], ordered, aside, is_audit=name in audits))
     # Only triggers can undo the changes of a virtual table. So the virtual tables that the transactions have changed
     # (`virtual`) must be exactly those that the undo may write to as a side effect (`reached`).
     for name in sorted(virtual - reached):
@@ -108,11 +105,11 @@ def make_plan(
     for name in sorted((reached & current.virtual) - virtual):
         plan.conflicts.append((name, "the undo would fire a trigger that changes this virtual table"))
     watched = [current.table(name) for name in sorted(reached) if not _virtual_owner(name, current)]
-    plan.watched = [table for table in watched if table]
+    plan.watched = {table.name: table for table in watched if table}
     # Triggers may not add rows to a table that gets old rows back, because an added row might duplicate one of them.
     restored = {name for name in tables if any(row.before for row in rows[name])}
-    plan.growing = {other for name in tables for other in by_triggers[name] - {name}} - restored
-    plan.is_signed = all(_may_sign(table, row, later, partial) for table in tables.values() for row in rows[table.name])
+    plan.may_gain_rows = {other for name in tables for other in by_triggers[name] - {name}} - restored
+    plan.is_signed = all(_may_sign(plan, table, row) for table in tables.values() for row in rows[table.name])
     return plan
 
 
@@ -120,29 +117,29 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
     """Return the row with its latest timestamps in `after`, if later entries have changed nothing else in it.
 
     So a newer updated_at alone does not prevent the undo. The timestamps that a later entry has set are listed in
-    `kept`, and are not set back.
+    `later_times`, and are not set back.
 
     `is_only_time` says that the undone transactions have changed nothing but timestamps. To keep the later ones would
     then leave nothing to undo, so such a row is returned as it is.
 
-    `row.changes` and `table.newest` have pairs of an entry and its change. `is_same` ignores the moving timestamps.
+    `row.changes` and `table.newest` have pairs of an entry and its change. `is_same` ignores the update times.
     """
-    moving, last = later.timestamps[row.table].moving, row.changes[-1][0]  # `last`: its last undone entry
-    if not (moving and row.after):
+    times = later.trigger_columns[row.table].update_times
+    if not (times and row.after):
         return row
     table = later.table(row.table)
     entry, newest = table.newest.get(identity_of(row), row.changes[-1])
-    if entry <= last or not newest.after or not table.is_same(row.after, newest.after):
+    if entry <= row.last_entry or not newest.after or not table.is_same(row.after, newest.after):
         return row
     after = {name: newest.after.get(name, value) for name, value in row.after.items()}
-    is_set_since = bool(table.of(row, last, later.last + 1))  # a later entry that is no undo has changed the row
+    is_set_since = bool(table.of(row, row.last_entry, later.last + 1))  # by a later entry that is no undo
     if is_set_since and is_only_time:
         return row
-    kept = tuple(name for name in moving if is_set_since and after.get(name) != row.after.get(name))
-    return replace(row, after=after, kept=kept)
+    kept = tuple(name for name in times if is_set_since and after.get(name) != row.after.get(name))
+    return replace(row, after=after, later_times=kept)
 
 
-def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial: bool) -> bool:
+def _may_sign(plan: UndoPlan, table: CurrentTable, row: UndoneRow) -> bool:
     """Whether this row allows the undo to be recognized as one by future undos (see signature.py).
 
     A row prevents that in two cases:
@@ -150,77 +147,71 @@ def _may_sign(table: CurrentTable, row: UndoneRow, later: LaterEntries, partial:
     - Only its rowid identifies it, and a partial undo may bring it back with another rowid.
     - A future undo could match our change with the wrong earlier change of the row.
     """
-    may_get_another_rowid = partial and row.after is None and table.rowid in key_of(table, row)
-    return not may_get_another_rowid and later.is_unmistakable(row)
+    may_get_another_rowid = plan.is_partial and row.after is None and table.rowid in key_of(table, row)
+    return not may_get_another_rowid and plan.later.is_unmistakable(row)
 
 
-def _plan_logs(
-    plan: UndoPlan,
-    current: CurrentDatabase,
-    identity: RowIdentity,
-    tables: dict[str, CurrentTable],
-    rows: dict[str, list[UndoneRow]],
-) -> set[str]:
-    """Return the *logs*: the tables that triggers of other tables write to, and that have only got new rows.
+def _plan_audits(plan: UndoPlan, tables: dict[str, CurrentTable], rows: dict[str, list[UndoneRow]]) -> set[str]:
+    """Return the audit tables: those that triggers of other tables write to, and that have only got new rows.
 
-    If a trigger forbids deleting from a log, that table is removed from `tables`. For any other log, the rows that a
-    later entry has deleted are removed from `rows`.
+    If a trigger forbids deleting from one, that table is removed from `tables`. For any other, the rows that a later
+    entry has deleted are removed from `rows`.
     """
     triggered: set[str] = set()
-    for name, table in tables.items():
-        for statement in _statements(table, deletes=True, inserts=True, updated=table.columns):
-            by_triggers, _ = current.reached(statement)
-            triggered |= by_triggers - {name}
-    logs = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
-    for name in sorted(logs):
-        if current.forbids_deleting(name):
-            plan.kept_logs.append(name)
+    for table in tables.values():
+        triggered |= plan.current.triggered_tables(table, deletes=True, inserts=True, updates=table.columns)
+    audits = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
+    for name in sorted(audits):
+        if plan.current.forbids_deleting(name):
+            plan.kept_audits.append(name)
             del tables[name]
-        else:  # programs often prune their logs, so a row that is already gone is no conflict
-            rows[name] = [row for row in rows[name] if not identity.is_gone(row)]
-    return logs
+        else:  # programs often prune such tables, so a row that is already gone is no conflict
+            rows[name] = [row for row in rows[name] if not plan.identity.is_gone(row)]
+    return audits
 
 
-def _check_unchanged(plan: UndoPlan, current: CurrentDatabase, identity: RowIdentity) -> None:
+def _check_unchanged(plan: UndoPlan) -> None:
     """Add a conflict for each row that looks as it did before the transactions, but may be another row.
 
     `row_break` finds a reason for that doubt, such as an entry that gave the same key to a new row.
     """
     for row in plan.undone.unchanged:
-        table = current.table(row.table)
-        if table and (found := identity.row_break(table, row, row.entry, row.changes[-1][0])):
+        table = plan.current.table(row.table)
+        if table and (found := plan.identity.row_break(table, row, row.first_entry, row.last_entry)):
             plan.conflicts.append((row.table, f"a row of this table seems to be as it was, but {found.why}"))
 
 
 def _side_effects(table: CurrentTable, rows: list[UndoneRow], current: CurrentDatabase) -> tuple[set[str], set[str]]:
     """The tables that may be written to when these rows are undone: by triggers, and by foreign keys."""
-    by_triggers: set[str] = set()
-    by_foreign_keys: set[str] = set()
-    for statement in _sample_statements(table, rows):
-        triggered, others = current.reached(statement)
-        by_triggers |= triggered
-        by_foreign_keys |= others
+    writes = current.writes(
+        table,
+        deletes=any(row.before is None for row in rows),
+        inserts=any(row.after is None for row in rows),
+        updates={column for row in rows if row.after for column in row.changed if column in table.columns},
+    )
+    by_triggers = {write.table for write in writes if write.is_triggered}
+    by_foreign_keys = {write.table for write in writes if not write.is_triggered}
     # SQLite also names the table of the statement itself, which counts only if it refers to itself.
     if not any(reference.child == reference.parent == table.name for reference in current.references):
         by_foreign_keys.discard(table.name)
     return by_triggers, by_foreign_keys
 
 
-def _plan_schema(plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]], partial: bool) -> None:
+def _plan_schema(plan: UndoPlan, rows: dict[str, list[UndoneRow]]) -> None:
     """Plan to drop what is new, and to create what was dropped.
 
     Removes from `rows` the tables that the undo drops, and those that later entries have altered or created again.
 
     Each of the `definitions` is a changed row of sqlite_master, whose `key` is the name of the object.
     """
-    definitions = plan.undone.definitions
+    current, definitions = plan.current, plan.undone.definitions
     new_names = {definition.key for definition in definitions if definition.before is None}
     # Tables come last: a new one counts as used until its new indexes and triggers are dropped.
     for definition in sorted(definitions, key=lambda definition: _kind(definition) == "table"):
         name = str(definition.key)
         if _virtual_owner(name, current):  # it comes and goes with its virtual table
             continue
-        if why := _why_irreversible(definition, current, partial):
+        if why := _why_irreversible(definition, current, plan.is_partial):
             plan.conflicts.append((name, why))
         elif why := _why_outdated(definition, current, new_names):
             plan.conflicts.append((name, why))
@@ -228,9 +219,9 @@ def _plan_schema(plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[
                 rows.pop(name, None)
         else:
             if definition.after:
-                _plan_drop(plan, current, definition, rows)
+                _plan_drop(plan, definition, rows)
             if definition.before:
-                _plan_creation(plan, current, definition, str(definition.before["sql"]))
+                _plan_creation(plan, definition, str(definition.before["sql"]))
 
 
 def _kind(definition: UndoneRow) -> str:
@@ -267,28 +258,26 @@ def _why_outdated(definition: UndoneRow, current: CurrentDatabase, new_names: Co
     return ""
 
 
-def _plan_drop(
-    plan: UndoPlan, current: CurrentDatabase, definition: UndoneRow, rows: dict[str, list[UndoneRow]]
-) -> None:
+def _plan_drop(plan: UndoPlan, definition: UndoneRow, rows: dict[str, list[UndoneRow]]) -> None:
     kind, name = _kind(definition), str(definition.key)
-    if kind == "table" and (table := current.table(name)):
+    if kind == "table" and (table := plan.current.table(name)):
         plan.dropped.append(TablePlan(table, rows.pop(name, [])))
     sql = f"DROP {kind.upper()} {identifier(name)}"
-    plan.first.append(sql)
-    current.change(sql)
+    plan.schema_first.append(sql)
+    plan.current.change(sql)
 
 
-def _plan_creation(plan: UndoPlan, current: CurrentDatabase, definition: UndoneRow, sql: str) -> None:
+def _plan_creation(plan: UndoPlan, definition: UndoneRow, sql: str) -> None:
     if _kind(definition) != "table":
-        plan.last.append(sql)  # after the rows, so that no trigger runs for them
+        plan.schema_last.append(sql)  # after the rows, so that no trigger runs for them
         return
     name = str(definition.key)
     plan.created.add(name)
-    plan.first.append(sql)
-    current.change(sql)
+    plan.schema_first.append(sql)
+    plan.current.change(sql)
     # The table comes back with its counter, so that AUTOINCREMENT does not give out an old id again.
     if count := plan.undone.counters.get(name):
-        plan.first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
+        plan.schema_first.append(f"INSERT INTO sqlite_sequence VALUES ({expression(name)}, {count})")
 
 
 def _is_used(name: str, current: CurrentDatabase, new_names: Container[object]) -> bool:
@@ -299,9 +288,7 @@ def _is_used(name: str, current: CurrentDatabase, new_names: Container[object]) 
     return any(reference.parent == name and reference.child not in new_names for reference in current.references)
 
 
-def _classify_tables(
-    plan: UndoPlan, current: CurrentDatabase, rows: dict[str, list[UndoneRow]]
-) -> tuple[dict[str, CurrentTable], set[str]]:
+def _classify_tables(plan: UndoPlan, rows: dict[str, list[UndoneRow]]) -> tuple[dict[str, CurrentTable], set[str]]:
     """Return the tables whose rows statements can undo, and the names of the virtual tables that were changed.
 
     Any other table becomes a conflict in the plan.
@@ -309,14 +296,14 @@ def _classify_tables(
     tables = {}
     virtual = set()
     for name, table_rows in rows.items():
-        table = current.table(name)
-        if owner := _virtual_owner(name, current):  # to change only some of these rows would damage it
+        table = plan.current.table(name)
+        if owner := _virtual_owner(name, plan.current):  # to change only some of these rows would damage it
             virtual.add(owner)
             if table and name.endswith(_COMPARED_SUFFIXES):
                 plan.shadows.append(TablePlan(table, table_rows))
         elif table is None:
             plan.conflicts.append((name, "a later transaction dropped or renamed the table"))
-        elif gone := _missing_column(table, table_rows, current):
+        elif gone := _missing_column(table, table_rows, plan.current):
             plan.conflicts.append((name, f"the table has no column {gone} any more"))
         else:
             tables[name] = table
@@ -339,23 +326,3 @@ def _virtual_owner(name: str, current: CurrentDatabase) -> str:
     if owner in current.virtual and fold(part) in _SHADOW_SUFFIXES:
         return owner
     return ""
-
-
-def _sample_statements(table: CurrentTable, rows: list[UndoneRow]) -> Iterator[str]:
-    """Yield a statement of each kind that these rows need."""
-    # The columns matter, because a trigger may be for an UPDATE OF only some.
-    updated = {column for row in rows if row.after for column in row.changed if column in table.columns}
-    deletes, inserts = any(row.before is None for row in rows), any(row.after is None for row in rows)
-    return _statements(table, deletes=deletes, inserts=inserts, updated=updated)
-
-
-def _statements(table: CurrentTable, *, deletes: bool, inserts: bool, updated: Collection[str]) -> Iterator[str]:
-    """Yield statements of these kinds. They are only compiled, to see which tables they reach."""
-    name = identifier(table.name)
-    if deletes:
-        yield f"DELETE FROM {name} WHERE random()"
-    if inserts:
-        yield f"INSERT INTO {name} DEFAULT VALUES"
-    if updated:
-        assignments = ", ".join(f"{identifier(column)} = random()" for column in sorted(updated))
-        yield f"UPDATE {name} SET {assignments}"

@@ -12,15 +12,14 @@ still safe, in plain SQL. Much shortened, it looks like this:
 
 A *whole* undo changes all rows or none. In a *partial* undo, a row that fails a check *stays* as it is, and the others
 are undone. A check is *uncertain* if the log cannot tell whether an id still means the same row. The *watched* tables
-are those that triggers or foreign keys may write to. A *moving* timestamp is a column like updated_at that a trigger
+are those that triggers or foreign keys may write to. An *update time* is a column like updated_at that a trigger
 sets. The script keeps its findings in temporary tables:
 
     undo_stays    what cannot be undone, found before anything is changed
     undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
-    undo_written  each version of a row that went (-1) or came (+1), in the watched tables, and in all tables that a
-                  partial undo changes. The versions of each moving timestamp are recorded separately.
-    undo_stamped  the timestamps that do not have their old values in the end
+    undo_written  the rows that were written in the watched tables (side_effects.py)
+    undo_stamped  the update times that do not have their old values in the end (result.py)
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
 trigger rolls back earlier, these tables are gone, and each later change of a row fails, because it mentions them.
@@ -31,60 +30,112 @@ None was deleted, and comes back. A *finding* is the SQL for a row of these tabl
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import dataclass
 from itertools import product
 
 from ....render.literals import expression, identifier
 from ....render.values import sanitize
 from ....sqltext.quoting import fold
+from ..log import Log, open_rest
 from .checks import Checks
-from .current_schema import CurrentDatabase, CurrentTable
-from .findings import THE_SCHEMA, make_finding, record, with_reason
+from .current_schema import CurrentDatabase, CurrentTable, open_copy
+from .findings import THE_SCHEMA, Check, make_finding, record, verdict, with_reason
 from .identity import may_be_another
+from .later import LaterEntries
 from .merges import MergeFinder, is_merged
-from .parents import Check
-from .plan import TablePlan, UndoPlan
+from .plan import TablePlan, UndoPlan, make_plan
 from .result import ResultCheck
-from .rows import UndoneRow
-from .signature import signature
+from .rows import UndoneChanges, UndoneRow
+from .side_effects import SideEffectWatch
+from .signature import Signatures, signature
 from .terms import equals, exists, has_key, is_back, is_row, key_of, label, without
 
-FINDS_MERGED = "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"  # only a script that may merge rows has it
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 
+_log = logging.getLogger(__name__)
 
+
+@dataclass(frozen=True)
 class UndoScript:
+    """The lines of a script, in parts, so that it can be put together with any advice, or without its doubts."""
+
+    checks: list[str]  # BEGIN, and the checks that are certain
+    doubts: list[str]  # the checks that are uncertain
+    changes: list[str]  # the changes, and the checks of their result
+    ending: list[str]  # what follows the verdict, up to COMMIT
+    has_restored: str | None  # in a partial undo, the SQL condition that it has restored anything
+    may_merge: bool  # whether it has rows that it may merge with later changes
+
+    def lines(self, advice: str = "") -> list[str]:
+        """Return the whole script. If it fails because of its rows, its error ends with the `advice`."""
+        return [*self.checks, *self.doubts, *self.changes, *verdict(self.has_restored, advice), *self.ending]
+
+
+def write_script(log: Log, undone: UndoneChanges, *, partial: bool = False, may_merge: bool = True) -> UndoScript:
+    """Write the script. A `partial` one merges rows where it can, unless `may_merge` is false. Raises Error.
+
+    `log` may be only a part of an archive, so the later entries are read from `rest`, which goes up to its real end.
+    """
+    _log.debug(
+        "undoing %d entries, which changed %d rows and %d definitions",
+        len(undone.entries),
+        len(undone.rows),
+        len(undone.definitions),
+    )
+    with (
+        open_rest(log, undone.entries[0]) as rest,
+        open_copy(rest, undone.database, rest.last) as copy,
+        closing(Signatures(rest, undone.database, undone.entries[0])) as signed,
+    ):
+        current = CurrentDatabase(copy.connection)
+        plan = make_plan(undone, current, LaterEntries(rest, undone, current, signed), partial=partial)
+        _log.debug(
+            "read the log up to entry %d; the plan changes %d tables, and has %d conflicts",
+            rest.last,
+            len(plan.changed),
+            len(plan.conflicts),
+        )
+        return _ScriptWriter(plan, MergeFinder(plan, is_on=partial and may_merge)).write()
+
+
+class _ScriptWriter:
     """Writes the SQL script for a plan, line by line.
 
-    `current` describes the present schema, `checks` makes the conditions under which a row cannot be undone, and
-    `merges.rows` are the *merged* rows, in which later transactions have changed only other columns.
-
-    The undo changes rows in the tables of `plan.changed`, and drops the tables of `plan.dropped`. `plan.first` and
-    `plan.last` are the statements that change the schema before and after the rows.
+    `merges.rows` are the rows that may be *merged*, because later transactions have changed only other columns.
     """
 
-    def __init__(
-        self, plan: UndoPlan, current: CurrentDatabase, checks: Checks, merges: MergeFinder, *, partial: bool
-    ) -> None:
+    def __init__(self, plan: UndoPlan, merges: MergeFinder) -> None:
         self._plan = plan
-        self._current = current
-        self._checks = checks
+        self._current = plan.current
+        self._checks = Checks(plan, merges)
         self._merges = merges
-        self._partial = partial
         self._uncertain: list[str] = []  # the findings of uncertain checks
-        self._watched = {table.name for table in plan.watched}
-        self._tables = {table_plan.table.name: table_plan.table for table_plan in [*plan.changed, *plan.dropped]}
-        self._result = ResultCheck(plan, merges.rows, partial=partial)
+        self._result = ResultCheck(plan, merges.rows)
+        self._side_effects = SideEffectWatch(plan)
 
-    def lines(self) -> Iterator[str]:
+    def write(self) -> UndoScript:
+        checks = list(self._checks_before())  # this fills `_uncertain`
+        return UndoScript(
+            checks,
+            list(self._doubts()),
+            list(self._changes()),
+            list(self._ending()),
+            self._side_effects.has_restored() if self._plan.is_partial else None,
+            may_merge=bool(self._merges.rows),
+        )
+
+    def _checks_before(self) -> Iterator[str]:
         plan = self._plan
         entries = plan.undone.entries
         subject = f"entry {entries[0]}"
         if len(entries) > 1:
             subject = f"{len(entries)} entries from {entries[0]} to {entries[-1]}"
-        extent = "skipping rows that cannot be undone" if self._partial else "all or nothing"
+        extent = "skipping rows that cannot be undone" if plan.is_partial else "all or nothing"
         yield f"-- This undoes {subject} of {sanitize(plan.undone.database)}, {extent}."
-        yield f"-- The log ends with entry {plan.log_end}. Only the current values can reveal later changes."
+        yield f"-- The log ends with entry {plan.later.last}. Only the current values can reveal later changes."
         yield "BEGIN IMMEDIATE;"
         # While the rows come back one by one, a child may be there before its parent.
         yield "PRAGMA defer_foreign_keys=ON;"
@@ -97,30 +148,43 @@ class UndoScript:
         yield from self._sign()
         yield from self._find_merged()
         yield from record("undo_stays", self._check_rows())
+
+    def _doubts(self) -> Iterator[str]:
         if self._uncertain:
             yield f'-- Each line that ends with "{IN_DOUBT}" names a row (table and key) that may have been replaced.'
             yield "-- Look at the row's current values. If you know that it is the original row, remove its line."
         for finding in self._uncertain:
             query = f"SELECT column2, column3 FROM (VALUES {finding}) WHERE column1"
             yield f"INSERT OR IGNORE INTO undo_stays {query}; -- {IN_DOUBT}"
+
+    def _changes(self) -> Iterator[str]:
+        plan = self._plan
         yield from self._hold_dependents()
-        yield from map(_with_semicolon, plan.first)
-        yield from self._result.watch_tables()
+        yield from map(_with_semicolon, plan.schema_first)
+        yield from self._side_effects.start()
         yield "-- 2. Undo the changes, unless an obstacle prevents it."
         for table_plan in plan.changed:
             yield from self._change_rows(table_plan)
         for table_plan in plan.changed:
             yield from self._reset_timestamps(table_plan)
-        yield from map(_with_semicolon, plan.last)
+        yield from map(_with_semicolon, plan.schema_last)
         yield "-- 3. Check that the rows have their old values, and that no other rows have changed."
-        yield from self._result.check()
+        yield from record("undo_differs", self._result.findings())
+        yield from self._side_effects.check()
         yield "-- 4. List the obstacles, and commit or roll back."
-        yield from self._result.verdict()
+
+    def _ending(self) -> Iterator[str]:
+        yield from self._result.notices(self._side_effects)
+        yield from self._side_effects.stop()
+        yield "DROP TABLE temp.undo_stays;"
+        yield "DROP TABLE temp.undo_differs;"
+        if self._merges.rows:
+            yield "DROP TABLE temp.undo_merged;"
         yield "COMMIT;"
 
     def _stays(self, subject: str, why: str, condition: str = "1") -> str:
         """Return the finding that `subject` cannot be undone if the condition holds."""
-        if self._partial:
+        if self._plan.is_partial:
             return make_finding(subject, f" stays as it is: {why}", condition)
         return with_reason(subject, why, condition)
 
@@ -141,9 +205,9 @@ class UndoScript:
     def _check_schema(self) -> Iterator[str]:
         """Check that the tables, triggers and foreign keys are those for which the plan was made."""
         plan = self._plan
-        names = {fold(name) for name in [*self._tables, *self._watched]}
+        names = {fold(name) for name in [*plan.tables, *plan.watched]}
         # A new foreign key to a table that loses or changes rows could cascade. So check the referring tables, too.
-        losing = set(self._watched)
+        losing = set(plan.watched)
         for table_plan in plan.changed:
             if any(row.after for row in table_plan.rows):
                 losing.add(table_plan.table.name)
@@ -170,11 +234,11 @@ class UndoScript:
     def _find_merged(self) -> Iterator[str]:
         findings = []
         for row in self._merges.rows:
-            table = self._tables[row.table]
+            table = self._plan.tables[row.table].table
             findings.append(make_finding(label(table, row), "", self._merges.condition(table, row)))
         if findings:
             yield "-- The table undo_merged notes the rows in which later transactions changed only other columns."
-            yield FINDS_MERGED
+            yield "CREATE TEMP TABLE undo_merged(what PRIMARY KEY, why);"
             yield from record("undo_merged", findings)
 
     def _check_rows(self) -> Iterator[str]:
@@ -206,7 +270,7 @@ class UndoScript:
 
     def _hold_dependents(self) -> Iterator[str]:
         """In a partial undo, also skip each row that depends on a skipped one, such as the books of an author."""
-        if self._partial and (needs := self._checks.needs()):
+        if self._plan.is_partial and (needs := self._checks.needs()):
             pairs = ", ".join(f"({row}, {other})" for row, other in needs)
             yield "-- The next statement also skips the rows that depend on a skipped row, such as its child rows."
             yield (
@@ -227,10 +291,11 @@ class UndoScript:
         """
         table = plan.table
         policy = self._conflict_policy(table)
-        if not self._partial:  # a partial undo commits even if the result differs, and so might keep a random value
+        # A partial undo commits even if the result differs, and so might keep a random value.
+        if not self._plan.is_partial:
             yield from self._put_aside(plan, policy)
         is_parent = any(reference.parent == table.name for reference in self._current.references)
-        may_skip = self._partial and not self._triggers_reach_others(table)
+        may_skip = self._plan.is_partial and not self._current.triggered_tables(table, updates=table.columns)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
             if row.before is None:
@@ -244,12 +309,6 @@ class UndoScript:
             else:
                 yield from self._update(table, row, policy)
 
-    def _triggers_reach_others(self, table: CurrentTable) -> bool:
-        """Whether an UPDATE of this table may fire a trigger that writes to another."""
-        changes = ", ".join(f"{identifier(column)} = random()" for column in table.columns)
-        by_triggers, _ = self._current.reached(f"UPDATE {identifier(table.name)} SET {changes}")
-        return bool(by_triggers - {table.name})
-
     def _conflict_policy(self, table: CurrentTable) -> str:
         """Return the OR clause that follows INSERT and UPDATE.
 
@@ -257,7 +316,7 @@ class UndoScript:
         any OR clause overrides the clauses inside triggers. That matters in a partial undo, which commits even if the
         result differs. So a partial undo gets a clause only where the table's own ON CONFLICT must be overridden.
         """
-        if not self._partial:
+        if not self._plan.is_partial:
             return " OR IGNORE"
         if table.has_conflict_clause:
             return " OR ABORT"
@@ -284,10 +343,10 @@ class UndoScript:
           exception does not apply in a watched table, because a trigger may have brought that very row back.
         """
         condition = self._may_change(table, row)
-        may_get_another_rowid = self._partial and table.rowid in key_of(table, row)
-        if self._partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
+        may_get_another_rowid = self._plan.is_partial and table.rowid in key_of(table, row)
+        if self._plan.is_partial and is_parent:  # if a trigger has taken its key, fail rather than use that row
             condition += f" AND NOT {is_back(table, row)}"
-        elif not may_get_another_rowid or table.name in self._watched:
+        elif not may_get_another_rowid or table.name in self._plan.watched:
             condition += f" AND NOT {exists(table.name, has_key(table, row))}"
         values = _old_values(table, row)
         if table.rowid:  # if the old rowid is taken, the subquery gives NULL, and SQLite chooses a new rowid
@@ -306,7 +365,8 @@ class UndoScript:
         if not values:
             return
         condition = self._may_change(table, row)
-        if table.name in self._watched or self._partial:  # a trigger or an earlier undo may have set the row back
+        # A trigger or an earlier undo may have set the row back.
+        if table.name in self._plan.watched or self._plan.is_partial:
             condition += f" AND NOT {is_back(table, row)}"
         if merge := self._merges.rows.get(row):
             for column in values.keys() - merge.columns:
@@ -320,18 +380,18 @@ class UndoScript:
     def _reset_timestamps(self, plan: TablePlan) -> Iterator[str]:
         """Set back the timestamps that triggers have just overwritten, if that does not fire them again.
 
-        Those are the `resettable` columns. A column in `row.kept` was set by a later entry, and gets that later time.
+        A column in `row.later_times` was set by a later entry, and gets that later time.
         """
         table = plan.table
-        moving, resettable, _ = self._plan.timestamps[table.name]
-        if table.name not in self._watched:
+        times, resettable, _ = self._plan.later.trigger_columns[table.name]
+        if table.name not in self._plan.watched:
             return
         for column, row in product(resettable, plan.rows):
             if row.before and column in row.before:
-                old = row.after[column] if row.after and column in row.kept else row.before[column]
-                found = is_row(table, row, without(row.before, moving + resettable))
+                old = row.after[column] if row.after and column in row.later_times else row.before[column]
+                found = is_row(table, row, without(row.before, times + resettable))
                 where = f"{found} AND NOT ({equals(table, column, old)}) AND {self._may_change(table, row)}"
-                if column in row.kept:  # a row that somebody has put back since has a newer time than the log
+                if column in row.later_times:  # a row that somebody has put back since has a newer time than the log
                     where += f" AND EXISTS (SELECT 1 FROM undo_written WHERE what = {label(table, row)})"
                 if row in self._merges.rows:  # a merged row keeps later changes, so its old time would be wrong
                     where += f" AND NOT {is_merged(table, row)}"
@@ -340,7 +400,7 @@ class UndoScript:
 
     def _may_change(self, table: CurrentTable, row: UndoneRow) -> str:
         """The condition that the checks allow a row to be changed."""
-        if self._partial:
+        if self._plan.is_partial:
             return f"NOT EXISTS (SELECT 1 FROM undo_stays WHERE what = {label(table, row)})"
         return "NOT EXISTS (SELECT 1 FROM undo_stays)"
 

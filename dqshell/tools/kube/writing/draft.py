@@ -24,7 +24,7 @@ from ..catalog import ObjectCatalog
 from ..ending_claims import EndingClaim, ending_claims
 from ..kine import Kine
 from ..protobuf import Object, Undecodable
-from ..resources import SERVICES
+from ..resources import SERVICES, ObjectKey
 from ..values import Encrypted, decode, dig, encryption, stand_in
 from .declared import CLAIMS, PODS, VOLUMES, ObjectState
 from .editing import Path, without_deletion
@@ -33,7 +33,7 @@ from .steps import CREATING, WriteAction, WriteStep, retained
 
 Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
 
-_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # `written` keeps these objects, for the warnings
+_REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # `wanted` keeps these objects, for the warnings
 
 
 class Draft:
@@ -43,7 +43,7 @@ class Draft:
         self.kine = kine
         self.catalog = ObjectCatalog(kine)
         self.steps: dict[str, WriteStep] = {}  # by key
-        self.written: dict[str, ObjectState] = {}  # claims, volumes and Services, as the command asked for them
+        self.wanted: dict[str, ObjectState] = {}  # claims, volumes and Services, as the command asked for them
         self.to_retain: set[str] = set()  # volumes that are to get the policy Retain, whatever else happens
         self.warnings: list[str] = []  # what else will happen, or will not
         self.is_partial = False  # something that was asked for cannot be written
@@ -112,7 +112,7 @@ class Draft:
                 self._check_tombstone(present)
         self.steps[state.name] = step
         if action is not WriteAction.DELETE and state.key.path in _REMEMBERED_PATHS:
-            self.written[state.name] = state
+            self.wanted[state.name] = state
 
     def _check_tombstone(self, present: ObjectState) -> None:
         """Warn if the API servers cannot decode the row that deletes this object, which repeats its old value.
@@ -121,14 +121,17 @@ class Draft:
         stand-in is an object that has just the same kind and name. An encrypted value does not count as damaged.
         """
         if not (present.object or encryption(present.value) or stand_in(present.key, present.value)):
-            self.advise_restart(f"{present.key} is so damaged that the API servers may miss its deletion. Afterwards")
+            self.advise_restart(present.key)
 
-    def advise_restart(self, lead: str) -> None:
-        """Add a warning that begins with `lead`, and advises restarting the API servers.
+    def advise_restart(self, key: ObjectKey) -> None:
+        """Advise restarting the API servers after the deletion of an object that is damaged or encrypted.
 
         An API server that cannot decode the row of a deletion stalls for a while, and may keep the object.
         """
-        advice = f"{lead}, restart the API server on each node of the control plane, one at a time"
+        advice = (
+            f"dqshell cannot read {key}. If kubectl cannot read it either, the API servers may miss its deletion. In "
+            "that case, restart the API server afterwards on each node of the control plane, one at a time"
+        )
         application = self.kine.session.network.application
         if isinstance(application, Kubernetes):
             _, api_server = application.control_plane
@@ -175,7 +178,7 @@ class Draft:
     def afterwards(self, name: str) -> ObjectState | None:
         """Return a claim, a volume or a Service as it will be after the plan."""
         if name in self.steps:
-            return self.written.get(name)
+            return self.wanted.get(name)
         return self.present(name)
 
     def owner_name(self, namespace: str, owner: Object) -> str:

@@ -8,7 +8,7 @@ shop/data, which is newer than the backup, the plan is:
     delete persistentvolumeclaims shop/data
 
 A plan can also touch a claim indirectly, through its namespace, an owner, a StatefulSet, or the last pod that uses it.
-AffectedClaims finds those cases in the draft, which has the steps that the command has chosen, by key. `draft.written`
+AffectedClaims finds those cases in the draft, which has the steps that the command has chosen, by key. `draft.wanted`
 has the claims and volumes as the command will write them, and `draft.to_retain` the volumes that get Retain in any
 case. `object` is the decoded value of a key, and is empty if that value is encrypted or damaged.
 
@@ -26,14 +26,13 @@ from typing import NamedTuple
 from ....errors import Refused
 from ....wording import listed, plural
 from ..ending_claims import EndingClaim, rescues
-from ..resources import NAMESPACES, ObjectKey, split
+from ..resources import MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, split
 from ..values import dig, encryption
 from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .references import claim_of, references_of, stem_of, volume_of
 from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
-_MAX_NAMED_VOLUMES = 10
 _REMOVING = (WriteAction.DELETE, WriteAction.REPLACE)
 
 
@@ -41,7 +40,7 @@ class ClaimFate(Enum):
     """What becomes of a volume's claim."""
 
     KEEPS_CLAIM = auto()
-    CLAIM_ENDS = auto()  # somebody else has deleted the claim, and it may still be wanted
+    CLAIM_ENDS = auto()  # the claim is deleted or is being deleted, and its data may still be wanted
     LOSES_CLAIM = auto()  # the claim is gone, or goes because of the plan
 
 
@@ -74,7 +73,7 @@ def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     """
     result = VolumeProtection()
     present = {volume.name: volume for volume in states(draft.kine, draft.kine.heads(VOLUMES.prefix))}
-    written = {name: volume for name, volume in draft.written.items() if volume.key.path == VOLUMES.path}
+    written = {name: volume for name, volume in draft.wanted.items() if volume.key.path == VOLUMES.path}
     if not may_erase:
         _refuse_encrypted(draft, present, written)
     affected = AffectedClaims(draft)
@@ -167,7 +166,7 @@ class AffectedClaims:
         so its fate is CLAIM_ENDS. Unlike LOSES_CLAIM, that never leads to advice on how to erase the volume.
         """
         draft, name = self._draft, claim_of(volume)
-        claim = draft.written.get(name) if name in draft.steps else self._claims.get(name)
+        claim = draft.wanted.get(name) if name in draft.steps else self._claims.get(name)
         if claim is None:
             return ClaimFate.CLAIM_ENDS if self._is_wanted(name) and name not in draft.steps else ClaimFate.LOSES_CLAIM
         if claim.uid and dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
@@ -226,4 +225,4 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
 
 
 def named_volumes(names: list[str]) -> str:
-    return f"the {plural(len(names), 'volume')} {listed([repr(name) for name in names], _MAX_NAMED_VOLUMES)}"
+    return f"the {plural(len(names), 'volume')} {listed([repr(name) for name in names], MAX_NAMED_OBJECTS)}"

@@ -39,7 +39,7 @@ _JOINED = """SELECT group_concat(id), group_concat(ifnull(length(value), 0)), CA
     FROM kine WHERE id IN ({})"""
 # Whether a column has clear text: it is not empty, and does not begin with ?4, which is ENCRYPTED.
 _CLEAR = f"ifnull(length({{0}}) > 0 AND CAST(substr({{0}}, 1, {len(ENCRYPTED)}) AS BLOB) != ?4, 0)"
-_CLEAR_ROWS = f"""SELECT name, id, deleted, {_CLEAR.format("value")}, {_CLEAR.format("old_value")} FROM kine
+_CLEAR_ROWS = f"""SELECT name, id, deleted, {_CLEAR.format("value")} OR {_CLEAR.format("old_value")} FROM kine
     WHERE name >= ?1 AND name < ?2 AND (name > ?1 OR +id > ?3) ORDER BY name, id LIMIT ?5"""
 
 
@@ -74,16 +74,6 @@ class CurrentKeys:
 
 
 @dataclass
-class ClearText:
-    """How many keys of an encrypted resource have clear text. Each counts once, in the first field that applies."""
-
-    current: int = 0  # in the value of their newest row
-    previous: int = 0  # in the old_value of that row, which compaction does not remove
-    replaced: int = 0  # in rows that wait for compaction
-    keys: list[str] = field(default_factory=list, compare=False)  # all that are counted above
-
-
-@dataclass
 class ValueFindings:
     """What the current values have shown."""
 
@@ -94,25 +84,25 @@ class ValueFindings:
     finished: Counter[str] = field(default_factory=Counter)  # numbers of pods that have ended, by namespace
     events: Counter[str] = field(default_factory=Counter)  # numbers of events, by namespace
     reasons: Counter[str] = field(default_factory=Counter)  # of a sample of the events
-    clear_text: dict[str, ClearText] = field(default_factory=dict)  # by resource, if some of it is encrypted
+    clear_text: dict[str, dict[str, bool]] = field(default_factory=dict)  # by resource; see `_clear_text`
 
 
-def read_contents(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> ValueFindings:
+def check_values(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> ValueFindings:
     """Check the values of these keys. Raises Error."""
     reader = _Reader()
-    contents = reader.contents
+    values = reader.values
     for head in keys.too_large:
         reader.note(head.name, too_large(head.size))
     total = sum(len(batch.ids) for batch in keys.batches)
     for batch in keys.batches:
-        progress(f"checked {contents.checked:,} of {total:,} values")
+        progress(f"checked {values.checked:,} of {total:,} values")
         for name, value in _values(kine, batch):
             reader.check(name, value)
     for resource in reader.encrypted:
         progress(f"looking for clear text in {resource.name}")
-        contents.clear_text[resource.name] = _clear_text(kine, resource)
+        values.clear_text[resource.name] = _clear_text(kine, resource)
     progress("")
-    return contents
+    return values
 
 
 def _values(kine: Kine, batch: _Batch) -> Iterator[tuple[str, bytes]]:
@@ -147,15 +137,15 @@ class _Reader:
     """
 
     def __init__(self) -> None:
-        self.contents = ValueFindings()
+        self.values = ValueFindings()
         self.encrypted: dict[Resource, None] = {}  # an ordered set of the resources that have encrypted values
         self._soundness = Soundness()
         self._events = 0  # the number of events so far
         self._phase_offsets: dict[int, int] = {}  # where the last pod of each length had its phase
 
     def check(self, name: str, value: bytes) -> None:
-        contents = self.contents
-        contents.checked += 1
+        values = self.values
+        values.checked += 1
         if name.startswith(_EVENTS):
             self._count_event(name, value)
         is_pod = name.startswith(_PODS)
@@ -168,10 +158,10 @@ class _Reader:
                 self.note(name, error)
                 return
             if decoded.lacks:
-                contents.unknown[_key(name).resource.name] += 1
+                values.unknown[_key(name).resource.name] += 1
             has_ended = is_pod and dig(decoded.object, "status", "phase") in _ENDS
         if has_ended:
-            contents.finished[name[len(_PODS) :].partition("/")[0]] += 1
+            values.finished[name[len(_PODS) :].partition("/")[0]] += 1
 
     def _has_ended(self, pod: bytes) -> bool:
         """Whether the undamaged protobuf value of a pod has the phase Succeeded or Failed.
@@ -185,19 +175,19 @@ class _Reader:
         return pod.startswith(_STORED_ENDS, offset)
 
     def _count_event(self, name: str, value: bytes) -> None:
-        self.contents.events[name[len(_EVENTS) :].partition("/")[0]] += 1
+        self.values.events[name[len(_EVENTS) :].partition("/")[0]] += 1
         if self._events % _EVENTS_PER_SAMPLE == 0:
-            self.contents.reasons[dig(peek(value), "reason", of=str)] += 1
+            self.values.reasons[dig(peek(value), "reason", of=str)] += 1
         self._events += 1
 
     def note(self, name: str, error: Undecodable) -> None:
         """Record a value that cannot be decoded, either as encrypted or as undecodable."""
         key = _key(name)
         if isinstance(error, Encrypted):
-            self.contents.encrypted[key.resource.name] += 1
+            self.values.encrypted[key.resource.name] += 1
             self.encrypted[key.resource] = None
         else:
-            self.contents.undecodable[key] = str(error)
+            self.values.undecodable[key] = str(error)
 
 
 def _phase_offset(pod: bytes) -> int:
@@ -219,22 +209,17 @@ def _key(name: str) -> ObjectKey:
     return key
 
 
-def _clear_text(kine: Kine, resource: Resource) -> ClearText:
-    """Count the keys of a resource that have clear text in any row. The node tests the values, and sends none.
+def _clear_text(kine: Kine, resource: Resource) -> dict[str, bool]:
+    """Return the keys of a resource that have clear text in any row, and whether that outlasts compaction.
 
-    Each query reads the next rows after the key `name` and the row `id`. For each row, it tells whether `value` and
-    `old_value` are clear text: not empty, and without the prefix ENCRYPTED.
+    It does if it is in the newest row of an object, also as its `old_value`. Each query reads the next rows after the
+    key `name` and the row `id`. The node tests their values, and sends none.
     """
-    places: dict[str, str] = {}  # for each key with clear text, the field of ClearText in which it is counted
+    found: dict[str, bool] = {}
     name, id = resource.prefix, 0
     while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY):
-        for name, _, deleted, in_value, in_old_value in page:  # the newest row of a key comes last
-            if in_value and not deleted:
-                places[name] = "current"
-            elif in_old_value and not deleted:
-                places[name] = "previous"
-            elif in_value or in_old_value or name in places:
-                places[name] = "replaced"
+        for name, _, deleted, is_clear in page:  # the newest row of a key comes last
+            if is_clear or name in found:
+                found[name] = bool(is_clear and not deleted)
         name, id = page[-1][:2]
-    counts = Counter(places.values())
-    return ClearText(counts["current"], counts["previous"], counts["replaced"], list(places))
+    return found
