@@ -19,9 +19,8 @@ from collections.abc import Iterator, Sequence
 from itertools import count
 from typing import Any, NamedTuple
 
-from ....driver.sessions.cascades import CHANGING_ACTIONS
 from ....sqltext.quoting import fold, quoted
-from ....sqltext.schema import ForeignKey, Query, SchemaReader
+from ....sqltext.schema import CHANGING_ACTIONS, ForeignKey, Query, SchemaReader
 from .choice import count_rows
 from .references import VALUES_PER_QUERY, Values, literal
 
