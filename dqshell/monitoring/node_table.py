@@ -14,6 +14,7 @@ import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from ..cluster.planning.drain_records import with_recorded_drains
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
 from ..cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
@@ -25,6 +26,7 @@ from ..driver.routing.advice.absent import Presence
 from ..driver.routing.advice.next_steps import no_leader_error
 from ..errors.classes import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
+from ..shell_command import shell_command
 from ..wire.messages import SPARE, role_name
 from ..wording import listed_by_role, rank_of_role
 
@@ -152,15 +154,24 @@ def _row(node: Node, view: View) -> Row:
 
 def _rows_for_a_person(view: View) -> list[Row]:
     rows = []
+    drained = _drained(view)
     for node in view.nodes:
         row = _row(node, view)
         if node.id is not None:
             row["id"] = id_text(node.id)
-        row["state"] = _state(node, view)
+        row["state"] = _state(node, view, is_drained=node.address in drained)
         if node.is_drained:
             row["weight"] = None  # a drained node's weight holds the drain marker instead
         rows.append(row)
     return rows
+
+
+def _drained(view: View) -> set[str]:
+    """The addresses of the drained members.
+
+    A node loses its drain marker when it restarts. From then on, only the machine that ran `drain` has a record of it.
+    """
+    return {member.address for member in with_recorded_drains(view.members()) if member.drained}
 
 
 def _fitting_columns(rows: Sequence[Row], width: int) -> list[str]:
@@ -172,7 +183,7 @@ def _fitting_columns(rows: Sequence[Row], width: int) -> list[str]:
     return columns
 
 
-def _state(node: Node, view: View) -> str:
+def _state(node: Node, view: View, is_drained: bool) -> str:
     """A node's state, without any space. The words that need attention are in capitals."""
     if node.role is None and view.leader_is_confirmed:
         # It is not in the leader's list. Without a confirmed leader, the list in use may be old, and proves nothing.
@@ -181,7 +192,7 @@ def _state(node: Node, view: View) -> str:
         return node.presence.value
     if node.restart_reason:
         trouble = "RESTART"
-    elif node.is_drained:
+    elif is_drained:
         trouble = "DRAINED"
     else:
         trouble = ""
@@ -198,9 +209,13 @@ def _explanations(view: View) -> Iterator[str]:
     """What a person should know about the nodes, and the table has no room for."""
     yield from _about_errors(view)
     answering = [node for node in view.nodes if node.is_online]
+    drained = _drained(view)
     for node in answering:
         if node.drain_marker is not None and node.drain_marker.has_details:
             yield f"{node.address}: {node.drain_marker}"
+        if node.address in drained and not node.is_drained:
+            health = shell_command("dqshell", "health")
+            yield f"{node.address}: drained on this machine, and not undrained yet. For the next step, run `{health}`"
         if node.restart_reason:
             yield f"{node.address}: must be restarted: {node.restart_reason}"
     silence = briefly_about(view.absent(node for node in view.nodes if node.role is not None), view)

@@ -68,6 +68,23 @@ def test_a_drain_and_a_needed_restart_are_shown_until_the_node_restarts(fresh_cl
     assert "drain" not in run(cluster, "health").stdout
 
 
+def test_a_drained_node_stays_drained_after_its_restart_until_it_is_undrained(fresh_cluster, monkeypatch):
+    def state():
+        return run(cluster, "nodes").stdout.splitlines()[2].split("\t")[3]
+
+    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
+    node = cluster.addresses[2]
+    assert run(cluster, "drain", "--yes", "--no-proof", node).code == 0
+    cluster.stop(3)
+    assert state() == "DOWN"
+    cluster.start(3)
+    wait_until(lambda: f"undrain {node}" in run(cluster, "health").stdout, "nothing reminds of the record")
+    assert state() == "DRAINED"
+    assert on_a_terminal(cluster, monkeypatch, 140) == Facts("DRAINED", f"{node}: drained on this machine")
+    assert run(cluster, "undrain", node).code == 0
+    assert state() == "follower"
+
+
 def test_two_drained_voters_of_three_are_not_both_told_to_go_down():
     cluster = voters(3)
     for node in cluster.nodes[1:]:
