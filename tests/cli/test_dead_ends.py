@@ -133,4 +133,4 @@ def test_no_help_breaks_a_command(width):
 
 def test_a_format_that_is_left_out_is_named(run):
     done = run("-s n1.invalid:1 -f -q shop 'SELECT 1'")
-    assert (done.code, done.first) == (2, "error: -f needs a format, not the option -q")
+    assert (done.code, done.first) == (2, "error: --format: expected a format, not '-q'")

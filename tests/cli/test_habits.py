@@ -146,4 +146,4 @@ def test_letters_that_mean_something_else_in_psql_are_explained():
     assert within("-e", "shop").stderr == Facts(".echo on")
     assert within("-e", "-f", "x.sql", "shop").stderr == Facts(".echo on")
     done = within("-h", "db.invalid", "shop")
-    assert (done.code, done.stderr, within("-h", "shop").stderr) == (0, Facts("-s"), "")
+    assert (done.code, done.stderr, within("-h", "shop").stderr) == (2, Facts("-s HOST:PORT"), "")

@@ -38,7 +38,7 @@ from ...render.settings import Settings
 from ...shell_command import exact_command, shell_command
 from ...system.environment import Environment
 from .command_target import CommandTarget
-from .options import choose, choose_format, is_to_be_run
+from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 from .result import CommandResult, conclude_dry_run
 
@@ -552,7 +552,7 @@ def open_console(
         form.nullvalue = "NULL"  # to distinguish it from an empty text
         form.set_mode("auto" if is_sql else "table")
     if mode:
-        choose_format(form, mode)
+        choose(form, mode)
         form.always_json = True
     elif environment.stdout_is_terminal:
         mode = _choose_configured_mode(console, is_sql)

@@ -24,7 +24,6 @@ from .other_tools import OPTIONS_OF_PSQL
 from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, PathKind, ValueKind, given_options, together
 from .words import split_words
 
-MAX_PARAMETER_NUMBER = 32766  # the highest number that SQLite accepts by default
 SQLITE3_CSV = "csv --lf"  # what -csv stands for. In sqlite3, only `.mode csv` ends its lines with CRLF
 
 _ONE_WORD_STATEMENTS = {"ANALYZE", "REINDEX", "VACUUM"}
@@ -101,7 +100,6 @@ def parameter(text: str) -> tuple[str, str]:
     name, equals, value = text.partition("=")
     plain, _, kind = name.rpartition(":")
     if not plain:  # a colon at the beginning belongs to the name
-        plain = name
         is_complete = bool(name and equals)
     elif kind == "null":
         is_complete = not value
@@ -109,22 +107,7 @@ def parameter(text: str) -> tuple[str, str]:
         is_complete = kind in ("text", "sql") and bool(equals)
     if not is_complete:
         raise ValueError("NAME=VALUE, NAME:text=VALUE, NAME:sql=LITERAL or NAME:null")
-    _check_parameter_name(plain)
     return name, value
-
-
-def _check_parameter_name(name: str) -> None:
-    """Raise ValueError unless a statement can have a parameter of this name or number. Its prefix is optional."""
-    if name.startswith("?") or name.isdecimal():
-        number = name.removeprefix("?")
-        is_plain_number = number.isdecimal() and number.isascii() and not number.startswith("0")
-        if not is_plain_number or len(number) > 5 or int(number) > MAX_PARAMETER_NUMBER:
-            raise ValueError(f"a name, or a number from 1 to {MAX_PARAMETER_NUMBER}")
-        return
-    bare = name[1:] if name[0] in ":@$" else name
-    # SQLite allows every character beyond ASCII in a name.
-    if not bare or not all(char.isalnum() or char in "_$" or not char.isascii() for char in bare):
-        raise ValueError("a name of letters, digits, _ and $")
 
 
 def is_to_be_run(word: str) -> bool:
@@ -163,6 +146,8 @@ def _read_mode(text: str) -> str:
     """Check the value of -f, which psql uses for a script. Raises ValueError."""
     if text.endswith(".sql") or text == "-" or (("." in text or "/" in text) and os.path.exists(text)):
         raise ValueError("a format", OPTIONS_OF_PSQL)
+    if text.startswith("-") and len(text) == 2:  # the user has left the value out, so -f has taken the next option
+        raise ValueError("a format", "Put a format after -f, as in `-f csv`.")
     return text
 
 
@@ -369,15 +354,3 @@ def choose(settings: Settings, text: str) -> None:
     name = arguments[0] if arguments else settings.mode  # options alone change the present mode
     table = arguments[1] if len(arguments) == 2 else "table"
     settings.set_mode(name, table, options)
-
-
-def choose_format(settings: Settings, text: str) -> None:
-    """`choose` for the value of -f. If the user has left the value out, -f has taken the next option for it."""
-    try:
-        choose(settings, text)
-    except InterfaceError:
-        if not (text.startswith("-") and len(text) == 2):
-            raise
-        raise InterfaceError(
-            f"-f needs a format, not the option {text}", advice="Put a format after -f, as in `-f csv`."
-        ) from None

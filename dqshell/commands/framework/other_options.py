@@ -23,7 +23,7 @@ from .other_tools import ECHO_OF_PSQL, SQL_OPTION_HINTS
 from .parsing import option_words
 from .unknown_words import is_no_sql
 
-_SETTINGS_OF_PSQL = "ECHO ECHO_HIDDEN FETCH_COUNT ON_ERROR_ROLLBACK QUIET SHOW_CONTEXT VERBOSITY".split()
+_SETTINGS_OF_PSQL = ("AUTOCOMMIT", "ECHO", "FETCH_COUNT", "ON_ERROR_", "QUIET", "SHOW_CONTEXT", "VERBOSITY")  # prefixes
 
 
 def check_words(command: click.Command, name: str, words: Sequence[str]) -> None:
@@ -34,9 +34,10 @@ def check_words(command: click.Command, name: str, words: Sequence[str]) -> None
     """
     flags = {flag for param in command.params for flag in param.opts}
     runs_sql = "--execute" in flags
-    for word, value in option_words(command.params, words):
-        if runs_sql and word == "-e" and re.fullmatch(r"-\w+", value):
-            raise InterfaceError(f"-e needs SQL, not the option {value}", advice=ECHO_OF_PSQL)
+    for place, word, _ in option_words(command.params, words):
+        next_word = "".join(words[place + 1 : place + 2])
+        if runs_sql and word == "-e" and re.fullmatch(r"-\w+", next_word):
+            raise InterfaceError(f"-e needs SQL, not the option {next_word}", advice=ECHO_OF_PSQL)
         flag = word.partition("=")[0]
         is_attached_file = word[1] in "cks" and os.path.isfile(word[2:])
         if flag in flags or len(flag) == 2 or word.startswith("--") or is_attached_file:
@@ -54,12 +55,8 @@ def check_words(command: click.Command, name: str, words: Sequence[str]) -> None
 def variable_error(assignment: str) -> InterfaceError:
     """The error for psql's `-v NAME=VALUE`."""
     name = assignment.partition("=")[0]
-    if name == "ON_ERROR_STOP":
-        advice = "Leave out -v and the variable. A script stops at its first error, unless you give `--keep-going`."
-    elif name == "AUTOCOMMIT":
-        advice = "Leave out -v and the variable. To run all statements in one transaction, give `--transaction`."
-    elif name in _SETTINGS_OF_PSQL:
-        advice = "Leave out -v and the variable, because dqshell has no such variable."
+    if name.startswith(_SETTINGS_OF_PSQL):
+        advice = "Leave out -v and the variable. Options such as `--keep-going` and `--transaction` control a script."
     else:
         advice = f"Use `{shell_command('--param', assignment)}`, and write :{name} in the SQL, without quotes."
     return InterfaceError(f"-v means --verbose here, so it does not set psql's variable {assignment}", advice=advice)

@@ -16,7 +16,7 @@ import inspect
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
@@ -110,8 +110,9 @@ class Command(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the words, and note the order of the options. Raises InterfaceError in place of click's errors."""
         name = ctx.command_path.rstrip()
+        typed = list(option_words(self.params, args, ctx.allow_interspersed_args))
         try:
-            rest = super().parse_args(ctx, _with_long_flags(self.params, args, ctx.allow_interspersed_args))
+            rest = super().parse_args(ctx, _with_long_flags(args, typed))
         except click.NoSuchOption as error:
             if respelled := self._with_our_format(args, error.option_name):
                 return self.parse_args(ctx, respelled)
@@ -124,9 +125,9 @@ class Command(click.Command):
         except click.UsageError:
             usage = f"{name} [OPTIONS] {self.arguments}".rstrip()
             raise InterfaceError(f"usage: {usage}", advice=f"`{name} --help` explains it.") from None
-        typed = list(_options_in_order(self.params, args, ctx.allow_interspersed_args))
-        ctx.meta[ORDER] = [option.name for option, _ in typed]
-        ctx.meta[OVERRIDDEN] = list(_override_notices(self.options, typed))
+        uses = [use for word in typed for use in word.uses]
+        ctx.meta[ORDER] = [option.name for option, _ in uses]
+        ctx.meta[OVERRIDDEN] = list(_override_notices(self.options, uses))
         return rest
 
     def _with_our_format(self, words: Sequence[str], unknown: str) -> list[str]:
@@ -202,24 +203,56 @@ class Command(click.Command):
         return result
 
 
-def _with_long_flags(params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool) -> list[str]:
-    """A copy of the words with --servers for -s, and so on, as far as it is certain which of them are options.
+class OptionWord(NamedTuple):
+    """A word that click takes for options, such as -Hqf, and its `place` among the words.
+
+    `uses` has the known options in it, each with its value as it was typed, which may be the next word. A switch has
+    None, or the value that it stands for, as -csv does for --format csv.
+    """
+
+    place: int
+    text: str
+    uses: list[tuple[click.Option, str | None]]
+
+
+def option_words(
+    params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool = True
+) -> Iterator[OptionWord]:
+    """The words that click takes for options, in their order.
+
+    Click tells only the final value of each option. That is not enough to run `-e A --read B -e C` in this order, or to
+    notice that `-f csv -f json` drops a value. Mistakes are skipped here, because click reports them.
+    """
+    by_flag = _by_flag(params)
+    rest = deque(words)
+    while rest and rest[0] != "--":
+        place, word = len(words) - len(rest), rest.popleft()
+        if not _looks_like_option(word):
+            if allow_interspersed:
+                continue
+            return
+        uses = []
+        for option, value in _options_in(word, by_flag):
+            if not takes_value(option):
+                value = option.flag_value if isinstance(option.flag_value, str) else None
+            elif value is None and rest and _is_value_of(option, rest[0]):
+                value = rest.popleft()
+            uses.append((option, value))
+        yield OptionWord(place, word, uses)
+
+
+def _with_long_flags(words: Sequence[str], typed: Iterable[OptionWord]) -> list[str]:
+    """A copy of the words with --servers for -s, and so on.
 
     This only saves time. Click first tries each short flag as a long one, and builds an error for that, which imports
     two slow modules.
     """
-    by_flag = _by_flag(params)
     words = list(words)
-    index = 0
-    while index < len(words) - 1:  # the last word may lack its value, and then the error must show it as it was typed
-        option = by_flag.get(words[index])
-        if option is not None and not _may_lack_value(option):
-            words[index] = option.opts[-1]
-            index += 2 if takes_value(option) else 1
-        elif allow_interspersed and not _looks_like_option(words[index]):
-            index += 1
-        else:
-            break
+    for word in typed:
+        for option, _ in word.uses:
+            # The last word may lack its value, and then the error must show it as it was typed.
+            if word.text in option.opts and word.place < len(words) - 1:
+                words[word.place] = option.opts[-1]
     return words
 
 
@@ -227,48 +260,8 @@ def _by_flag(params: Sequence[click.Parameter]) -> dict[str, click.Option]:
     return {flag: param for param in params if isinstance(param, click.Option) for flag in param.opts}
 
 
-def _options_in_order(
-    params: Sequence[click.Parameter], words: Sequence[str], allow_interspersed: bool
-) -> Iterator[tuple[click.Option, str | None]]:
-    """Each use of an option among the words, with its value as it was typed; None if it has none.
-
-    Click tells only the final value of each option. That is not enough to run `-e A --read B -e C` in this order, or to
-    notice that `-f csv -f json` drops a value. Mistakes are skipped here, because click reports them.
-    """
-    by_flag = _by_flag(params)
-    rest = deque(words)
-    while rest:
-        word = rest.popleft()
-        if word == "--" or not (allow_interspersed or _looks_like_option(word)):
-            return
-        for option, value in _options_in(word, by_flag):
-            if not takes_value(option):
-                yield option, _implied_value(option)
-            elif value is not None:
-                yield option, value
-            elif _may_lack_value(option) and (not rest or _looks_like_option(rest[0])):
-                yield option, None
-            elif rest:
-                yield option, rest.popleft()
-
-
-def option_words(params: Sequence[click.Parameter], words: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """Each word that click takes for options, with the next word if that is its value, or else with ""."""
-    by_flag = _by_flag(params)
-    rest = deque(words)
-    while rest and (word := rest.popleft()) != "--":
-        if _looks_like_option(word):
-            needs_value = any(
-                takes_value(option) and value is None and not _may_lack_value(option)
-                for option, value in _options_in(word, by_flag)
-            )
-            yield word, rest.popleft() if needs_value and rest else ""
-
-
 def _options_in(word: str, by_flag: Mapping[str, click.Option]) -> Iterator[tuple[click.Option, str | None]]:
     """The options in one word, such as --format=csv or -Hqfcsv, each with the value that is attached to it."""
-    if not _looks_like_option(word):
-        return
     flag, equals, value = word.partition("=")
     if flag in by_flag and len(flag) > 2:  # a long option, with two dashes or with one
         yield by_flag[flag], value if equals else None
@@ -282,26 +275,21 @@ def _options_in(word: str, by_flag: Mapping[str, click.Option]) -> Iterator[tupl
                 yield option, None
 
 
-def _implied_value(flag: click.Option) -> str | None:
-    """The value that a flag stands for, as -csv does for --format csv."""
-    return flag.flag_value if isinstance(flag.flag_value, str) else None
-
-
 def _looks_like_option(word: str) -> bool:
     return word.startswith("-") and word != "-"
 
 
-def _may_lack_value(option: click.Option) -> bool:
-    """Whether its value is optional, as in `--watch [SECONDS]`."""
-    return option.type.name.startswith("[")
+def _is_value_of(option: click.Option, next_word: str) -> bool:
+    """Whether an option takes the next word. An optional value, as in `--watch [SECONDS]`, is never an option."""
+    return not (option.type.name.startswith("[") and _looks_like_option(next_word))
 
 
 def _override_notices(
-    options: Iterable[click.Option], typed: Sequence[tuple[click.Option, str | None]]
+    options: Iterable[click.Option], uses: Sequence[tuple[click.Option, str | None]]
 ) -> Iterator[str]:
     """A notice for each option that takes one value, but was given several."""
     for option in options:
-        values = {value for used, value in typed if used.name == option.name}
+        values = {value for used, value in uses if used.name == option.name}
         if len(values) > 1 and not option.multiple:
             yield f"{option.opts[-1]} was given more than once; only its last value is used"
 
