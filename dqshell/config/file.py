@@ -102,11 +102,8 @@ class ConfigFile:
                 line = self._text.count("\n") + 1
             yield problem[:1].lower() + problem[1:], line
             return
-        except RecursionError:
-            yield "too deeply nested", 1
-            return
-        except ValueError:
-            yield "a number has too many digits", 1
+        except (RecursionError, ValueError):
+            yield "a value is nested too deeply, or a number has too many digits", 1
             return
         sections: dict[str, Mapping[str, object]] = {name: {} for name in _SECTIONS}
         for section, value in document.items():

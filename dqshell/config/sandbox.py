@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -34,6 +33,7 @@ class SandboxNode:
         return Path(self.home, "node.log")
 
 
+@dataclass(eq=False)
 class SandboxRecord:
     """The settings of a sandbox in its `directory`.
 
@@ -41,14 +41,11 @@ class SandboxRecord:
     of each node, as to run it on another libdqlite.
     """
 
-    def __init__(
-        self, directory: str, nodes: Sequence[SandboxNode], latency_ms: int, launcher: Sequence[str], tls: bool
-    ) -> None:
-        self.directory = directory
-        self.nodes = list(nodes)
-        self.latency_ms = latency_ms
-        self.launcher = list(launcher)
-        self.tls = tls
+    directory: str
+    nodes: list[SandboxNode]
+    latency_ms: int
+    launcher: list[str]
+    tls: bool
 
     @property
     def addresses(self) -> list[str]:

@@ -34,7 +34,7 @@ class GivenServers:
         self.addresses = list(dict.fromkeys(addresses))  # without duplicates
         self.file = file  # the cluster.yaml that they come from, or ""
         self.listed: dict[int, str] = {}  # the addresses in that file, by id
-        self.flaws: list[str] = []  # a sentence for each inconsistency in that file
+        self.flaws: list[str] = []  # a sentence for each entry of that file that cannot be a member
 
 
 def with_file_scheme(text: str, base: str = "") -> str:
@@ -61,21 +61,7 @@ def read(text: str) -> GivenServers:
             "DQSHELL_SERVERS. "
             "`dqshell sandbox` starts a cluster to play with.",
         )
-    if any(map(_has_other_separator, addresses)):
-        meant = text.replace(";", " ").replace("|", " ").replace(",", " ").split()
-        # The error quotes the text, so it is raised only if every word ends in a port. Other text may be anything,
-        # such as a private key, which no message may repeat.
-        if all(word.rpartition(":")[2].isdecimal() for word in meant):
-            raise ConfigurationError(
-                f"only commas separate servers, not as in {text!r}", advice=f"Did you mean {','.join(meant)}?"
-            )
     return GivenServers(addresses)
-
-
-def _has_other_separator(address: str) -> bool:
-    if address.startswith("unix:"):  # a path may contain anything
-        return False
-    return ";" in address or "|" in address or len(address.split()) > 1
 
 
 def _read_cluster_yaml(path: str) -> GivenServers:
@@ -89,12 +75,8 @@ def _read_cluster_yaml(path: str) -> GivenServers:
                 f"{path}: {address} has the id 0, which no member can have. A failed join can leave such "
                 "an entry. `nodes` shows the real members"
             )
-        elif isinstance(node_id, int) and node_id in servers.listed:
-            servers.flaws.append(f"{path}: {servers.listed[node_id]} and {address} have the same id {node_id:x}")
         elif isinstance(node_id, int):
-            servers.listed[node_id] = address
-    if len(servers.addresses) < len(entries):
-        servers.flaws.append(f"{path}: an address occurs twice")
+            servers.listed.setdefault(node_id, address)
     return servers
 
 
@@ -118,13 +100,11 @@ def _read_entries(path: str) -> list[dict[str, Any]]:
         raise ConfigurationError(f"{place}: not YAML: {problem}") from None
     if isinstance(entries, dict) and "Address" in entries and "ID" in entries:
         entries = [entries]
-    if not isinstance(entries, list) or not all(isinstance(entry, dict) for entry in entries):
+    if not (isinstance(entries, list) and entries and all(isinstance(entry, dict) for entry in entries)):
         raise ConfigurationError(f"{path}: expected a list of nodes with ID, Address and Role")
     for number, entry in enumerate(entries, 1):
         if not isinstance(entry.get("Address"), str) or not entry["Address"]:
             raise ConfigurationError(f"{path}: node {number} has no Address")
-    if not entries:
-        raise ConfigurationError(f"{path}: no nodes in it")
     return [entry for entry in entries if not is_temporary(entry["Address"], entry.get("Role"))]
 
 
@@ -143,14 +123,9 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
         raise ConfigurationError(f"{origin}: no servers in {text.partition('?')[0]!r}")
     settings: dict[str, Setting] = {"servers": unquote(hosts)}
     if "/" in database:
-        name, _, parameters = database.partition("&")
-        if "=" in parameters and "/" not in name:  # do not quote the parameters, which may hold a private key
-            raise ConfigurationError(
-                f"{origin}: the URL has & after the database's name {name!r}, but its parameters must begin with ?",
-                advice="Replace the first & with ?. If the name itself has a slash, write the slash as %2F.",
-            )
+        name = database.partition("&")[0]  # do not quote parameters, which may hold a private key
         raise ConfigurationError(
-            f"{origin}: the URL has a slash in the database's name {database!r}",
+            f"{origin}: the URL has a slash in or after the database's name {name!r}",
             advice="Write a slash in a name as %2F. If parameters follow the name, put ? before the first one.",
         )
     if database:
@@ -169,7 +144,8 @@ def _read_parameters(query: str, origin: str) -> dict[str, Setting]:
         name, equals, value = pair.partition("=")
         key = _PARAMETERS.get(unquote(name).replace("-", "_"))
         if key is None:
-            raise _unknown_parameter(name, origin)
+            hint = did_you_mean(similar(name, _PARAMETERS)) or None
+            raise ConfigurationError(f"{origin}: unknown parameter {name!r}", advice=hint)
         if key.name == "via" and "via" in settings:  # repeatable, like the option
             value = f"{settings.pop('via')},{value}"
         if key.name in settings:
@@ -183,8 +159,3 @@ def _read_parameters(query: str, origin: str) -> dict[str, Setting]:
                 message += f", not {unquote(value)!r}"
             raise ConfigurationError(message) from None
     return settings
-
-
-def _unknown_parameter(name: str, origin: str) -> ConfigurationError:
-    hint = did_you_mean(similar(name, _PARAMETERS)) or None
-    return ConfigurationError(f"{origin}: unknown parameter {name!r}", advice=hint)

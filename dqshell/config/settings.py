@@ -356,30 +356,10 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
 
 
 def _no_such_cluster(name: str, known: Sequence[str], variables: Mapping[str, str]) -> ConfigurationError:
-    if path := _file_before_sudo(name, variables):
-        return ConfigurationError(
-            f"there is no cluster {name!r} under sudo, because only your own file {path} defines it",
-            advice=f"Move its section to {SYSTEM_FILE}, which applies to all users and to services. "
-            f"Or begin the command with:\n  {exact_command('sudo', 'env', f'{CONFIG}={path}', 'dqshell')}",
-        )
     advice = did_you_mean(similar(name, known)) or f"You can use these names: {', '.join(known)}."
-    if "INVOCATION_ID" in variables and CONFIG not in variables:  # systemd sets it
-        advice += f" For a service, describe the cluster in {SYSTEM_FILE}."
+    if variables.keys() & {"SUDO_USER", "INVOCATION_ID"} and CONFIG not in variables:  # systemd sets the second one
+        advice += f" To use a cluster under sudo or in a service, describe it in {SYSTEM_FILE}."
     return ConfigurationError(f"there is no cluster {name!r}", advice=advice)
-
-
-def _file_before_sudo(cluster: str, variables: Mapping[str, str]) -> str | None:
-    """The file of the user who has called sudo, if it has this cluster. Nothing else is taken from it."""
-    from .file import read
-
-    user = variables.get("SUDO_USER")
-    if not user or CONFIG in variables:
-        return None
-    path = os.path.expanduser(f"~{user}/.config/dqshell/config.toml")
-    with suppress(ConfigurationError):
-        if os.path.isfile(path) and cluster in read(path).clusters:
-            return path
-    return None
 
 
 def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:

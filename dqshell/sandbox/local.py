@@ -154,7 +154,7 @@ class Sandbox(SandboxRecord):
             )
             for number in range(1, count + 1)
         ]
-        sandbox = cls(directory, nodes, latency_ms, launcher, tls)
+        sandbox = cls(directory, nodes, latency_ms, list(launcher), tls)
         sandbox._claim()
         try:
             if tls:

@@ -4,11 +4,8 @@ from __future__ import annotations
 
 import json
 import os
-import pwd
-import shlex
 import struct
 from threading import get_ident
-from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -119,13 +116,10 @@ def test_commands_the_library_and_completion_know_the_machines_clusters(root, cl
     connection.close()
 
 
-def test_sudo_says_how_to_reach_a_cluster_of_the_callers_file(root, monkeypatch):
+def test_sudo_says_where_to_describe_a_cluster_of_the_callers_file(root):
     write(root, OWN, PROD)
-    monkeypatch.setattr(pwd, "getpwnam", lambda _: SimpleNamespace(pw_dir=f"{root}/home"))
     done = run(root, "config", "-C", "prod", HOME="/nowhere", SUDO_USER="ada")
-    assert (done.code, done.stderr) == (2, Facts(f"{root}{OWN}", f"{root}{SYSTEM}"))
-    name, value = shlex.split(done.stderr.partition("sudo env ")[2])[0].split("=")
-    assert shown(root, HOME="/nowhere", **{name: value})["wait"][0] == 1
+    assert (done.code, done.stderr) == (2, Facts("under sudo", f"{root}{SYSTEM}"))
 
 
 def test_no_commands_are_taken_from_the_file_of_a_container(root, monkeypatch):
