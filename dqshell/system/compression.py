@@ -92,8 +92,6 @@ def unpacking(file: Any, head: bytes, name: str) -> BufferedIOBase:
     archive = ZipFile(file)
     # macOS adds a folder with the attributes of the files.
     members = [path for path in archive.namelist() if not (path.endswith("/") or path.startswith("__MACOSX/"))]
-    if "mimetype" in members:  # OpenDocument files, such as .ods, are zip archives with a member of this name
-        raise InterfaceError(f"{name} is an OpenDocument file", advice="To import it, save it as .xlsx or csv.")
     if len(members) != 1:
         raise InterfaceError(
             f"{name} is a zip archive with {len(members)} files in it, but must have exactly one",

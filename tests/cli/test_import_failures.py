@@ -46,7 +46,7 @@ def test_a_bad_line_of_json_is_named_and_can_be_left_out(on_sim: Program, sim, l
         (b"a\n1\n", "-f csv --quote ab", "expected one character"),
         (ZIP[:-9], "-f csv", "may be damaged"),
         (ZIP[:FLAGS] + b"\1" + ZIP[FLAGS + 1 :], "-f csv", "encrypted with a password"),
-        (zipped(mimetype="", content=""), "-f csv", "an OpenDocument file"),
+        (zipped(mimetype="", content=""), "-f csv", "save it as .xlsx or csv"),
     ],
     ids=["no comma", "no such key", "long quote", "cut zip", "encrypted zip", "ods"],
 )

@@ -1,8 +1,8 @@
-"""Write the pages of `.help`: one screen to begin with, and topics for the rest."""
+"""Write the pages of `.help`: one screen to begin with, topics for the rest, and links to SQLite's manual."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ...config.schema import SHELL
@@ -105,6 +105,31 @@ TOPICS = {
     ),
     "sandbox": Topic("break and repair the nodes of this sandbox", ("Sandbox",)),
 }
+
+MANUAL = "https://sqlite.org/lang.html"
+
+_OBJECTS = ("index", "table", "trigger", "view")
+_WITH_OWN_PAGE = "analyze delete explain insert reindex replace returning savepoint select update upsert vacuum with"
+_SQL_PAGES = {
+    **{word: f"lang_{word}" for word in _WITH_OWN_PAGE.split()},
+    **{f"{verb} {kind}": f"lang_{verb}{kind}" for verb in ("create", "drop") for kind in _OBJECTS},
+    **dict.fromkeys(("begin", "commit", "end", "rollback", "transaction"), "lang_transaction"),
+    **dict.fromkeys(("from", "group", "having", "join", "limit", "order", "union", "values", "where"), "lang_select"),
+    **dict.fromkeys(("create", "drop", "sql"), "lang"),
+    "alter": "lang_altertable",
+    "create unique": "lang_createindex",
+    "create virtual": "lang_createvtab",
+    "pragma": "pragma",
+    "release": "lang_savepoint",
+}
+
+
+def sql_help(words: Sequence[str]) -> list[str]:
+    """The lines of help on the statement or clause that begins with these words; none if there is no such SQL."""
+    for length in (2, 1):
+        if page := _SQL_PAGES.get(" ".join(words[:length]).lower()):
+            return ["dqlite runs SQLite's SQL, whose manual explains this:", f"  https://sqlite.org/{page}.html"]
+    return []
 
 
 def topics(commands: Commands) -> dict[str, Topic]:

@@ -21,9 +21,8 @@ from ...system.keyboard import TYPED_ENCODING
 from ..framework.call import Quit
 from ..framework.dot_command import Shell, dot_command, named, no_standard_input, on_off
 from ..framework.help import dot_explanation
-from .help_topics import first_page, topic_page, topics
+from .help_topics import first_page, sql_help, topic_page, topics
 from .queries import with_values
-from .sql_help import sql_help
 
 _CHILD_EXIT_SECONDS = 0.25  # seconds for a shell command to end after Ctrl-C
 

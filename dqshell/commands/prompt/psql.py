@@ -25,9 +25,9 @@ from ...sqltext.quoting import fold
 from ...sqltext.schema import MAIN_AND_TEMP, SchemaObject
 from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
+from .help_topics import MANUAL
 from .other_shells import columns_query, is_of_mysql
 from .psql_words import path_of, plain, psql_words, schema_and_name
-from .sql_help import MANUAL
 from .watching import watch
 
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
@@ -93,6 +93,7 @@ _command("!", "LINE", offline=True)(partial(_dot, "shell"))
 _command("conninfo", offline=True)(partial(_dot, "show"))
 _command("e edit")(partial(_dot, "edit"))
 _command("q quit", "[CODE]", offline=True)(partial(_dot, "quit"))
+_command("s", "[N]", offline=True)(partial(_dot, "last"))
 _command("r reset", offline=True)(lambda shell: None)  # only the prompt can have an unfinished statement to discard
 
 
@@ -101,13 +102,6 @@ def _topics(shell: Shell, *topic: str) -> None:
     if topic in (("commands",), ("options",), ("variables",)):  # those of psql
         topic = ("backslash",)
     _dot("help", shell, *topic)
-
-
-@_command("s", "[N]", offline=True)
-def _statements(shell: Shell, *number: str) -> None:
-    if number and not any(map(str.isdecimal, number[0])):
-        raise InterfaceError(r"\s takes no file", advice=r"Type `.once FILE`, and then `\s`.")
-    _dot("last", shell, *number)
 
 
 @_command("h help", "[WORD...]", offline=True)
