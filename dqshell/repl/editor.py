@@ -3,7 +3,7 @@
 app.py gets each input from one of two classes with the same methods. `Editor` sets up prompt_toolkit with the parts
 that the other modules of this package supply. `PlainEditor` is for terminals that cannot move the cursor.
 
-`Ornaments` wraps each optional feature, such as highlighting, so that an exception in it turns off only that feature.
+`Ornaments` turns the optional features off, such as highlighting, if one of them raises an exception.
 *News* are messages from background threads, which are shown above the line that is being typed.
 """
 
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.application import run_in_terminal
-from prompt_toolkit.completion import Completer
+from prompt_toolkit.completion import Completer, DynamicCompleter
 from prompt_toolkit.enums import EditingMode
 from prompt_toolkit.filters import Always, Condition
 from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -38,7 +38,7 @@ from .history import SuggestFromHistory, open_history
 from .input import EnterRule, IsCommand, how_to_leave_statement
 from .key_reader import KeyReader
 from .keys import handle_next_line, handle_waiting_keys, key_bindings
-from .ornaments import GuardedCompleter, GuardedLexer, GuardedSuggestions, Ornaments
+from .ornaments import Ornaments
 
 if TYPE_CHECKING:
     from .background import Background
@@ -122,8 +122,7 @@ class Editor:
         self._background = background
         self._console = console = background.console
         self._preferences = preferences = console.preferences
-        self._ornaments = ornaments = Ornaments(console.announce)
-        self._prompt = ornaments.guarded("the prompt's text", prompt, lambda _: [("", "(state unknown)> ")])
+        self._prompt = prompt
         self._completer: Completer | None = None  # created on first use
         self._theme_and_colour = ("", "")  # those in use; the colour is that of the cluster
         self._is_colourless = bool(console.environment.variables.get("NO_COLOR"))  # https://no-color.org
@@ -140,13 +139,11 @@ class Editor:
             key_bindings=key_bindings(reader, is_command, console.announce),
             history=history,
             search_ignore_case=Condition(self._search_ignores_case),
-            auto_suggest=GuardedSuggestions(ornaments, SuggestFromHistory()),
-            prompt_continuation=ornaments.guarded(
-                "marking open quotes", continuation.prefix, lambda width, *_, **__: "...> ".rjust(width)
-            ),
-            completer=GuardedCompleter(ornaments, self._shell_completer),
+            auto_suggest=SuggestFromHistory(),
+            prompt_continuation=continuation.prefix,
+            completer=DynamicCompleter(self._shell_completer),
             complete_in_thread=True,
-            lexer=GuardedLexer(ornaments, InputLexer()),
+            lexer=InputLexer(),
             input_processors=[continuation, TabsProcessor(char1=" ", char2=" ")],
             include_default_pygments_style=False,
             color_depth=ColorDepth.DEPTH_1_BIT if self._is_colourless else None,
@@ -158,7 +155,7 @@ class Editor:
         self.app = self._session.app
         self.app.paste_mode = Always()  # a new line gets no indentation, which would become a part of a text
         self.app.key_processor.after_key_press += lambda _: handle_next_line(self.app, reader)
-        ornaments.protect(self.app)
+        self._ornaments = Ornaments(self._session, console.announce)
         self.app.before_render += lambda app: self._fit_to_height(app.output.get_size().rows)
         self._apply_theme()
         history.speed_up(self._session.default_buffer)
@@ -281,9 +278,8 @@ class Editor:
         """Give the menu and the toolbar as much room as a terminal with this number of rows has for them."""
         self._session.reserve_space_for_menu = min(8, max(rows - 2, 0))
         self._session.complete_while_typing = rows > 6  # otherwise the menu would cover the input
-        has_toolbar = self._preferences.flag("toolbar") and rows > 3
-        shown = self._ornaments.guarded("the toolbar", self._toolbar, list)
-        self._session.bottom_toolbar = shown if has_toolbar else None
+        has_toolbar = self._preferences.flag("toolbar") and rows > 3 and self._ornaments.are_on
+        self._session.bottom_toolbar = self._toolbar if has_toolbar else None
 
     def _toolbar(self) -> StyleAndTextTuples:
         lock = self._console.write_lock.text
