@@ -5,7 +5,7 @@ that also runs scripts, and `console` shows the result. Meanwhile, `background` 
 
     reading input    editor, keys, key_reader, history; input (whether it is complete), paste (what an error drops)
     completion       completer, candidates, context, keywords; catalog (the names in the database)
-    display          appearance (prompt and toolbar), continuation, colours, lexer, pager
-    start and end    startup, ending
-    faults           ornaments turns off a feature such as highlighting if it raises an exception
+    display          appearance (greeting, prompt and toolbar), continuation, colours, lexer, pager
+    signals          ending
+    faults           ornaments turns off highlighting and the like if they raise an exception
 """

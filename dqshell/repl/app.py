@@ -24,25 +24,24 @@ from prompt_toolkit.input import Input
 from prompt_toolkit.output import Output
 
 from ..commands.framework.call import Quit
-from ..commands.prompt.catalog import ClusterCommand
 from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
 from ..driver.routing.database_names import which_databases
 from ..errors.classes import Cancelled, InterfaceError
 from ..errors.facts import ExitCode
+from ..output.report import shortened
 from ..shell_command import using
 from ..system.deadline import Deadline
 from ..system.interrupts import note
 from ..system.keyboard import MAX_LINE_BYTES
 from ..wording import counted, plural
-from .appearance import prompt
+from .appearance import prompt, state_of_cluster
 from .catalog import matching
 from .editor import Editor, PlainEditor
 from .ending import orderly_ends
 from .input import as_text, command_in_statement, is_quit, items_of, leaves
 from .paste import drop_rest
 from .runner import Runner
-from .startup import HOW_TO_GO_ON, WITHOUT_CLUSTER, run_startup, state_of_cluster
 from .writer import PromptWriter
 
 if TYPE_CHECKING:
@@ -116,9 +115,7 @@ class Prompt:
         try:
             for notice in self._console.preferences.notices:
                 self._console.notice(notice)
-            commands = self._console.preferences.startup(self._console.cluster)
-            if not run_startup(commands, self._runner.run, self._can_run, self._console):
-                self._runner.must_stop = True
+            self._run_startup()
             goes_on = True
         except Quit:
             goes_on = not self._may_leave()
@@ -140,12 +137,37 @@ class Prompt:
     def _greet(self) -> None:
         session, console = self._interpreter.session, self._console
         self._background.wait(_STATE_WAIT_SECONDS if session.database else _NAMES_WAIT_SECONDS)
-        state = WITHOUT_CLUSTER
-        if isinstance(self._interpreter.commands["nodes"], ClusterCommand):  # False for a database from files
+        if self._interpreter.is_on_files:
+            state = "This database was opened from files. No cluster is connected."
+        else:
             state = state_of_cluster(console.cluster, console.view, session.addresses)
-        console.greet(f"{state}\n{HOW_TO_GO_ON}")
+        console.greet(f"{state}\nType .help for help. End SQL with a semicolon. Ctrl-D leaves.")
         if not session.database:
             self._explain_missing_database()
+
+    def _run_startup(self) -> None:
+        """Run the commands that the configuration has for the start of the prompt, each once.
+
+        If a command fails, or cannot be run without a leader, the later ones are skipped, because they may depend on
+        it. So is the input that was typed ahead.
+        """
+        console = self._console
+        commands = console.preferences.startup(console.cluster)
+        for index, command in enumerate(commands):
+            problem = "was not run, because no leader was found"
+            if self._can_run(command.text):
+                if not command.text.lstrip().startswith((".", "\\")):  # say which statement the result belongs to
+                    console.notice(f"at startup: {shortened(command.text, 60)}")
+                if self._runner.run(command.text):
+                    continue
+                problem = "ended with an error, and is not tried again"
+            lines = [f"the startup command `{shortened(command.text, 60)}` ({command.origin}) {problem}."]
+            if left := len(commands) - index - 1:
+                lines.append(f"{counted(left, 'later command')} {plural(left, 'was', 'were')} not run.")
+            console.environment.keyboard.collect(patiently=True)  # so that `_stop_paste` drops what was typed ahead
+            console.warning("\n".join(lines))
+            self._runner.must_stop = True
+            return
 
     def _can_run(self, text: str) -> bool:
         """Whether a startup command can run without a long wait for a leader.

@@ -1,4 +1,4 @@
-"""Write what surrounds the input: the prompt, and the toolbar at the bottom of the terminal.
+"""Write what surrounds the input: the greeting, the prompt, and the toolbar at the bottom of the terminal.
 
     prod/shop@10.0.0.1:9001*>
      leader 10.0.0.1:9001 0.4 ms │ 10.0.0.2 voter 0.6 ms │ 10.0.0.3 voter 0.5 ms
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from ..driver import Session
 from ..driver.sessions.transaction import TransactionState
 from ..output.messages import safe
-from ..wording import plural
+from ..wording import counted, plural
 
 if TYPE_CHECKING:
     from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -25,6 +25,22 @@ if TYPE_CHECKING:
 
 
 _INDICATORS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
+
+
+def state_of_cluster(name: str, view: View | None, addresses: Sequence[str]) -> str:
+    """The first line of the greeting. `view` is None if some node has neither answered nor failed yet."""
+    cluster = f"Cluster {name}" if name else f"Cluster at {addresses[0]}"
+    if view is None:
+        return f"{cluster}: connecting in the background."
+    if not any(node.is_online for node in view.nodes):
+        return f"{cluster}: no node answers."
+    members = [node for node in view.nodes if node.role is not None] or view.nodes
+    online = sum(node.is_online for node in members)
+    answers = f"{online} of {counted(len(members), 'node')} {plural(online, 'answers', 'answer')}"
+    if view.leader is None or not view.leader_is_confirmed:
+        return f"{cluster}: {answers}, but dqshell has found no working leader."
+    # Without a name, the leader's address says which cluster it is.
+    return f"Cluster {name}".rstrip() + f": {answers}, and the leader is {view.leader.address}."
 
 
 def prompt(
@@ -129,11 +145,7 @@ def _problems(view: View, cut_off: Sequence[Node], room: int) -> list[str]:
     texts += [f"{safe(name(node))} voter is cut off" for node in cut_off]
     if not texts or sum(len(f"│ {text} ") for text in texts) < room:
         return texts
-    # "Do not answer" would be wrong for a node that is cut off, that answers but cannot be asked (`unusable`), or that
-    # answers but is not the listed member (`is_replaced`).
-    some_answer = cut_off or view.absent(silent).unusable or any(node.is_replaced for node in silent)
-    verb = "work" if some_answer else "answer"
-    return [f"{len(texts)} of {len(view.nodes)} nodes {plural(len(texts), 'does', 'do')} not {verb}"]
+    return [f"{len(texts)} of {len(view.nodes)} nodes {plural(len(texts), 'needs', 'need')} attention"]
 
 
 def _role(node: Node) -> str:

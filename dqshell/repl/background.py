@@ -23,7 +23,6 @@ from ..commands.sql.interpreter import Interpreter
 from ..driver import Network, Session
 from ..errors import DatabaseError, Error, NoLeader, TransactionLost
 from ..output.report import explain
-from ..output.wrapping import wrapped
 from ..sql.executor import outdated
 from ..system import clock
 from ..system.deadline import Deadline
@@ -45,9 +44,7 @@ class Background:
     def __init__(self, interpreter: Interpreter) -> None:
         assert isinstance(interpreter.console, PromptConsole)
         self.console = interpreter.console
-        self.keeper = SessionKeeper(
-            lambda: interpreter.session, self.console.announce, lambda: self.console.environment.width
-        )
+        self.keeper = SessionKeeper(lambda: interpreter.session, self.console.announce)
         self.catalog = SchemaNames()
         self.console.write_lock.tables = lambda: {name for name, _ in self.catalog.relations}
         self.interpreter = interpreter
@@ -130,18 +127,14 @@ class SessionKeeper:
     The background calls `check_connection`. The foreground uses the session inside `using`.
     """
 
-    def __init__(
-        self, session: Callable[[], Session], announce: Callable[[str], object], width: Callable[[], int] = lambda: 80
-    ) -> None:
+    def __init__(self, session: Callable[[], Session], announce: Callable[[str], object]) -> None:
         self._session = session
-        self._width = width  # of the terminal
         self._announce = announce
         self._lock = Lock()
-        self._last_problem = ""  # the last one that was reported
+        self._told: type[Error] | None = None  # the kind of problem that the user knows of since the last connection
         self._given_up_on: Session | None = None  # the session for which connecting failed permanently
         self._last_use = 0.0  # when the foreground was last done with the session
         self._leaderless = 0  # number of consecutive probes without a leader
-        self._is_outage_told = False  # whether the user was told of the present outage, in which no leader is found
 
     @contextmanager
     def using(self, waiting: Callable[[str], object] = ignore) -> Iterator[None]:
@@ -205,11 +198,11 @@ class SessionKeeper:
                 return
             session = self._session()
             if session.node is not None:
-                self._is_outage_told = False
+                self._told = None
                 if clock.monotonic() - self._last_use < _RECENT_USE_SECONDS:
                     return
             elif session.found_no_leader:  # the user knows already, from the error of a statement
-                self._is_outage_told = True
+                self._told = self._told or NoLeader
             was_lost = session.transaction.is_lost
             session.check()
             if session.transaction.is_lost and not was_lost:
@@ -221,10 +214,8 @@ class SessionKeeper:
             else:
                 self._leaderless = 0
                 self._connect(session)
-        except NoLeader as error:
-            self._announce_outage("\n".join(explain(error)))
         except Error as error:
-            self._announce_once("\n".join(explain(error)))
+            self._announce_once(type(error), "\n".join(explain(error)))
         finally:
             self._lock.release()
 
@@ -233,7 +224,6 @@ class SessionKeeper:
             return
         try:
             session.connect()
-            self._last_problem = ""
         except NoLeader:
             raise
         except Error:  # another attempt would fail in the same way, or even do harm
@@ -250,18 +240,11 @@ class SessionKeeper:
             problem = view.no_members if nobody_there else "no node leads the cluster now"
             if unreached := view.out_of_reach():
                 problem = unreached.message
-            texts = [f"{node.address}: {node.error or node.said}" for node in view.nodes]
-            lines = [line for text in texts for line in wrapped(text, self._width(), "  ", "    ")]
-            self._announce_outage("\n".join([f"notice: {problem}", *lines, f"hint: {_KEEPS_TRYING}"]))
+            self._announce_once(NoLeader, f"notice: {problem}\nhint: {_KEEPS_TRYING}")
             session.take_cause()  # marks the cause of the loss as reported, so that reconnecting does not repeat it
 
-    def _announce_outage(self, text: str) -> None:
-        """One message for an outage, however it develops. The toolbar shows the present state."""
-        if not self._is_outage_told:
-            self._is_outage_told = True
-            self._announce(text)
-
-    def _announce_once(self, text: str) -> None:
-        if text != self._last_problem:
-            self._last_problem = text
+    def _announce_once(self, kind: type[Error], text: str) -> None:
+        """One message for each kind of problem, however an outage develops. The toolbar shows the present state."""
+        if kind is not self._told:
+            self._told = kind
             self._announce(text)

@@ -362,8 +362,6 @@ def _further_rows(done: RecentStatement) -> str:
         return ""
     # The number is not exact if it may include the internal rows of a virtual table.
     count = f"{statement.further_rows:,}" if statement.is_exact else "some"
-    if not done.changed:  # a DELETE from a view changes rows only through triggers
-        return f" directly, but {count} by triggers"
     return f", and {count} more by foreign keys or triggers"
 
 

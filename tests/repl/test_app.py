@@ -271,9 +271,8 @@ def test_nobody_there_is_said_and_there_is_still_a_prompt() -> None:
     assert isinstance(stderr, StringIO)
     with Session([NOBODY], "db", listener=output) as session:
         interpreter = Interpreter(session, output)
-        leave_when(lambda: "refused" in stderr.getvalue(), interpreter)
+        leave_when(lambda: "no node answers" in stderr.getvalue(), interpreter)
         assert stderr.getvalue() == (
-            f"notice: no node answers\n  {NOBODY}: cannot connect: connection refused\n"
-            "hint: dqshell keeps trying to connect. For a diagnosis, run .health\n"
+            "notice: no node answers\nhint: dqshell keeps trying to connect. For a diagnosis, run .health\n"
         )
         assert type_keys(interpreter, ".print still here\r") == "still here\n"

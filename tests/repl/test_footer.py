@@ -84,4 +84,4 @@ def test_the_further_rows_of_a_delete_are_told() -> None:
         "1 row changed, and some more by foreign keys or triggers, not committed"
     )
     statement.changed = 0
-    assert footer(statement, False, None).startswith("applied, 0 rows changed directly, but some by triggers")
+    assert footer(statement, False, None).startswith("applied, 0 rows changed, and some more by")

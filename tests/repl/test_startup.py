@@ -18,9 +18,9 @@ from dqshell.errors import ConfigurationError, Error
 from dqshell.output.messages import Verbosity
 from dqshell.render.settings import Settings
 from dqshell.repl.app import Prompt
+from dqshell.repl.appearance import state_of_cluster
 from dqshell.repl.background import Background
 from dqshell.repl.console import PromptConsole
-from dqshell.repl.startup import state_of_cluster
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.facts import Facts
@@ -64,10 +64,10 @@ def at_prompt(
     [
         ("aaa", "3 of 3 nodes answer, and the leader is a.invalid:1."),
         ("aa-", "2 of 3 nodes answer, and the leader is a.invalid:1."),
-        ("aa?", "3 of 3 nodes answer (1 cut off), and the leader is a.invalid:1."),
-        ("a--", "1 of 3 nodes answers, and the leader has no quorum."),
-        ("-aa", "2 of 3 nodes answer, but not the leader."),
-        ("-??", "2 of 3 nodes answer, and there is no leader."),
+        ("aa?", "3 of 3 nodes answer, and the leader is a.invalid:1."),
+        ("a--", "1 of 3 nodes answers, but dqshell has found no working leader."),
+        ("-aa", "2 of 3 nodes answer, but dqshell has found no working leader."),
+        ("-??", "2 of 3 nodes answer, but dqshell has found no working leader."),
         ("---", "no node answers."),
     ],
 )

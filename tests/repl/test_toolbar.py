@@ -51,9 +51,9 @@ def test_what_is_broken_comes_first() -> None:
         text = shown(View(nodes), width)
         assert text.startswith(" leader n1.invalid:9001 0.2 ms │ n6.invalid voter does not answer ")
         assert len(text) <= width
-    assert " 1 of 6 nodes does not answer " in shown(View(nodes), 62)
+    assert " 1 of 6 nodes needs attention " in shown(View(nodes), 62)
     nodes += [node("n7.invalid:9001", None), node("n8.invalid:9001", None)]
-    assert " 3 of 8 nodes do not answer " in shown(View(nodes), 80)
+    assert " 3 of 8 nodes need attention " in shown(View(nodes), 80)
 
 
 def test_what_is_waited_for_comes_first() -> None:
