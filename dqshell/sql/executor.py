@@ -451,13 +451,12 @@ def _parse(sql: str) -> Statement:
     return parsed(sql)
 
 
-def check_reads(session: Session, console: Console, step: str = "read the data again") -> None:
+def check_reads(session: Session, console: Console) -> None:
     """Have a majority confirm that no read was stale. If it does not, warn.
 
     Raises Outdated instead with --fresh, and if the rows came from a node that another leader has replaced.
 
-    A `doubt` is the reason why the results may be out of date, or "" if they are confirmed. `step` is what the warning
-    advises the user to do.
+    A `doubt` is the reason why the results may be out of date, or "" if they are confirmed.
     """
     doubt = "dqshell was interrupted before it had checked that they came from the present leader"
     if console.must_be_fresh:
@@ -474,7 +473,7 @@ def check_reads(session: Session, console: Console, step: str = "read the data a
     except Cancelled:
         pass
     if doubt:
-        console.caveat(f"{outdated(doubt)}. To be sure, {step}")
+        console.caveat(f"{outdated(doubt)}. To be sure, read the data again")
 
 
 def outdated(doubt: str) -> str:

@@ -67,7 +67,8 @@ _IN_STATEMENT = (
     "A backslash command needs a line of its own, with no SQL before it on that line. Any earlier statement must have "
     "ended with a semicolon. In SQL, a backslash is allowed only inside quotes."
 )
-_MISSING_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview")  # psql's ways to end a statement that dqshell lacks
+# The commands that psql and mysql accept behind a statement.
+_ENDINGS = ("gexec", "gset", "gdesc", "crosstabview", "g", "gx", "G", "watch", "bind")
 
 UNKNOWN_SHOW = "this SHOW statement is unknown here"
 INSTEAD_OF_SHOW = (
@@ -93,8 +94,6 @@ _INSTEAD_OF_FUNCTION = {
 
 def hint_for_psql(name: str) -> str:
     """The hint for a command of psql, which is named without its backslash."""
-    if name.startswith("lo_") or name == "dl":
-        return "SQLite has no large objects. Keep the data in a BLOB column, and write it as `x'HEX'`."
     return _INSTEAD_OF_COMMAND.get(name, PSQL_HELP)
 
 
@@ -104,13 +103,7 @@ def instead_of_backslash(sql: str) -> str:
     if begin is None:
         return ""
     name = re.split(r"\W", sql[begin + 1 :], maxsplit=1)[0]
-    if name in _MISSING_ENDINGS:
-        return f"\\{name} is unknown here. {hint_for_psql(name)}"
-    if name in ("g", "gx", "G", "watch", "bind"):
-        return hint_for_psql(name)
-    if not sql[:begin].strip():
-        return "This command was sent as SQL, probably because it follows a statement. Give it a line of its own."
-    return _IN_STATEMENT
+    return hint_for_psql(name) if name in _ENDINGS else _IN_STATEMENT
 
 
 def instead_of_function(reason: str, database: str) -> str:

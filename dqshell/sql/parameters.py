@@ -45,7 +45,6 @@ class Parameters:
 
     def __init__(self) -> None:
         self._values: dict[str, Value] = {}
-        self._used: set[str] = set()  # the names that statements have used, so that an error can name the others
 
     def __bool__(self) -> bool:
         return bool(self._values)
@@ -96,7 +95,6 @@ class Parameters:
                 f"{name} was not set, because {_without_value(missing)}",
                 advice=f"Check the spelling, or set what is missing first. {_AS_TEXT}",
             )
-        self._used.update(map(self._key_of, names))
         return rows[0][0] if rows else None
 
     def unset(self, name: str) -> None:
@@ -118,12 +116,11 @@ class Parameters:
         values, missing = [], []
         for name in numbered_names(sql):
             key = self._key_of(name)
-            self._used.add(key)
             values.append(self._values.get(key))
             if name and not key:  # the name is "" for a gap in the numbers, as between ?1 and ?3
                 missing.append(name)
         if missing and _is_about_rows(sql):
-            raise self._no_value(missing, sql)
+            raise _no_value(missing, sql)
         return values
 
     def _key_of(self, name: str) -> str:
@@ -137,27 +134,20 @@ class Parameters:
         """Check the statements of a command line before the first one is run. Raises NoValue.
 
         A dot-command may set more values, so what follows it is not checked.
-
-        The error also lists the values that are not used. So the names in all statements are first marked as used,
-        which keeps a value that a later statement needs off that list.
         """
-        statements = list(_statements(texts))
-        self._used.update(key for sql in statements for name in numbered_names(sql) for key in (name, name[1:]))
-        for sql in statements:
+        for sql in _statements(texts):
             self.of(sql)
 
-    def _no_value(self, missing: Sequence[str], sql: str) -> NoValue:
-        """The error for missing values. SQLite also sees a parameter in a text without quotes, like 10.0.0.1:8443."""
-        message = _without_value(missing)
-        if unused := sorted(self._values.keys() - self._used, key=_with_sign):
-            message += f", and {listed(unused, _MAX_SHOWN_NAMES)} {plural(len(unused), 'is', 'are')} not used"
-        # Advise the name without its sign, as a shell would replace "$name". But ":1" keeps it, because "1" means "?1".
-        first = missing[0]
-        if first[0] == "?" or not first[1:].isdecimal():
-            first = first.lstrip(_SIGNS)
-        option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
-        advice = f"Use `{option}`, or `.parameter set`. If {missing[0]} is a part of a text, put that text in quotes."
-        return NoValue(message, statement=sql, advice=advice)
+
+def _no_value(missing: Sequence[str], sql: str) -> NoValue:
+    """The error for missing values. SQLite also sees a parameter in a text without quotes, like 10.0.0.1:8443."""
+    # Advise the name without its sign, as a shell would replace "$name". But ":1" keeps it, because "1" means "?1".
+    first = missing[0]
+    if first[0] == "?" or not first[1:].isdecimal():
+        first = first.lstrip(_SIGNS)
+    option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
+    advice = f"Use `{option}`, or `.parameter set`. If {missing[0]} is a part of a text, put that text in quotes."
+    return NoValue(_without_value(missing), statement=sql, advice=advice)
 
 
 def _without_value(names: Sequence[str]) -> str:

@@ -71,7 +71,7 @@ def test_without_a_value_for_each_parameter_no_statement_is_sent(servers: str, t
     statements = ("INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (:nme)")
     done = within("-s", servers, "--param", "name=Zoe", table, *statements)
     assert (done.code, done.stdout) == (2, "")
-    assert "error: :nme has no value, and name is not used; not applied\n" in done.stderr
+    assert "error: :nme has no value; not applied\n" in done.stderr
     assert within("-s", servers, table, "SELECT count(*) FROM t").stdout == "0\n"
     done = within("-s", servers, table, ".parameter set :nme 5", *statements, "SELECT sum(a) FROM t")
     assert (done.code, done.stdout) == (0, "6\n")

@@ -69,12 +69,12 @@ def test_a_name_without_a_sign_stands_for_all_three() -> None:
     assert parameters.of("SELECT 'a :a', \":a\" -- ?\n") == []
 
 
-def test_a_missing_value_is_an_error_that_names_the_one_not_used() -> None:
+def test_a_missing_value_is_an_error_that_names_its_parameter() -> None:
     parameters = Parameters()
     for name in ("name", "other", "@b"):
         parameters.give(name, "1")
     assert parameters.of("SELECT :other") == [1]
-    with pytest.raises(NoValue, match=r"^:nme and \?3 have no value, and name and @b are not used$"):
+    with pytest.raises(NoValue, match=r"^:nme and \?3 have no value$"):
         parameters.of("SELECT :nme, :other, ?")
     assert parameters.of("EXPLAIN SELECT :nme, :other") == [None, 1], "a plan needs no values"
     assert parameters.of("SET @a = 1") == [None], "the server reports it"

@@ -118,10 +118,6 @@ class Interpreter:
     def reads_script(self) -> bool:
         return self.position.reads_script
 
-    @property
-    def has_begun(self) -> bool:
-        return self.position.number > 0
-
     def use(self, session: Session) -> None:
         """Continue with another session, and close the present one. Raises Quit if a script has read stale rows.
 

@@ -152,7 +152,7 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
     except OSError:  # nobody reads the output any more
         interpreter.session.close()
         raise
-    did_nothing = code == 0 and interpreter.reads_script and not interpreter.has_begun
+    did_nothing = code == 0 and interpreter.reads_script and interpreter.position.number == 0
     has_script_option = any(call.values[option] for option in ("execute", "read", "transaction"))
     if did_nothing and may_be_command and not has_script_option:  # a mistyped `health` in a probe must not succeed
         has_script = statements or interpreter.has_read_text or _reads_file(call)
@@ -164,27 +164,16 @@ def _check_for_a_variable(call: Call, words: Sequence[str]) -> None:
     """Raise InterfaceError for psql's `-v NAME=VALUE`, which would be run as SQL, or create a database of that name.
 
     `values["typed"]` has the words of the whole command line. A database may really have a name like a=b. So the word
-    is accepted if it stands in the place of the database, and one of these holds: the word "sql" was typed, files are
-    opened in place of a cluster, or the cluster has such a database.
+    is accepted if it stands in the place of the database, and the word "sql" was typed, or files are opened in place of
+    a cluster.
     """
     for flag, word in pairwise(call.values["typed"]):
         if flag == "-v" and word in words and re.match(r"\w+=", word):
             from ..framework.other_options import variable_error
 
             may_be_database = word == words[0] and not any(map(is_no_sql, words[1:2]))
-            if not (may_be_database and (call.named or _is_offline(call, words) or _has_database(call, word))):
+            if not (may_be_database and (call.named or _is_offline(call, words))):
                 raise variable_error(word)
-
-
-def _has_database(call: Call, name: str) -> bool:
-    """Whether the cluster has this database: by the cache of names, or else by asking the nodes. Raises Error."""
-    databases, target = call.known_databases(), call.target
-    search = Search(target.addresses, target.network, cluster=target.cluster)
-    with search.run(target.wait, at_most=target.patience) as leader:
-        if databases.has(name, search.members):
-            return True
-        kind = identify(leader)
-        return look_up(name, leader.address, search.members, target.network, databases, call.console, kind) == name
 
 
 def _reads_file(call: Call) -> bool:
