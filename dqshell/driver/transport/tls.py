@@ -7,8 +7,9 @@ the first answer.
 turns OpenSSL's errors into messages that show both certificates and a remedy. Each such error has a cause from dial.py,
 such as `Rejected`, by which later advice tells a running node from one that is down.
 
-`with_mismatch` attaches a Mismatch to an error: a short form with which one sentence can describe several nodes. Its
-parts are the verb in singular and plural, the rest of the sentence, and the remedy.
+A Mismatch is a short form with which one sentence can describe several nodes. Its parts are the verb in singular and
+plural, the rest of the sentence, and the remedy. `_mismatched` makes an error of it, whose advice has the same remedy,
+after the details of the certificates.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from select import POLLIN, POLLOUT
 
-from ...errors.classes import ConfigurationError, NodeUnreachable, reason_of
+from ...errors.classes import ConfigurationError, NodeUnreachable
 from ...errors.short_form import Mismatch, with_mismatch
 from ...system import clock, small_files
 from . import certificate
@@ -34,9 +35,8 @@ from .via import Via
 
 _log = logging.getLogger(__name__)
 
-_NO_TLS = "The server does not seem to speak TLS. If the node does not use TLS, use `--transport tcp`."
-_NO_CERT = "The node may require a certificate: name yours with --cert and --key."
 _NAME_YOURS = "Name your certificate and its key with --cert and --key."
+_NO_CERT = f"The node may require a certificate. {_NAME_YOURS}"
 _TRY_TCP = "If the cluster does not use TLS, use `--transport tcp`."
 _NO_UPGRADE = (
     "LXD, Incus and MicroCloud have an HTTPS server in front of dqlite: use --transport lxd, incus or microcluster."
@@ -51,7 +51,6 @@ _REFUSALS = frozenset(
 _NOT_TLS = frozenset("HTTP_REQUEST PACKET_LENGTH_TOO_LONG RECORD_LAYER_FAILURE WRONG_VERSION_NUMBER".split())
 # OpenSSL's reasons why a key does not fit: another key, or one of another kind.
 _MISMATCHES = frozenset("KEY_VALUES_MISMATCH KEY_TYPE_MISMATCH NO_CERTIFICATE_ASSIGNED".split())
-_VERSION_CONFLICTS = frozenset("PROTOCOL_VERSION UNSUPPORTED_PROTOCOL NO_PROTOCOLS_AVAILABLE".split())
 
 
 class TlsStream(Stream):
@@ -153,11 +152,9 @@ class Client:
         if not (tls.cert or tls.ca or tls.pin or tls.insecure):
             raise ConfigurationError(
                 "TLS needs a certificate to trust, and none was given",
-                advice="Name your certificate and its key with --cert and --key. If the nodes have a different "
-                "certificate, name their certificate with --ca or --pin.",
+                advice=f"{_NAME_YOURS} If the nodes have a different certificate, name theirs with --ca or --pin.",
             )
         self._via = via
-        self._trusts_only_own = not tls.ca
         # TlsStream sets this when a node rejects our certificate after the handshake. renewal.py reads and resets it.
         self.was_rejected = False
         self.passphrase = ""  # the one that the user has entered for the key, if any
@@ -219,23 +216,15 @@ class Client:
             with _as_file(cert) as cert_path, _as_file(key) as key_path:
                 self._context.load_cert_chain(cert_path, key_path, ask)
         except ssl.SSLError as error:
+            advice = None
             if error.reason in _MISMATCHES:
                 problem = f"the key in {where} does not belong to the certificate in {self._own_source}"
             elif asked:
                 problem = f"the passphrase does not open the key in {where}"
-            elif "PRIVATE KEY-----" not in text_of(key):
-                hint = "Name the key's file with --key." if cert == key else None
-                raise ConfigurationError(f"{where}: no private key in it", advice=hint) from None
             else:
-                problem = f"{where}: no private key that can be read"
-                if certificate.is_text(key):
-                    problem = "the private key, which was given as text and not as a file, cannot be read"
-                raise ConfigurationError(
-                    f"{problem} (OpenSSL says: {_openssl_text(error)})",
-                    advice="Check the key that --key, the environment or the configuration file gives. It must be a "
-                    "complete private key in PEM format.",
-                ) from None
-            raise ConfigurationError(problem) from None
+                problem = f"{where}: no private key that can be read (OpenSSL says: {_openssl_text(error)})"
+                advice = "Name a complete private key in PEM format with --key."
+            raise ConfigurationError(problem, advice=advice) from None
 
     def _load_trusted(self, tls: Tls) -> None:
         """Trust every certificate in `ca` directly, as Go does; it need not be an authority.
@@ -281,18 +270,13 @@ class Client:
             raise self._handshake_error(error, address, deadline - begun) from self.cause_of(error)
         if self._pin is not None and stream.fingerprint != self._pin:
             stream.close()
-            remedy = f"{_shown_by(address, stream.peer)}If this is the right node, give its certificate to --pin."
-            mismatch = Mismatch(("shows", "show"), "another certificate than the pinned one", remedy)
-            raise with_mismatch(
-                NodeUnreachable(
-                    "TLS: the node's certificate is not the pinned one",
-                    node=address,
-                    advice=_join_hint(
-                        f"The node's certificate is {stream.peer or stream.fingerprint}.",
-                        f"The pinned certificate has the SHA-256 {self._pin}.",
-                    ),
-                ),
-                mismatch,
+            remedy = "If this is the right node, give its certificate to --pin."
+            raise _mismatched(
+                address,
+                "the node's certificate is not the pinned one",
+                Mismatch(("shows", "show"), "another certificate than the pinned one", remedy),
+                f"The node's certificate is {stream.peer or stream.fingerprint}.",
+                f"The pinned certificate has the SHA-256 {self._pin}.",
             ) from Answered()
         return stream
 
@@ -364,69 +348,48 @@ class Client:
         """The error for an alert by which the node rejected our certificate."""
         if self.own is None:
             mismatch = Mismatch(("requires", "require"), "a certificate, and none was given", _NAME_YOURS)
-            return with_mismatch(
-                NodeUnreachable(
-                    "TLS: the node requires a certificate, and none was given",
-                    node=address,
-                    advice="Name your certificate and its key with --cert and --key.",
-                ),
-                mismatch,
-            )
+            return _mismatched(address, "the node requires a certificate, and none was given", mismatch)
         rejected = f"our certificate, {self.own.name} from {self._own_source}"
         remedy = "Use the certificate and the key that the nodes share."
-        both = [f"Our certificate is {self.ours}."]
         if peer and peer.sha256 != self.own.sha256:
-            both.append(f"The node's certificate is {peer}.")
             remedy = f"Use the certificate and the key that the nodes share ({peer.name})."
-        dates = []
-        if alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
-            dates.append(f"Check the clocks of both machines: here it is {certificate.today()}.")
         if self.own.days_left < 0:
-            dates.append("If the clocks are right, renew our certificate.")
             rejected += ", which has expired"
-        elif not self.own.is_current:
-            rejected += ", which is not valid yet"
-        return with_mismatch(
-            NodeUnreachable(
-                f"TLS: the node rejected our certificate ({alert.replace('_', ' ').lower()})",
-                node=address,
-                advice=_join_hint(*dates, "Use the certificate and the key that the nodes share.", *both),
-            ),
-            Mismatch(("rejects", "reject"), rejected, " ".join(dates) or remedy),
-        )
+            remedy = f"{_check_clocks()} If the clocks are right, renew our certificate."
+        elif alert == "CERTIFICATE_EXPIRED" or not self.own.is_current:  # also if it is not valid yet
+            remedy = _check_clocks()
+        problem = f"the node rejected our certificate ({alert.replace('_', ' ').lower()})"
+        return _mismatched(address, problem, Mismatch(("rejects", "reject"), rejected, remedy), *self._both(peer))
+
+    def _both(self, peer: Certificate | None) -> list[str]:
+        """A sentence for the node's certificate and one for ours, as far as they are known."""
+        sentences = [f"The node's certificate is {peer}."] if peer else []
+        if self.own:
+            sentences.append(f"Our certificate is {self.ours}.")
+        return sentences
 
     def _handshake_error(self, error: OSError, address: str, seconds: float) -> NodeUnreachable:
         """The error for a handshake that has failed, or has not ended within `seconds`."""
-        advice: str | None = _NO_TLS
-        mismatch = None
+        if _alert(error) in _REFUSALS:
+            return self.refusal(_alert(error), address)
+        if _alert(error) in _NOT_TLS:
+            mismatch = Mismatch(("does", "do"), "not speak TLS", _TRY_TCP)
+            return _mismatched(address, "the server does not speak TLS", mismatch)
+        advice = None
         if isinstance(error, TimeoutError):
             causes = "the node is frozen, or the network loses large packets"
             if seconds > 0.4:  # show the user's limit, such as 5 s, although a little of it had passed before
                 seconds = round(seconds, 1)
             problem = f"no end of the handshake within {seconds:.3g} s: {causes}"
-            advice = None
         elif isinstance(error, (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)):
             problem = "the node closed the connection during the handshake"
-            if self._via is not None and address in self._via.routes:
-                advice = f"Check that the other end of {self._via.routes[address]} reaches it."
-            else:
-                remedy = "This usually means that the cluster does not use TLS. If so, use `--transport tcp`."
-                mismatch = Mismatch(("closes", "close"), "the connection when we begin TLS", remedy, is_guess=True)
-        elif _alert(error) in _REFUSALS:
-            return self.refusal(_alert(error), address)
-        elif _alert(error) in _NOT_TLS:
-            problem = "the server does not speak TLS"
-            mismatch = Mismatch(("does", "do"), "not speak TLS", _TRY_TCP)
-        elif _alert(error) in _VERSION_CONFLICTS:
-            versions = "TLS 1.3" if self._context.minimum_version == ssl.TLSVersion.TLSv1_3 else "TLS 1.2 or 1.3"
-            problem = f"the node and dqshell have no version in common ({_openssl_text(error)})"
-            advice = f"We speak {versions}."
-        elif isinstance(error, ssl.SSLError):
-            problem = f"the handshake failed: {_openssl_text(error)}"
-            advice = None
+            if self._via is None or address not in self._via.routes:
+                mismatch = Mismatch(("closes", "close"), "the connection when we begin TLS", _TRY_TCP, is_guess=True)
+                return _mismatched(address, problem, mismatch)
+            advice = f"Check that the other end of {self._via.routes[address]} reaches it."
         else:
-            problem = reason_of(error)
-        return with_mismatch(NodeUnreachable(f"TLS: {problem}", node=address, advice=advice), mismatch)
+            problem = f"the handshake failed: {_openssl_text(error)}"
+        return NodeUnreachable(f"TLS: {problem}", node=address, advice=advice)
 
     def _untrusted_error(
         self, error: ssl.SSLCertVerificationError, name: str | None, address: str, deadline: float
@@ -445,16 +408,11 @@ class Client:
             closing(self._shake_hands(trusting, address, name, deadline)) as stream,
         ):
             peer = stream.peer
-        hints = [f"The node's certificate is {peer}." if peer else "dqshell could not read the node's certificate."]
-        if self.own:
-            hints.append(f"Our certificate is {self.ours}.")
         reason = error.verify_message
-        remedy = "If this is the right node, name its certificate (or its authority's) with --ca or --pin."
-        if self._trusts_only_own:  # with --ca alone, we would trust the node, but it might still reject us
-            remedy = (
-                "If this is the right node, use the certificate and the key that the nodes share, or name its "
-                "certificate with --ca or --pin."
-            )
+        remedy = (
+            "If this is the right node, use the certificate and the key that the nodes share, or name its "
+            "certificate (or its authority's) with --ca or --pin."
+        )
         if _lacks_name(error):
             reason = f"it is not for the expected name {name!r}"
             remedy = "If this is the right node, set --server-name to a name that its certificate has, or use --pin."
@@ -469,19 +427,19 @@ class Client:
                 "their new ones."
             )
         elif "not yet valid" in reason:
-            remedy = f"Check the clocks of both machines: here it is {certificate.today()}."
-        untrusted = f"a certificate that is not trusted: {reason}"
-        return with_mismatch(
-            NodeUnreachable(
-                f"TLS: the node's certificate is not trusted: {reason}", node=address, advice=_join_hint(*hints, remedy)
-            ),
-            Mismatch(("shows", "show"), untrusted, _shown_by(address, peer) + remedy),
-        )
+            remedy = _check_clocks()
+        mismatch = Mismatch(("shows", "show"), f"a certificate that is not trusted: {reason}", remedy)
+        return _mismatched(address, f"the node's certificate is not trusted: {reason}", mismatch, *self._both(peer))
 
 
-def _shown_by(address: str, peer: Certificate | None) -> str:
-    """A sentence that names the node's certificate, followed by a space; "" if the certificate cannot be read."""
-    return f"The certificate of {address} is {peer.name}. " if peer else ""
+def _mismatched(address: str, problem: str, mismatch: Mismatch, *details: str) -> NodeUnreachable:
+    """The error for a node that does not fit our settings. Its advice has a line for each detail, and the remedy."""
+    error = NodeUnreachable(f"TLS: {problem}", node=address, advice="\n".join([*details, mismatch.advice]))
+    return with_mismatch(error, mismatch)
+
+
+def _check_clocks() -> str:
+    return f"Check the clocks of both machines: here it is {certificate.today()}."
 
 
 def _lacks_name(error: ssl.SSLCertVerificationError) -> bool:
@@ -493,11 +451,6 @@ def _alert(error: OSError) -> str:
     """The alert in a TLS error: "UNKNOWN_CA" for TLSV1_ALERT_UNKNOWN_CA; otherwise the whole reason, if it has one."""
     reason = getattr(error, "reason", None) or ""
     return reason.partition("ALERT_")[2] or reason
-
-
-def _join_hint(*lines: str) -> str:
-    """Join the lines of a longer hint."""
-    return "\n".join(lines)
 
 
 def _openssl_text(error: OSError) -> str:

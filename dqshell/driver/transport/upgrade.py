@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 import re
 from collections.abc import Callable, Mapping, Sequence
+from typing import NoReturn
 
 from ...errors.classes import NoAnswer, NodeUnreachable, reason_of
 from ...errors.short_form import Mismatch, with_mismatch
@@ -90,9 +91,8 @@ class Upgrade:
                 return stream
             stream.close()
             if not paths or refusal[0] != _HTTP_NOT_FOUND:  # only the status 404 leads on to the next path
-                status, reason, body = refusal
                 checked_host = host if self._checks_host else ""
-                raise _refusal(status, reason, body, address, checked_host) from _kind_of_answer(status, body)
+                _refuse(*refusal, address, checked_host)
 
     def _host(self, address: str, stream: Stream) -> str:
         """The value of the Host header.
@@ -107,59 +107,37 @@ class Upgrade:
         return stream.peer_address or address
 
 
-def _refusal(status: int, reason: str, body: str, address: str, checked_host: str) -> NodeUnreachable:
-    """The error for a response that refuses the upgrade, with the beginning of its body.
+def _refuse(status: int, reason: str, body: str, address: str, checked_host: str) -> NoReturn:
+    """Raise the error for a response that refuses the upgrade, with the beginning of its body.
 
-    `checked_host`: the Host header that was sent, if this kind of server checks it.
+    `checked_host`: the Host header that was sent, if this kind of server checks it. The cause of the error shows
+    callers that the server is running, and whether it may be a node.
     """
-    is_web_page = _is_web_page(body)
-    problem = f"{status} {visible(reason, 100)}".strip()
+    problem = f"HTTP: {status} {visible(reason, 100)}".strip()
+    if re.search("<html", body, re.IGNORECASE):
+        advice = "A proxy or another web server seems to answer instead."
+        raise NodeUnreachable(f"{problem}: a web page", node=address, advice=advice) from OtherProgram()
     if status == 101:
-        problem = "the server switches to another protocol than dqlite"
-    elif said := _gist(body, is_web_page).removeprefix(f"{status} "):
+        problem = "HTTP: the server switches to another protocol than dqlite"
+    elif said := _gist(body).removeprefix(f"{status} "):
         problem += f": {visible(said, 200)}"
 
     if _WRONG_HOST in body:
         advice = "The server knows itself by another address. Name that address with --via, or set http_host to it."
-    elif is_web_page:
-        advice = "A proxy or another web server seems to answer instead."
-    elif status == 403 and checked_host:
-        advice = _BY_OWN_ADDRESS.format(host=checked_host)
+    elif status == 403:
+        advice = _BY_OWN_ADDRESS.format(host=checked_host) if checked_host else _ADVICE[status]
+        mismatch = Mismatch(("rejects", "reject"), f"this machine ({problem})", advice)
+        raise with_mismatch(NodeUnreachable(problem, node=address, advice=advice), mismatch) from Rejected()
     else:
         advice = _ADVICE.get(status, "")
-    error = NodeUnreachable(f"HTTP: {problem}", node=address, advice=advice)
-    if isinstance(_kind_of_answer(status, body), Rejected):
-        return with_mismatch(error, Mismatch(("rejects", "reject"), f"this machine (HTTP: {problem})", advice))
-    return error
+    raise NodeUnreachable(problem, node=address, advice=advice) from Answered()
 
 
-def _kind_of_answer(status: int, body: str) -> Answered:
-    """Classify a refusal. The result becomes the cause of the error, and shows callers that the server is running."""
-    if _is_web_page(body):
-        return OtherProgram()
-    if status == 403 and _WRONG_HOST not in body:
-        return Rejected()
-    return Answered()
-
-
-def _is_web_page(body: str) -> bool:
-    return re.search("<html", body, re.IGNORECASE) is not None
-
-
-def _gist(body: str, is_web_page: bool) -> str:
+def _gist(body: str) -> str:
     """What the body of a response says, on one line."""
-    if title := re.search("<title[^>]*>(.*?)</title>", body, re.IGNORECASE | re.DOTALL):
-        text = title[1]
-    elif is_web_page:
-        text = "without a title"
-    elif told := re.search(r'"error": *"((?:[^"\\]|\\.)+)"', body):  # JSON of LXD and similar servers
-        text = re.sub(r"\\(.)", r"\1", told[1])
-    else:
-        text = body
-    text = " ".join(text.split())
-    if is_web_page:
-        return f"a web page, {text[:200]!r}"
-    return text
+    if told := re.search(r'"error": *"((?:[^"\\]|\\.)+)"', body):  # JSON of LXD and similar servers
+        body = re.sub(r"\\(.)", r"\1", told[1])
+    return " ".join(body.split())
 
 
 def _upgrade(stream: Stream, path: str, host: str, address: str, deadline: float) -> tuple[int, str, str] | None:

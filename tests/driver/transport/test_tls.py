@@ -360,8 +360,7 @@ def test_an_https_server_that_answers_what_is_no_request_for_it(shared: Pair) ->
 def test_a_peer_without_a_version_in_common(shared: Pair) -> None:
     with listener(over_tls(shared, at_most=ssl.TLSVersion.TLSv1_2)) as address:
         error = failure(address, Tls(*shared), "lxd")
-    assert error.message == Facts("TLS", "no version")
-    assert error.advice == "We speak TLS 1.3."
+    assert error.message == Facts("TLS", "handshake failed", "protocol version")
 
 
 def test_a_search_that_finds_nobody_passes_the_advice_on(shared: Pair, other: Pair) -> None:
