@@ -9,7 +9,7 @@ transaction back. The first line that fits decides when:
     the server survives readers               never (see releases.DIES_OF_READERS)
     it has only read, at the prompt           after USUAL_IDLE_SECONDS
     others write much (see other_writers.py)  as soon as the program pauses
-    others write steadily                     after USUAL_IDLE_SECONDS without a statement
+    others may write steadily                 after USUAL_IDLE_SECONDS without a statement
 
 A transaction that has only read just gives up its snapshot: it is rolled back, and begun again without reading. PRAGMA
 data_version then tells the next statement whether anybody has written since the snapshot was taken. If not, the new
@@ -30,7 +30,7 @@ from ...system import clock
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from ..routing.reply import DATA_VERSION
-from .other_writers import OtherWriters
+from .other_writers import Danger, OtherWriters
 from .state import State
 from .transaction import BEGIN_AGAIN, Lock
 
@@ -62,7 +62,6 @@ class IdleTransaction:
         self._watched = 0.0  # `transaction.began` of the transaction for which `_others` watches
         self._version: object = None  # PRAGMA data_version of the snapshot that was given up; None if there is none
         self._reason = ""  # why the last rollback was made
-        self._is_by_limit = False  # whether `act` made the last rollback, and not another caller of `release`
 
     def restart_clock(self) -> bool:
         """Note that a statement has ended, so that the idle time begins anew. Returns `may_expire`."""
@@ -130,12 +129,10 @@ class IdleTransaction:
         if not transaction.only_reads and others.wrote_after < self._ran:
             return ""  # its last statement may have taken the write lock
         pause = clock.monotonic() - self._ran
-        if others.write_much and pause >= _MIN_PAUSE_SECONDS:
+        if others.danger is Danger.CERTAIN and pause >= _MIN_PAUSE_SECONDS:
             return "other clients wrote so much that the open transaction could crash the node"
-        if others.write_steadily and pause >= USUAL_IDLE_SECONDS:
-            return f"it was idle for {pause:.0f} s while other clients kept writing, which could have crashed the node"
-        if others.is_blind and pause >= USUAL_IDLE_SECONDS:
-            return f"it was idle for {pause:.0f} s, and dqshell could not watch how much other clients wrote"
+        if others.danger is Danger.POSSIBLE and pause >= USUAL_IDLE_SECONDS:
+            return f"it was idle for {pause:.0f} s while other clients may have written enough to crash the node"
         return ""
 
     def is_due(self) -> bool:
@@ -164,7 +161,7 @@ class IdleTransaction:
             return
         reason = self._danger() if limit is None else f"it was idle for {limit:g} s"
         self.release(reason)
-        self._is_by_limit = True
+        self._reason += " (see the setting idle_timeout)"  # for the error of a later statement
         self._ran = self._active = clock.monotonic()
         if self._state.transaction.is_lost:
             then = f"Nothing of it was applied. {BEGIN_AGAIN}"
@@ -192,7 +189,7 @@ class IdleTransaction:
         if connection is None:
             return
         _log.info("rolling the transaction back, because %s", reason)
-        self._reason, self._others, self._is_by_limit = reason, None, False
+        self._reason, self._others = reason, None
         with connection.aside():
             try:
                 self._roll_back(connection)
@@ -231,8 +228,7 @@ class IdleTransaction:
             self._version = None
             return
         connection.exec(ROLLBACK)
-        setting = "; see the setting idle_timeout" if self._is_by_limit else ""
-        transaction.was_undone(f"{self._reason}, and another client may have written since{setting}")
+        transaction.was_undone(f"{self._reason}, and another client may have written since")
         if statement.writes:
             raise BusySnapshot("database is locked", code=517, node=connection.address)  # SQLITE_BUSY_SNAPSHOT
         raise transaction.refuse(statement, "")

@@ -5,17 +5,23 @@ From dqlite 1.18.2 on, a node crashes if about 8,000 pages are written while a t
 idle_timeout.py ends our transaction before the crash, and asks here how near the danger is.
 
 No request shows how many pages were written. So a second connection polls the size of the database, and whether anybody
-has committed since the last poll (or "look"). Growth by 7,000 pages counts as writing "much". Growth by 4,000 pages, or
-frequent commits, count as writing "steadily". All sessions of a process share that connection, but each transaction
-counts for itself.
+has committed since the last poll (or "look"). These are the signs of danger:
+
+    the database has grown by 7,000 pages                            CERTAIN
+    it has grown by 4,000 pages                                      POSSIBLE
+    others commit steadily: 50 polls have found a commit             POSSIBLE
+    a series of commits may have rewritten 2,500 pages               POSSIBLE
+    the second connection has failed, so nothing more will be seen   POSSIBLE
+
+All sessions of a process share that connection, but each transaction counts for itself.
 """
 
 from __future__ import annotations
 
 import logging
 import os
-from collections import deque
 from contextlib import suppress
+from enum import IntEnum
 from threading import Lock
 from typing import NamedTuple
 from weakref import WeakSet
@@ -37,12 +43,19 @@ _POLL_SECONDS = 0.05  # seconds between two polls; a quick writer needs ten of t
 _MAX_GROWTH_PAGES = 7000  # less than 8,000, because 1,000 pages may have been in the write-ahead log before
 _STEADY_WRITING_PAGES = 4000  # half of what crashes the node
 _STEADY_WRITING_LOOKS = 50  # polls that have found a commit
-# An UPDATE can write the whole database without changing its size. So a burst counts as steady writing, too: this many
-# polls find a commit within this many seconds, and one rewrite of the database for each would make this many pages.
-_BURST_LOOKS, _BURST_SECONDS, _BURST_PAGES = 3, 10.0, 2500
-# A slower series of commits counts once it may have written _STEADY_WRITING_PAGES. A pause of this many seconds ends a
-# series, so that a client which commits only every 10 s never makes one.
+# An UPDATE can write the whole database without changing its size. So a series of at least this many commits counts,
+# too, if one rewrite of the database for each would make this many pages.
+_SERIES_LOOKS, _SERIES_PAGES = 3, 2500
+# A pause of this many seconds ends a series, so that a client which commits only every 10 s never makes one.
 _SERIES_GAP_SECONDS = 9.5
+
+
+class Danger(IntEnum):
+    """Whether others have written so much that an open read endangers the node."""
+
+    NONE = 0
+    POSSIBLE = 1
+    CERTAIN = 2
 
 
 class _Place(NamedTuple):
@@ -57,19 +70,18 @@ class _Place(NamedTuple):
 class OtherWriters:
     """What the polls have shown of other writers during one transaction.
 
-    write_much      the database has grown by so much that the node is certainly in danger
-    write_steadily  they commit so often, or have added so much, that the node may be in danger
-    wrote_after     a time after which one of them has certainly committed
-    is_blind        the second connection has failed, so nothing more will be seen
+    danger       the highest that was seen
+    wrote_after  a time after which one of them has certainly committed
     """
 
     def __init__(self) -> None:
-        self.write_much = self.write_steadily = self.is_blind = False
+        self.danger = Danger.NONE
         self.wrote_after = 0.0
         self._last_look: tuple[float, int, int] | None = None  # the arguments of the last call of `see`
         self._growth = 0  # pages by which the database has grown, without subtracting any that were freed
-        self._series = 0  # polls that have found a commit since the last pause of _SERIES_GAP_SECONDS
-        self._commits: deque[float] = deque(maxlen=_STEADY_WRITING_LOOKS)  # the times of polls that found a commit
+        self._commits = 0  # polls that have found a commit
+        self._series = 0  # those of them since the last pause of _SERIES_GAP_SECONDS
+        self._last_commit = 0.0  # the time of the last one
 
     def watch(self, link: Link, node: str) -> None:
         """Poll from a thread, for as long as anybody keeps this object."""
@@ -88,21 +100,20 @@ class OtherWriters:
             return
         self.wrote_after = then
         self._growth += max(pages - old_pages, 0)
-        self.write_much = self._growth >= _MAX_GROWTH_PAGES
-        if self._commits and now - self._commits[-1] >= _SERIES_GAP_SECONDS:
+        if now - self._last_commit >= _SERIES_GAP_SECONDS:
             self._series = 0
+        self._last_commit = now
         self._series += 1
-        self._commits.append(now)
-        recent = sum(now - seen <= _BURST_SECONDS for seen in self._commits)
-        is_burst = recent >= _BURST_LOOKS and recent * pages >= _BURST_PAGES
-        is_series = self._series >= _BURST_LOOKS and self._series * pages >= _STEADY_WRITING_PAGES
-        if (
-            len(self._commits) == _STEADY_WRITING_LOOKS
-            or self._growth >= _STEADY_WRITING_PAGES
-            or is_burst
-            or is_series
-        ):
-            self.write_steadily = True
+        self._commits += 1
+        is_series = self._series >= _SERIES_LOOKS and self._series * pages >= _SERIES_PAGES
+        if self._growth >= _MAX_GROWTH_PAGES:
+            self.danger = Danger.CERTAIN
+        elif is_series or self._commits >= _STEADY_WRITING_LOOKS or self._growth >= _STEADY_WRITING_PAGES:
+            self.danger = Danger.POSSIBLE
+
+    def lose_sight(self) -> None:
+        """The second connection has failed, so others may write any amount unseen."""
+        self.danger = max(self.danger, Danger.POSSIBLE)
 
 
 class _Watches:
@@ -129,7 +140,7 @@ class _Watches:
         _log.info("the other writers on %s cannot be watched: %s", place.node, error.for_log)
         with self._lock:
             for writers in self._served.pop(place):
-                writers.is_blind = True
+                writers.lose_sight()
 
     def _keep_looking(self, place: _Place, network: Network) -> None:
         """Poll until nobody needs it. The timeout is long (SILENCE), as a node may answer nobody during a statement."""

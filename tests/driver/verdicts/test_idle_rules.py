@@ -70,7 +70,7 @@ def test_steady_writes_end_whatever_has_no_write_lock(idler, then):
 
 
 @pytest.mark.parametrize(
-    ("pages", "pause", "commits"), [(2500, 6, 3), (2500, 9, 3), (100_000, 6, 3), (1000, 6, 4), (999, 6, 5)]
+    ("pages", "pause", "commits"), [(2500, 6, 3), (2500, 9, 3), (100_000, 6, 3), (625, 6, 4), (624, 6, 5)]
 )
 def test_a_slow_series_of_commits_ends_a_forgotten_reader(idler, pages, pause, commits):
     idler.pages = pages
@@ -89,7 +89,7 @@ def test_growth_ends_it_at_once_and_counts_across_statements(idler):
 
 def test_if_others_cannot_be_watched_the_usual_limit_applies(idler):
     idler.begin()
-    idler.watched[0].is_blind = True
+    idler.watched[0].lose_sight()
     assert (idler.lasts(28), idler.lasts(1)) == (True, False)
 
 
