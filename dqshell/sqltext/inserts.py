@@ -16,7 +16,7 @@ from typing import NamedTuple
 from .parameters import parameter_names
 from .quoting import folded_name
 from .statement import Statement
-from .tokens import spans, tokens
+from .tokens import code_spans, tokens
 
 # Outside of text literals, each of these begins a parameter, a quoted name or a comment.
 _NOT_PLAIN = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*")
@@ -47,21 +47,21 @@ class ParameterRow(NamedTuple):
 
 def insert_head(statement: Statement) -> InsertHead | None:
     """Read an INSERT or REPLACE up to its rows, which are not read. Returns None for other statements."""
-    # Each span is a token's offset, its text, and whether it is a comment.
+    # Each span is a token's offset and its text.
     if statement.verb not in ("INSERT", "REPLACE") or statement.target is None:
         return None
-    code = (span for span in spans(statement.sql, statement.target.end) if not span[2])
-    nothing = (len(statement.sql), "", False)
-    begin, word, _ = next(code, nothing)
+    code = code_spans(statement.sql, statement.target.end)
+    nothing = (len(statement.sql), "")
+    begin, word = next(code, nothing)
     # The table may have an alias: INSERT INTO t AS alias.
     if word.upper() == "AS":
         next(code, nothing)
-        begin, word, _ = next(code, nothing)
+        begin, word = next(code, nothing)
     columns = None
     if word == "(":
         listed = takewhile(lambda span: span[1] != ")", code)
-        columns = [folded_name(name) for _, name, _ in listed if name != ","]
-        begin, word, _ = next(code, nothing)
+        columns = [folded_name(name) for _, name in listed if name != ","]
+        begin, word = next(code, nothing)
     if word.upper() == "DEFAULT":
         columns = []
     return InsertHead(columns, word.upper(), begin + len(word))
@@ -78,8 +78,7 @@ def parameter_row(statement: Statement) -> ParameterRow | None:
         return None
     width = len(parameter_names(sql))
     expected = "(" + ",".join("?" * width) + ")"
-    code = ((begin, text) for begin, text, is_comment in spans(sql, head.end) if not is_comment)
-    row = [span for _, span in zip(expected, code, strict=False)]
+    row = [span for _, span in zip(expected, code_spans(sql, head.end), strict=False)]
     if not width or [text for _, text in row] != list(expected):
         return None
     behind = sql[row[-1][0] + 1 :]

@@ -24,7 +24,7 @@ from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_P
 from .quoting import fold, folded_name
 from .splitter import Splitter, skip_plain_text
 from .target import CHANGING_VERBS, StatementTarget, tables_read, target_of
-from .tokens import called_functions, outside_parentheses, spans, tokens
+from .tokens import called_functions, code_spans, outside_parentheses, tokens
 
 # A plain first word. It is all that most statements need, so they are not tokenized.
 _FIRST_WORD = re.compile(r"[ \t\n\f\r]*([A-Za-z]+)(?=[ \t\n\f\r(]|\Z)").match
@@ -214,7 +214,7 @@ def statements(script: str) -> Iterator[Statement]:
 
 def _first_token(sql: str) -> int:
     """Where the first statement begins. Unlike the splitter, SQLite's parser also skips a byte order mark."""
-    return next((begin for begin, text, is_comment in spans(sql) if not is_comment and text != ";"), len(sql))
+    return next((begin for begin, _ in code_spans(sql)), len(sql))
 
 
 def _verb_after_explain(words: Iterator[str]) -> str:

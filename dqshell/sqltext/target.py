@@ -14,7 +14,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from .quoting import fold, folded_name, quoted, unquoted
-from .tokens import spans
+from .tokens import code_spans
 
 CHANGING_VERBS = frozenset(("INSERT", "REPLACE", "UPDATE", "DELETE"))
 DEFINING_VERBS = frozenset(("CREATE", "ALTER", "DROP"))
@@ -129,7 +129,7 @@ class _Head:
 
 def _after_verb(sql: str, verb: str) -> Iterator[tuple[int, str]]:
     """The tokens after the verb of the main statement, each with its position."""
-    code = ((begin, text) for begin, text, is_comment in spans(sql) if not is_comment and text != ";")
+    code = code_spans(sql)
     depth = 0
     # The verb comes first, or after the last common table expression. Elsewhere, REPLACE may be the name of one.
     may_be_verb = True

@@ -54,6 +54,11 @@ def spans(sql: str, begin: int = 0) -> Iterator[tuple[int, str, bool]]:
             yield token.start(), text, is_skipped
 
 
+def code_spans(sql: str, begin: int = 0) -> Iterator[tuple[int, str]]:
+    """As `spans`, without comments and semicolons: the start of each token, and its text."""
+    return ((start, text) for start, text, is_comment in spans(sql, begin) if not is_comment and text != ";")
+
+
 class Token(str):
     """The text of a token, with its place in the statement."""
 

@@ -22,12 +22,12 @@ from ...errors import DatabaseError, Error, TimedOut
 from ...errors.classes import NotLeader
 from ...errors.facts import ExitCode
 from ...system import clock
-from ...system.deadline import Deadline
 from ...wire.messages import voters_in
 from ...wording import listed
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from ..routing.cluster_identity import same_cluster
+from ..routing.countdown import Countdown
 from ..routing.link import Link
 from ..routing.probe import ask_all
 
@@ -49,7 +49,6 @@ _MAX_COMMIT_PAGES = 16_000
 
 # Bytes a second that do not count; a pipe that is open for days must not become a large load.
 _TRICKLE_BYTES_PER_SECOND = 50_000
-_VOTER_POLL_SECONDS = 0.25
 _VOTER_ANSWER_SECONDS = 2.0
 
 
@@ -69,7 +68,7 @@ class Load:
         self._bytes_sent = 0  # by the present connection, at its last statement that was counted
         self._has_warned = False
         self._failed = ""  # a leader that has failed during the load, until the cluster has recovered
-        self._deadline: Deadline | None = None  # for the recovery of the cluster
+        self._countdown: Countdown | None = None  # for the recovery of the cluster
         self._has_named_cause = False
 
     @contextmanager
@@ -139,7 +138,7 @@ class Load:
         if not (self.is_running and link.address and self._has_warned) or has_answered:
             return
         if not (was_idle and link.other_leader()):
-            self._failed, self._deadline = link.address, None
+            self._failed, self._countdown = link.address, None
             self._has_named_cause = False
 
     @property
@@ -165,17 +164,18 @@ class Load:
         """Wait until the cluster tolerates a failure again. Raises LoadStopped after `limits.wait`, and Cancelled."""
         link, cause = self._link, self._cause
         while missing := self._missing_voters():
-            if self._deadline is None:
-                self._deadline = Deadline(link.limits.wait)
+            if self._countdown is None:
+                self._countdown = Countdown(link.limits.wait, link.listener)
                 _log.info("holding the load back, because %s has failed", self._failed)
                 link.listener.notice(
                     f"{cause}; waiting up to {link.limits.wait:g} s until the cluster tolerates another failure"
                 )
-            if not self._deadline.pause(_VOTER_POLL_SECONDS):
+            if not self._countdown.keep_waiting(f"waiting for {listed(missing)}"):
                 raise LoadStopped(
                     f"{cause}, and the cluster would not survive another failure",
                     advice=f"First bring {listed(missing)} back, and stop the programs that read {link.database}.",
                 )
+        link.listener.waiting("")
         self._failed = ""
 
     def _missing_voters(self) -> list[str]:

@@ -28,8 +28,7 @@ from typing import TYPE_CHECKING
 from ...errors import DatabaseError, Error, Outdated, Refused
 from ...errors.classes import interrupted
 from ...sqltext.statement import BEGIN, Statement, parsed
-from ...sqltext.tokens import spans
-from ...system.deadline import Deadline
+from ...sqltext.tokens import code_spans
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
@@ -38,6 +37,7 @@ from ..quirks.declared_types import FIRST_LOOK
 from ..quirks.refusals import check_database
 from ..quirks.releases import CRASHES_ON_DUMP, DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases
 from ..routing.cluster_cache import Databases
+from ..routing.countdown import Countdown
 from ..routing.known_cluster import KnownCluster
 from ..routing.link import Link
 from ..routing.member_releases import some_member_runs
@@ -373,12 +373,16 @@ class Session:
     def confirm(self) -> None:
         """Confirm that all rows read so far were current. Raises Outdated if that fails within `limits.wait`
         seconds."""
-        deadline = Deadline(self.limits.wait)
-        while doubt := self.doubt():
-            if not self._state.link.is_open or deadline.has_passed:
-                raise Outdated(f"results may be out of date: {doubt}")
-            self.reads.unconfirmed = True  # `doubt` has cleared this, and would not ask again
-            deadline.pause(0.1)
+        link = self._state.link
+        countdown = Countdown(self.limits.wait, link.listener)
+        try:
+            while doubt := self.doubt():
+                if not link.is_open or countdown.has_passed:
+                    raise Outdated(f"results may be out of date: {doubt}")
+                self.reads.unconfirmed = True  # `doubt` has cleared this, and would not ask again
+                countdown.keep_waiting("waiting for the voters to confirm the leader")
+        finally:
+            link.listener.waiting("")
 
     def connect(self) -> None:
         """Connect to the leader if necessary. Raises NoLeader, Refused, TransactionLost."""
@@ -522,7 +526,7 @@ class Session:
 
 def _without_lock(begin: Statement) -> Statement:
     """BEGIN IMMEDIATE or EXCLUSIVE as a plain BEGIN."""
-    words = [(start, text) for start, text, is_comment in spans(begin.sql) if not is_comment and text != ";"]
+    words = list(code_spans(begin.sql))
     for start, text in words[1:2]:  # the word after BEGIN, if there is one
         if text.upper() in ("IMMEDIATE", "EXCLUSIVE"):
             return Statement(begin.sql[:start] + begin.sql[start + len(text) :])
