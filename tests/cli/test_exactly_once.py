@@ -266,7 +266,7 @@ def test_a_file_that_cannot_be_read_hides_no_other_transaction_in_doubt(cluster:
             f"error: cannot read {garbled}: the file is damaged, or is not a record of a transaction in doubt"
             in run.stderr
         )
-        assert "hint: By its name, the file is about transaction 1 of the session 00." in run.stderr
+        assert "hint: To see whether its transaction was applied, use a SELECT" in run.stderr
         assert "no transaction" not in run.stderr
         assert "00-3.json: is a directory" in run.stderr
         run = dqshell(

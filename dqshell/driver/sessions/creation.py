@@ -298,8 +298,6 @@ def _obstacle(statement: Statement, behind: Iterable[str], pragmas: Iterable[Sta
         except (ProgrammingError, sqlite3.Error, ValueError) as error:
             if str(error).startswith("no such table"):  # the missing database explains that
                 return ""
-            if not creates(statement):
-                return f". The SQL would also fail ({error}). Nothing was created"
             return f", and dqshell has not created it, because the SQL would fail: {error}"
     return None
 

@@ -164,7 +164,8 @@ class RetryRule:
         if suspect.objection is None:
             reason = _why_long(self._link, suspect)
             is_cleared = not reason or self._answers_again(suspect.node)
-            suspect.objection = "" if is_cleared else _objection_by_estimate(suspect, reason)
+            why = f"The statement {reason} (a worst-case estimate)"
+            suspect.objection = "" if is_cleared else _objection(suspect.node, why)
             _log.info("the statement %s have stopped %s", "cannot" if is_cleared else "may", suspect.node)
         return suspect.objection
 
@@ -251,21 +252,12 @@ class Attempts:
         return self._rule.objection()
 
 
-def _objection_by_estimate(suspect: Suspect, reason: str) -> str:
-    """The objection to a suspect that may run for long, for the `reason` that `_why_long` has given."""
-    estimate = f"{reason} (a worst-case estimate)"
-    if any(Statement(sql).changes_rows for sql, _ in suspect.parts):
-        why = f"The statement, or a trigger or foreign key that it sets off, {estimate}"
-        return _objection(suspect.node, why, to_check="the triggers, and any SQL")
-    return _objection(suspect.node, f"The statement {estimate}")
-
-
-def _objection(node: str, why: str, to_check: str = "any SQL") -> str:
+def _objection(node: str, why: str) -> str:
     """Why a statement was not retried, and what to do."""
     return (
         f"The statement was not retried, because it may have stopped {node}, and could stop the next leader, too. "
-        f"{why}.\nBefore you try again, check {to_check} that you have written. If {node} does not come back, kill "
-        "its process and start it again."
+        f"{why}.\nBefore you try again, check any SQL that you have written, and any trigger or foreign key that the "
+        f"statement sets off. If {node} does not come back, kill its process and start it again."
     )
 
 

@@ -110,28 +110,15 @@ def _read(path: str) -> list[Doubt]:
     except FileNotFoundError:
         return []
     except OSError as error:
-        problem, advice = (
-            reason_of(error),
-            f"Run `{shell_command('dqshell', 'settle')}` as a user who may read the file.",
-        )
-        advice = directories.how_to_mend(error) or advice
-        if isinstance(error, IsADirectoryError):
-            advice = "dqshell stores only files in that folder. Move this directory out of the folder."
+        problem = reason_of(error)
+        settle = shell_command("dqshell", "settle")
+        advice = directories.how_to_mend(error) or f"Run `{settle}` as a user who may read the file."
     except state_file.DamagedState:
-        problem = (
-            "the file is damaged, or is not a record of a transaction in doubt. dqshell cannot settle a "
-            "transaction from this file"
+        problem = "the file is damaged, or is not a record of a transaction in doubt"
+        advice = (
+            "To see whether its transaction was applied, use a SELECT to look for the changes made when the file was "
+            "written. Then move the file out of its folder."
         )
-        session, _, number = os.path.basename(path).removesuffix(_SUFFIX).rpartition("-")
-        advice = "Look at the file, and then move it out of its folder."
-        if session and number.isdecimal():
-            advice = (
-                f"By its name, the file is about transaction {number} of the session {session}. Run "
-                f"`{shell_command('dqshell', 'sessions', 'DATABASE')}` for the database that you wrote to, and "
-                f"find that session.\nIf its column 'sequence' is {number} and its column 'applied' has a value, that "
-                "value is the outcome. In any other case, look for the transaction's changes with a SELECT. Then move "
-                "the file out of its folder."
-            )
     raise ConfigurationError(f"cannot read {directories.newest(path)}: {problem}", advice=advice)
 
 
