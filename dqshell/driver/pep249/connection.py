@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import nullcontext
 from itertools import islice
 from os import getpid
 from threading import RLock
@@ -308,21 +308,9 @@ class DatabaseConnection:
             )
         return lock
 
-    @contextmanager
-    def _prepared(self, statement: Statement) -> Iterator[None]:
-        """Around a use of `session` for this statement: begin its transaction, and keep other threads out."""
-        lock = self._take_turn()
-        try:
-            self._prepare(statement, may_begin=True)
-            yield
-        except (BusySnapshot, ProgrammingError) as error:
-            raise _for_programs(error) from error.__cause__
-        finally:
-            lock.release()
-
     def run(self, statement: Statement, values: Any = (), may_begin: bool = True) -> tuple[Result, Unfetched | None]:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
-        lock = self._take_turn()  # as in `_prepared`, whose generator would slow each statement down
+        lock = self._take_turn()
         try:
             self._prepare(statement, may_begin)
             if statement.verb == "PRAGMA" and not values:
@@ -380,8 +368,15 @@ class DatabaseConnection:
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         """Run a statement for many rows: inside a transaction, for all or none."""
-        with self._prepared(work.statement), self.session.atomic(write=True) if self.in_transaction else nullcontext():
-            self._run_many(work, rows)
+        lock = self._take_turn()
+        try:
+            self._prepare(work.statement, may_begin=True)
+            with self.session.atomic(write=True) if self.in_transaction else nullcontext():
+                self._run_many(work, rows)
+        except (BusySnapshot, ProgrammingError) as error:
+            raise _for_programs(error) from error.__cause__
+        finally:
+            lock.release()
 
     def _run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         outer, self._many = self._many, work

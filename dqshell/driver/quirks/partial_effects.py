@@ -1,9 +1,21 @@
 """Find out what remains of a change of rows that has failed.
 
-Normally nothing does. Inside a transaction, rows may stay after an error that SQLite has not foreseen; see
-statement_journal.py. And under FAIL (INSERT OR FAIL, ON CONFLICT FAIL, RAISE(FAIL)), the rows that were changed before
-the failure stay changed, as SQLite documents (lang_conflict.html). The server's error does not say so. On the same
-connection, changes() counts these rows, and returns 0 if there are none.
+Normally nothing does. But rows may stay after an error that SQLite has not foreseen, and under FAIL.
+
+SQLite can undo a single statement inside a transaction only if it has kept a journal for that statement. It keeps one
+if a constraint may abort the statement. But it foresees no other failure, such as a wrong type for a STRICT column or a
+rowid, a text that json_each cannot read, or an overflow in sum():
+
+    CREATE TABLE t(a INT) STRICT;
+    BEGIN;
+    INSERT INTO t VALUES (1), ('x');   -- fails, but the 1 stays in the transaction, and changes() is 0
+
+With a UNIQUE or NOT NULL column, the same statement leaves nothing. Its bytecode, which EXPLAIN returns, tells the
+difference.
+
+Under FAIL (INSERT OR FAIL, ON CONFLICT FAIL, RAISE(FAIL)), the rows that were changed before the failure stay changed,
+as SQLite documents (lang_conflict.html). The server's error does not say so. On the same connection, changes()
+counts these rows, and returns 0 if there are none.
 
     INSERT OR FAIL INTO t(id) VALUES (1), (2), (1);   -- fails at the third row; the first two stay
 
@@ -31,12 +43,11 @@ from ...errors import DatabaseError, IntegrityError, ProgrammingError
 from ...errors.facts import Effect
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
-from ...sqltext.tokens import tokens
+from ...sqltext.tokens import outside_parentheses, tokens
 from ...wire.rows import Page
 from ...wording import counted
 from ..node.connection import Connection
 from .releases import OUR_NAME_PREFIX
-from .statement_journal import with_rows_in_doubt
 
 if TYPE_CHECKING:
     from ...sqltext.triggers import Trigger
@@ -52,6 +63,11 @@ _EFFECTS_QUERY = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type
 _SQLITE_CONSTRAINT_FOREIGNKEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
 _SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
 _WRONG_TYPE = (20, 3091)  # SQLITE_MISMATCH and SQLITE_CONSTRAINT_DATATYPE, to which no conflict clause applies
+
+_ABORT = 2  # the second operand of a Halt that undoes the statement
+# The instructions that go on to a further row, or run a trigger. Without them, a statement writes only once.
+_MORE_THAN_ONE_WRITE = frozenset(("Next", "Prev", "VNext", "SorterNext", "Yield", "RowSetRead", "Program"))
+_FORESEES_FUNCTIONS = (3, 39, 3)  # from this release on, SQLite also keeps a journal if the statement calls a function
 
 
 def may_be_under_fail(error: DatabaseError) -> bool:
@@ -83,7 +99,7 @@ def with_remains(
     `counted_before`: what changes() returned right after the statement, if a COMMIT may have overwritten it since.
     """
     if in_transaction and not _is_constraint(error):
-        return with_rows_in_doubt(error, statement, connection)
+        return _with_rows_in_doubt(error, statement, connection)
     if not may_be_under_fail(error):
         return error
     _log.debug("asking what remains of the statement that failed with code %s", error.code)
@@ -185,3 +201,45 @@ def _messages_under_fail(sql: str) -> Iterator[str]:
             message, after = words[place + 4 : place + 6]
             is_plain = message.startswith("'") and message.isprintable() and after == ")"
             yield unquoted(message) if is_plain else ""
+
+
+# Errors that SQLite has not foreseen.
+
+
+def _with_rows_in_doubt(error: DatabaseError, statement: Statement, connection: Connection) -> DatabaseError:
+    """The error of a statement inside a transaction that is still open, with what may remain of the statement."""
+    if not _may_keep_rows(statement, connection) or connection.closed:  # a lost transaction leaves nothing
+        return error
+    return error.amended(
+        detail="the earlier rows of this statement may stay in the transaction",
+        advice=f"{error.advice} To undo them, roll the transaction back.".lstrip(),
+        stays=True,
+    )
+
+
+def _may_keep_rows(statement: Statement, connection: Connection) -> bool:
+    """Whether the statement may write several rows, and SQLite keeps no journal with which to undo the first ones."""
+    try:
+        connection.finalize(connection.prepare(statement.sql))
+    except DatabaseError:  # it cannot be compiled, so it has not run
+        return False
+    try:
+        program = connection.query(f"EXPLAIN {statement.sql}").fetchall()
+        writes_several = any(name in _MORE_THAN_ONE_WRITE for _, name, *_ in program)
+        return writes_several and not _has_journal(program, connection)
+    except DatabaseError:  # some servers can explain only statements that read
+        return not _inserts_one_row(statement)
+
+
+def _has_journal(program: Page, connection: Connection) -> bool:
+    if any(name in ("Halt", "HaltIfNull") and action == _ABORT for _, name, _, action, *_ in program):
+        return True
+    if not any(name == "Function" for _, name, *_ in program):
+        return False
+    [(version,)] = connection.query("SELECT sqlite_version()").fetchall()
+    return tuple(map(int, str(version).split("."))) >= _FORESEES_FUNCTIONS
+
+
+def _inserts_one_row(statement: Statement) -> bool:
+    words = set(outside_parentheses(tokens(statement.sql)))
+    return "VALUES" in words and words.isdisjoint((",", "SELECT"))
