@@ -11,6 +11,7 @@ from dqshell import errors
 from dqshell.driver import VOTER, Limits, ServerInfo
 from dqshell.driver.routing import named_servers
 from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.driver.routing.probe import NodeReply
 from dqshell.driver.sessions.counters import Counters
 from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
@@ -618,7 +619,8 @@ def test_a_later_claim_is_not_repeated_on_another_cluster(sim, doubt):
 
 def test_a_doubt_is_not_settled_on_a_member_that_was_recovered_alone(sim, doubt, monkeypatch):
     sim.members = members(N1)
-    monkeypatch.setattr(named_servers, "_ask", lambda *given: named_servers.Answer(given[-1], N2, members(N1, N2)))
+    other = NodeReply(N2, named_leader=N2, members=members(N1, N2))
+    monkeypatch.setattr(named_servers, "ask_all", lambda *_: [other])
     with pytest.raises(errors.Refused, match="two clusters"):
         settle_later(doubt, [N1], Limits(), sim.network, sim.told, are_named=True)
     assert sim.count(CLAIM) == 0
