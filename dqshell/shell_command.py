@@ -75,22 +75,23 @@ class CommandWriter:
         return exact_command("dqshell", *words)
 
 
-_writers = [CommandWriter()]
+_writer = CommandWriter()
 
 
 def writer() -> CommandWriter:
     """The writer that is in use."""
-    return _writers[-1]
+    return _writer
 
 
 @contextmanager
 def using(new: CommandWriter) -> Iterator[None]:
     """Let all threads use this writer, until the block ends."""
-    _writers.append(new)
+    global _writer  # noqa: PLW0603  a ContextVar would not reach the other threads
+    before, _writer = _writer, new
     try:
         yield
     finally:
-        _writers.remove(new)
+        _writer = before
 
 
 def shell_command(*words: str) -> str:

@@ -125,11 +125,8 @@ def choices(command="", connected=None, opened=None, settings=None, **options) -
             "--via a.invalid:1=b.invalid:1 --via a.invalid:2=b.invalid:2 --insecure",
         ),
         ({**TLS, "cert": "/dev/fd/63", "key": KEY}, "nodes", "-s a.invalid:1 -c FILE -k FILE"),
-        (
-            {"servers": "dqlite://a.invalid:1/db?cert=c&key=%2D----BEGIN%20x"},
-            "nodes",
-            "-s dqlite://a.invalid:1/db?cert=c&key=FILE",
-        ),
+        ({"servers": "dqlite://a.invalid:1/db?cert=c&key=%2D----BEGIN%20x"}, "nodes", "-s SERVERS"),
+        ({"servers": "dqlite://a.invalid:1?key=%2D----BEGIN%20x", "connected": "b.invalid:1"}, "nodes", "-s SERVERS"),
         ({"servers": "dqlite://ada:secret@a.invalid:1"}, "nodes", "-s SERVERS"),
         (
             {"servers": "dqlite://a.invalid:1/db?cert=c", "connected": "b.invalid:1"},

@@ -6,9 +6,9 @@ Messages often suggest a command. If the user copies it, it must not go to anoth
     undrain 10.0.0.2:9001  ->  -C prod
 
 Nothing is added if the suggestion already names another cluster, or its own files. A private key that was given as text
-is replaced by the word FILE. Permissions, such as --yes, --force and --no-readonly, are never repeated. Neither is what
-environment variables set, because the next command has them, too. But a command that repairs something gets
---no-readonly if the configuration would refuse it.
+is replaced by the word FILE, and a DSN with a secret by SERVERS. Permissions, such as --yes, --force and --no-readonly,
+are never repeated. Neither is what environment variables set, because the next command has them, too. But a command
+that repairs something gets --no-readonly if the configuration would refuse it.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from .parsing import ORDER, peek
 
 _FILES = ("cert", "key", "ca", "pin")
 _TO_CLUSTER = ("cluster", "servers", "via", "transport", *_FILES, "server_name", "insecure")
+_PLACEHOLDERS = {"servers": "SERVERS", **dict.fromkeys(_FILES, "FILE")}  # for values that must not be shown
 _SHORT_OPTIONS = {"cluster": "-C", "servers": "-s", "cert": "-c", "key": "-k"}
 
 # These commands read both --directory and the cluster. All others read --directory in place of the cluster.
@@ -110,8 +111,9 @@ def _way_to_cluster(choices: UserChoices) -> dict[str, Any]:
     text, connected = way["servers"] or "", choices.connected
     if (known := choices.known_cluster) and known.has_lost_server:  # its address may be another cluster's now
         connected = ",".join(known.addresses)
-    if text.startswith(servers.SCHEME):
-        way["servers"] = _shown_dsn(text, connected)
+    if connected and text.startswith(servers.SCHEME):  # the DSN keeps its settings, such as the certificates
+        _, mark, query = text.partition("?")
+        way["servers"] = servers.SCHEME + quote(connected, safe=":,[]") + mark + query
     elif connected:
         way["servers"] = connected  # it overrides the servers of -C, whose certificates .connect goes on using
     return way
@@ -173,35 +175,20 @@ def _words(option: str, value: Any) -> Iterator[str]:
         yield flag
     elif value:
         for text in value if isinstance(value, tuple) else [value]:  # some options can be repeated
-            yield from (flag, _shown_file(text) if option in _FILES else text)
+            is_hidden = option in _PLACEHOLDERS and not can_be_shown(text)
+            yield from (flag, _PLACEHOLDERS[option] if is_hidden else text)
 
 
 def can_be_shown(value: str) -> bool:
-    """Whether a setting can be repeated in a command as it is: it has no secret, and does not name a pipe."""
-    if value.startswith(servers.SCHEME):
-        return _shown_dsn(value, None) == value
-    return _shown_file(value) == value
+    """Whether a setting can be repeated in a command as it is.
 
-
-def _shown_file(text: str) -> str:
-    """A placeholder for PEM text, which may be a private key, and for a pipe, which cannot be read again."""
-    if is_text(text) or text.startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin")):
-        return "FILE"
-    return text
-
-
-def _shown_dsn(text: str, connected: str | None) -> str:
-    """A DSN without secrets, and with the servers that are used now."""
+    PEM text cannot, because it may be a private key. Neither can the name of a pipe, which cannot be read again.
+    """
+    if not value.startswith(servers.SCHEME):
+        return not (is_text(value) or value.startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin")))
     try:
-        servers.read_dsn(text, "-s")
+        servers.read_dsn(value, "-s")
     except ConfigurationError:  # it may have a password
-        return "SERVERS"
-    place, mark, query = text.partition("?")
-    if connected:
-        place = servers.SCHEME + quote(connected, safe=":,[]")
-    parameters = []
-    for pair in query.split("&"):
-        name, _, value = pair.partition("=")
-        is_hidden = _shown_file(unquote(value)) != unquote(value)
-        parameters.append(f"{name}=FILE" if is_hidden else pair)
-    return place + mark + "&".join(parameters)
+        return False
+    parameters = value.partition("?")[2].split("&")
+    return all(can_be_shown(unquote(parameter.partition("=")[2])) for parameter in parameters)
