@@ -22,6 +22,8 @@ from .facts import NOTHING_OF_TRANSACTION_APPLIED, Contact, Effect, ExitCode, Ou
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
+    from .short_form import Mismatch
+
     class _Replaced(TypedDict, total=False):
         """The facts that `Error.amended` can replace. The outcome is not among them."""
 
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
         stays: bool
         contact: Contact
         asks_for_rollback: bool
+        mismatch: Mismatch | None
 
 
 _AnyError = TypeVar("_AnyError", bound="Error")
@@ -83,7 +86,10 @@ class Error(Exception):
 
     An error never changes after it was raised. Whoever knows more raises a copy: see `amended`.
 
-    `asks_for_rollback`: the advice is to end a lost transaction with ROLLBACK. Giving other advice resets this.
+    Two facts describe the advice, so giving other advice resets them:
+
+        asks_for_rollback  the advice is to end a lost transaction with ROLLBACK
+        mismatch           our certificate or transport does not fit the node; it has the advice in short
 
     If a class has a `meaning`, its errors show that instead of the server's text, which may be as misleading as "disk
     I/O error".
@@ -94,6 +100,7 @@ class Error(Exception):
     contact = Contact.KEPT
     stays = False
     asks_for_rollback = False
+    mismatch: Mismatch | None = None
     advice = ""
     caution = ""
     meaning = ""
@@ -141,11 +148,8 @@ class Error(Exception):
         copy = type(self).__new__(type(self))  # without __init__, whose arguments differ between the classes
         if "advice" in replaced:
             replaced.setdefault("asks_for_rollback", False)
+            replaced.setdefault("mismatch", None)
         vars(copy).update(vars(self), **replaced)
-        if "advice" in replaced:
-            # `with_mismatch` in short_form.py adds the attribute `_mismatch` to some errors. It holds a short form of
-            # the old advice, which must not be shown in place of the new advice.
-            vars(copy).pop("_mismatch", None)
         if self.caution and "advice" in replaced and "caution" not in replaced:
             copy.advice = _beginning_with(self.caution, copy.advice)
         copy.args = self.args

@@ -248,7 +248,7 @@ class NoLeader(Unavailable):
     def __init__(self, message: str, report: Sequence[str | NodeAnswer] = (), advice: str | None = None) -> None:
         super().__init__(message, advice=advice)
         self.report = [str(line) for line in report]
-        self._answers = [line for line in report if isinstance(line, NodeAnswer)]
+        self.answers = [line for line in report if isinstance(line, NodeAnswer)]  # the facts behind `report`
 
 
 class NotApplied(OperationalError):

@@ -6,19 +6,19 @@ together, or to replace all answers by one sentence:
 
     error: all 3 nodes reject our certificate, CN=wrong from wrong.crt
 
-These facts are not part of the library's interface. So errors keep them in the private attributes `_mismatch` and
-`_answers`, which the functions here read and set.
+An error has them as `Error.mismatch` and `NoLeader.answers`, which are not part of the library's interface.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from ..wording import plural
-from .base import Error
 
-_AnyError = TypeVar("_AnyError", bound=Error)
+if TYPE_CHECKING:
+    from .base import Error
+
+_AnyError = TypeVar("_AnyError", bound="Error")
 
 
 class NodeAnswer(NamedTuple):
@@ -63,15 +63,4 @@ class Mismatch(NamedTuple):
 
 
 def with_mismatch(error: _AnyError, mismatch: Mismatch | None) -> _AnyError:
-    """Add the short form to an error that was not raised yet. `Error.amended` drops it if it replaces the advice."""
-    vars(error)["_mismatch"] = mismatch
-    return error
-
-
-def mismatch_of(error: Error | None) -> Mismatch | None:
-    return getattr(error, "_mismatch", None)
-
-
-def answers_of(error: Error) -> Sequence[NodeAnswer]:
-    """The facts behind the `report` of NoLeader; empty if it was made of plain texts."""
-    return getattr(error, "_answers", ())
+    return error.amended(mismatch=mismatch)

@@ -22,8 +22,8 @@ from typing import NamedTuple
 from ..errors import Error, Interrupted, NoLeader, Outcome, ProgrammingError, TimedOut, TransactionLost
 from ..errors.classes import Unavailable
 from ..errors.facts import Effect, describe
-from ..errors.short_form import NodeAnswer, answers_of, mismatch_of
-from ..wording import MAX_LISTED_NODES, listed_by_role, plural, rank_of_role
+from ..errors.short_form import NodeAnswer
+from ..wording import MAX_LISTED_NODES, listed_by_role, rank_of_role
 from .wrapping import wrapped
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
@@ -70,7 +70,7 @@ def explain(
         excerpt = pointed_out(error, first_line, width, _without_secrets)
         lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
     # A mismatch means that our certificate or transport does not fit that of the nodes. It has a shorter advice.
-    mismatch = mismatch_of(error) if in_short else None
+    mismatch = error.mismatch if in_short else None
     advice = f"{mismatch.advice} -v shows the details." if mismatch else error.advice
     resumes = place is not None and place.resume
     if advice and not (resumes and _asks_only_for_rollback(error)):  # resuming begins the transaction again
@@ -94,26 +94,17 @@ def _about_the_nodes(error: Error, in_short: bool, for_screen: bool) -> list[str
     """
     if not isinstance(error, NoLeader):
         return []
-    if not (in_short and answers_of(error)):
+    if not (in_short and error.answers):
         return error.report
-    mismatch = mismatch_of(error)
-    in_headline = mismatch.nodes if mismatch else ()
+    in_headline = error.mismatch.nodes if error.mismatch else ()
     groups: dict[tuple[str | None, str], list[NodeAnswer]] = {}
-    for answer in sorted(answers_of(error), key=lambda one: rank_of_role(one.role)):
+    for answer in sorted(error.answers, key=lambda one: rank_of_role(one.role)):
         if answer.address not in in_headline:
             groups.setdefault((answer.role, answer.said), []).append(answer)
-    roles_differ = len({answer.role for answer in answers_of(error)}) > 1
     lines = []
-    if in_headline and groups:
-        lines.append(f"The other {plural(sum(map(len, groups.values())), 'node', 'nodes')}:")
-    for (role, said), answers in groups.items():
+    for (_, said), answers in groups.items():
         nodes = listed_by_role({one.address: one.role for one in answers}, MAX_LISTED_NODES if for_screen else None)
-        if role is None and roles_differ:
-            nodes += " (not on the list of members)"
-        if len(answers) > 1:
-            lines.append(f"{nodes}: {'each ' if said.startswith(('knows ', 'says ')) else ''}{said}")
-        else:
-            lines.append(str(answers[0]._replace(address=nodes) if roles_differ else answers[0]))
+        lines.append(f"{nodes}: {said}")
     return lines
 
 

@@ -24,11 +24,11 @@ def test_a_spare_says_to_start_the_only_voter(fresh_cluster: ClusterFactory) -> 
     cluster = fresh_cluster(1, spares=1)
     voter, spare = cluster.addresses
     cluster.kill(1)
-    for words in ["health"], ["nodes"], ["--wait", "0", "demo", "SELECT 1"]:
+    for words in ["nodes"], ["--wait", "0", "demo", "SELECT 1"]:
         done = within("-s", f"{spare},{voter}", *words)
-        assert done.code == 3
-        assert done.stdout + done.stderr == Facts(f"{spare} has no data", "backup"), done
-    assert within("-s", f"{spare},{voter}", "health").stdout == Facts(f"start {voter}")
+        assert (done.code, done.stderr) == (3, Facts("dqshell health")), done
+    done = within("-s", f"{spare},{voter}", "health")
+    assert (done.code, done.stdout) == (3, Facts(f"{spare} has no data", "backup", f"start {voter}")), done
 
 
 def test_one_survivor_is_counted_in_every_format(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:

@@ -86,9 +86,11 @@ def test_without_a_majority_the_advised_recovery_works(broken: Sandbox) -> None:
     first = broken.addresses[0]
     recover = f"recover --keep {first} DATA_DIR"
     broken.start(1)
-    for words in (["health"], ["nodes"], ["--wait", "0", "demo", "INSERT INTO t VALUES (3)"]):
-        done = within("-s", ",".join(broken.addresses), *words)
-        assert done.stdout + done.stderr == Facts("lost for good", f"stop {first}", f"`dqshell {recover}`")
+    servers = ",".join(broken.addresses)
+    for words in (["nodes"], ["--wait", "0", "demo", "INSERT INTO t VALUES (3)"]):
+        said = within("-s", servers, *words).stderr
+        assert (said, "dqshell recover" in said) == (Facts(f"`dqshell health -s {servers}`"), False)
+    assert within("-s", servers, "health").stdout == Facts("lost for good", f"stop {first}", f"`dqshell {recover}`")
     broken.stop(1)
     done = within(*recover.replace("DATA_DIR", broken.nodes[0].home).split(), "--yes")
     assert done.code == 0, done
@@ -116,7 +118,7 @@ def test_a_voter_that_was_never_told_so_is_named_and_recovery_loses_nothing(fres
         health, query = pool.map(lambda words: dqshell("-s", first, *words), (["health"], ["demo", "SELECT 1"]))
     told = Facts(f"vote of {second}", "dqshell recover")
     assert (health.code, health.stdout) == (3, told)
-    assert (query.code, query.stderr) == (3, told)
+    assert (query.code, query.stderr) == (3, Facts("dqshell health"))
 
     for number in (1, 2):
         cluster.stop(number)

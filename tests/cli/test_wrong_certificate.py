@@ -9,7 +9,6 @@ import pytest
 
 from dqshell.driver.transport import Tls
 from dqshell.errors import NoLeader
-from dqshell.errors.short_form import mismatch_of, with_mismatch
 from tests.certificates import Pair, make
 from tests.cli.program import on_terminal, within
 from tests.driver.secured import failure, over_tls
@@ -72,7 +71,7 @@ def test_an_https_server_that_forbids_us_is_a_mismatch_but_one_that_is_not_ready
     pair = make(tmp_path, "ours", "DNS:cluster")
     for status, is_mismatch in ("403 Forbidden", True), ("503 Service Unavailable", False):
         with listener(over_tls(pair, answers(answer(status)), trusts=None)) as address:
-            assert (mismatch_of(failure(address, Tls(*pair), "lxd")) is not None) == is_mismatch
+            assert (failure(address, Tls(*pair), "lxd").mismatch is not None) == is_mismatch
 
 
 def test_programs_get_each_node_and_both_fingerprints(tls_cluster, wrong) -> None:
@@ -92,7 +91,7 @@ def test_other_examinations_have_the_remedy_and_no_fingerprint(tls_cluster, wron
 def test_later_advice_replaces_the_short_one(tmp_path: Path) -> None:
     pair = make(tmp_path, "ours", "DNS:cluster")
     with listener(over_tls(pair)) as address:
-        mismatch = mismatch_of(failure(address, Tls(ca=pair.cert)))
-    error = with_mismatch(NoLeader("no leader"), mismatch)
-    assert mismatch_of(error.amended(context="line 1")) == mismatch is not None
-    assert mismatch_of(error.amended(advice="Wait.")) is None
+        mismatch = failure(address, Tls(ca=pair.cert)).mismatch
+    error = NoLeader("no leader").amended(mismatch=mismatch)
+    assert error.amended(context="line 1").mismatch == mismatch is not None
+    assert error.amended(advice="Wait.").mismatch is None

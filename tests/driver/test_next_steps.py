@@ -149,10 +149,26 @@ LISTS = {
 }
 
 
+def advice_of_health(answers):
+    return choose([*answers.conflicts(), NO_LEADER], answers)[0].hint
+
+
 @pytest.mark.parametrize("scene", LISTS)
 def test_no_side_is_chosen_if_the_lists_conflict_in_whatever_order_they_come(scene):
     lists, expected = LISTS[scene]
-    [advice] = {advice_without_leader(outage(**dict(order))) for order in permutations(lists.items())}
+    [advice] = {advice_of_health(outage(**dict(order))) for order in permutations(lists.items())}
     assert advice == expected
     assert ("Do not start any stopped node" in advice) == (expected is NO_SIDE)
     assert expected is not NO_SIDE or "recover" not in advice
+
+
+@pytest.mark.parametrize("scene", LISTS)
+def test_an_error_warns_of_two_clusters_and_leaves_any_recovery_to_health(scene):
+    lists, expected = LISTS[scene]
+    advice = advice_without_leader(outage(**lists))
+    assert advice == (NO_SIDE if expected is NO_SIDE else Facts("`dqshell health`"))
+    assert "recover" not in advice
+
+
+def test_an_error_names_the_voters_to_start():
+    assert advice_without_leader(outage(c="ABC")) == Facts("Start a.invalid:1 and b.invalid:1.", "dqshell health")

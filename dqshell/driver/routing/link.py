@@ -26,7 +26,6 @@ from ...errors.classes import (
     NoAnswer,
     NodeUnreachable,
     NoLeader,
-    NotLeader,
     NotSupportedError,
     OperationalError,
     ProgrammingError,
@@ -208,9 +207,6 @@ class Link:
             return ""
         cause = "" if self._is_told else self.lost
         role = "" if is_same else ", the new leader"
-        if is_same and cause.endswith(NotLeader.meaning):
-            cause = f"{cause.removesuffix(NotLeader.meaning)}the node had lost the leadership for a while"
-            role = ", which leads again"
         news = f"reconnected to {self.address}{role}"
         if cause:
             news = f"{cause}. dqshell has {news}"

@@ -445,9 +445,10 @@ def test_the_advised_recovery_does_not_keep_a_spare_whose_address_a_decoy_has(la
     land.run("A b c d", at="b")
     land.nodes[address("b")].members[3] = ServerInfo(members("d")[0].id, address("d"), SPARE)
     land.run("D", "d", is_decoy=True)
-    with pytest.raises(NoLeader) as caught:
+    with pytest.raises(NoLeader):
         write(land, "b")
-    assert ("recover" in caught.value.advice, address("d") in caught.value.advice) == (True, False)
+    advice = view_of(Target([address("b")], land.network)).outage().way_back(lost=(), faulty=(), sound=())
+    assert ("recover" in advice, address("d") in advice) == (True, False)
 
 
 def test_a_spare_leads_to_a_cluster_that_lists_it_although_all_others_were_replaced(land):

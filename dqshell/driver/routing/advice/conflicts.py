@@ -29,13 +29,17 @@ Lists = Mapping[str, Sequence[ServerInfo]]
 HOW_TO_CHOOSE = f"To choose a side, see TWO CLUSTERS in `{man_command('dqshell-cluster')}`."
 
 
+def comparing_command() -> str:
+    """The command that compares copies of several nodes' data directories, on whichever machine has them."""
+    return remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
+
+
 def conflict(text: str, first: str = "") -> Finding:
     """The finding that there may be two clusters. `first`: the sentences about what cannot wait."""
-    inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
     step = (
         f"{first} Do not start any stopped node, not even to regain a quorum, because one side could overwrite the "
         "other's data. First copy the data directory of every node to one machine, and compare the copies there:"
-        f"\n  {inspect}\n{HOW_TO_CHOOSE}"
+        f"\n  {comparing_command()}\n{HOW_TO_CHOOSE}"
     )
     return Finding(text, step.lstrip(), fact=Fact.CONFLICT)
 

@@ -13,8 +13,9 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from ....applications import PLAIN, PROFILES, Application, by_name, by_transport
-from ....shell_command import remote_command, shell_command, writer
+from ....shell_command import shell_command, writer
 from ....wording import MAX_LISTED_NODES, listed
+from .conflicts import comparing_command
 
 
 def how_to_recover(
@@ -58,10 +59,9 @@ def _with_own_tool(application: Application, kept: Sequence[str], sources: Seque
     stop = f"stop {listed(kept) if kept else 'the other nodes'}"
     if len(sources) == 1:
         return f"{stop}, and run `{command}` only once, on the machine of {sources[0]}"
-    inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
     return (
-        f"{stop}, and compare copies of their data with `{inspect}`. Then run `{command}` only once, on the machine "
-        "with the newest data"
+        f"{stop}, and compare copies of their data with `{comparing_command()}`. Then run `{command}` only once, on "
+        "the machine with the newest data"
     )
 
 

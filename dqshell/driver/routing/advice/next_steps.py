@@ -1,13 +1,16 @@
 """Choose the advice: one next step for each node, from all that was found.
 
-`health`, `nodes`, `inspect` and the error "no leader" all get their advice here. A check knows only its own finding, so
-the step that it proposes may do harm beside another. For example, one check finds a node stopped, and would have it
-started, while another finds that it has lost its data, and must not start. These rules decide:
+`health` and `inspect` get their advice from `choose`. A check knows only its own finding, so the step that it proposes
+may do harm beside another. For example, one check finds a node stopped, and would have it started, while another finds
+that it has lost its data, and must not start. These rules decide:
 
 1. If there may be two clusters, nothing else is advised. Any other step would choose a side.
 2. A node gets the step of its most urgent fact. Several faults count as one, because all must be mended.
 3. Without a leader, the cluster comes first, and steps that need a leader are left out. A node that has lost data is
    never started to regain a leader. It is the source of a recovery only if no other node has the data.
+
+The error "no leader" makes no such diagnosis, and never advises a recovery, because it has read no node's files. It
+names the first step, and leaves the rest to `health`.
 """
 
 from __future__ import annotations
@@ -16,9 +19,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ....errors import NoLeader
-from ....errors.short_form import NodeAnswer, with_mismatch
+from ....errors.short_form import NodeAnswer
+from ....shell_command import shell_command
 from .finding import Fact, Finding
-from .outage import Outage
+from .outage import ELECTION_SECONDS, Outage
 
 _NEED_A_LEADER = (Fact.WRONGLY_LISTED, Fact.DRAINED, Fact.IN_MAINTENANCE, Fact.ABSENT)
 _COUNT_AS_LOST = (
@@ -71,16 +75,31 @@ def _nodes_with(findings: Sequence[Finding], *facts: Fact) -> set[str]:
 
 def advice_without_leader(outage: Outage, lead: str = "") -> str:
     """The advice of the error "no leader"; "" if there is none. `lead`: the words before the way to a majority."""
-    first = choose([*outage.conflicts(), Finding(lead, fact=Fact.NO_LEADER)], outage)[0]
-    advice = str(first)
-    return f"{advice[0].upper()}{advice[1:]}" if first.text else advice
+    if conflicts := outage.conflicts():
+        advice = str(conflicts[0])
+        return f"{advice[0].upper()}{advice[1:]}"
+    return str(Finding(lead, _first_step(outage)))
+
+
+def _first_step(outage: Outage) -> str:
+    """The step of the error "no leader"; "" if the voters may only be in an election."""
+    if not outage.lists:
+        return outage.how_to_connect()
+    has_majority = outage.is_majority(len(outage.present))
+    if has_majority and outage.seconds < ELECTION_SECONDS:
+        return ""
+    health = shell_command("dqshell", "health")
+    absent = outage.absent(outage.voters)
+    if has_majority or not absent:
+        return f"run `{health}` to find out what the cluster needs"
+    return f"{absent.how_to_get_back(faulty=())}. For further advice, run `{health}`"
 
 
 def no_leader_error(message: str, answers: Sequence[NodeAnswer], outage: Outage, lead: str = "") -> NoLeader:
     """The error "no leader", with that advice. If our certificate or transport is the cause, it says that instead."""
     advice = advice_without_leader(outage, lead)
     if mismatch := outage.mismatch():
-        return with_mismatch(NoLeader(mismatch.among(len(outage.errors)), answers, advice), mismatch)
+        return NoLeader(mismatch.among(len(outage.errors)), answers, advice).amended(mismatch=mismatch)
     return NoLeader(message, answers, advice)
 
 

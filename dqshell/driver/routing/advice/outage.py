@@ -1,7 +1,7 @@
 """Describe a cluster without a confirmed leader, and say how it can get one again.
 
 The right step depends on what the nodes answer, and a needless recovery can lose data. next_steps.py asks `way_back`
-for that step, on behalf of `health` and the error "no leader". The main cases, for the voters A, B and C:
+for that step, on behalf of `health`. The main cases, for the voters A, B and C:
 
     no node answers                            check the network, the addresses or the certificates
     A answers; B and C are down                start B and C; recover from A only if they are lost for good
@@ -20,8 +20,8 @@ from dataclasses import dataclass, field
 
 from ....errors import Error, NoLeader
 from ....errors.classes import Unavailable
-from ....errors.short_form import Mismatch, NodeAnswer, mismatch_of
-from ....shell_command import remote_command, shell_command
+from ....errors.short_form import Mismatch, NodeAnswer
+from ....shell_command import shell_command
 from ....wire.messages import SPARE, VOTER, ServerInfo, voters_in
 from ....wording import listed, plural
 from ...transport.via import Via
@@ -29,7 +29,7 @@ from ..cluster_identity import keys
 from ..known_cluster import Census, believed, go_to
 from ..probe import NodeReply
 from .absent import Absent, run_health_on
-from .conflicts import Lists, conflicts_in
+from .conflicts import Lists, comparing_command, conflicts_in
 from .finding import Fact, Finding
 
 ELECTION_SECONDS = 12.0  # with default settings, every election has ended by then
@@ -141,9 +141,6 @@ class Outage:
         message = f"{followers[0]} says that {leader} leads, but this machine reaches no member at its own address"
         if votes := len(set(followers).intersection(self.voters)):
             message = f"{leader} leads according to {votes} of {len(self.voters)} voters, but {state}"
-        if led := sorted(self.led):
-            belongs = plural(len(led), "belongs", "belong")
-            advice += f" dqshell does not use {listed(led)}, which {belongs} to another cluster."
         tunnels = self.via.advice([member.address for member in self.members], self.leaders)
         return NoLeader(message, report, tunnels or advice)
 
@@ -153,7 +150,7 @@ class Outage:
         A mismatch `is_guess` if a crashing node behaves in the same way. `verbs` and `rest` are the words that describe
         it, so nodes with the same words have the same mismatch.
         """
-        found = {address: one for address in sorted(self.errors) if (one := mismatch_of(self.errors[address]))}
+        found = {address: error.mismatch for address, error in sorted(self.errors.items()) if error and error.mismatch}
         if self.lists or self.strangers or not found:
             return None
         first = min(found.values(), key=lambda one: one.is_guess)
@@ -176,13 +173,8 @@ class Outage:
                     "of the expected members may have been removed"
                 )
                 health = shell_command("dqshell", "health", "-s", stranger)
-                return [
-                    Finding(
-                        text,
-                        f"Do not start any node. To see the cluster of {stranger}, run `{health}`. {go_to(stranger)}",
-                        fact=Fact.CONFLICT,
-                    )
-                ]
+                step = f"Do not start any node. To see the cluster of {stranger}, run `{health}`. {go_to(stranger)}"
+                return [Finding(text, step, fact=Fact.CONFLICT)]
         return conflicts_in({**self.lists, **self.strangers})
 
     def way_back(self, lost: Collection[str], faulty: Collection[str], sound: Collection[str]) -> str:
@@ -195,7 +187,7 @@ class Outage:
         unusable ones, `possible_nodes` may be running nodes, and the `rejecting` ones refuse our certificate.
         """
         if not self.lists:
-            return self._how_to_connect()
+            return self.how_to_connect()
         absent = self.absent(address for address in self.voters or sorted(self.errors) if address not in lost)
         if not self.voters:  # either all members were demoted, or only nodes without data answer
             if self.members and all(self.lists.get(member.address) for member in self.members):
@@ -234,7 +226,7 @@ class Outage:
         others = self.absent(address for address in self.voters if address not in {*ready, *lost})
         return f"{others.how_to_get_back(faulty)}. Before any recovery, check again when {runs}"
 
-    def _how_to_connect(self) -> str:
+    def how_to_connect(self) -> str:
         """The step if no node answers at all. Only then can the addresses or the credentials be wrong."""
         absent = self.absent(sorted(self.errors))
         for _, error in sorted(self.errors.items()):
@@ -312,9 +304,9 @@ class Outage:
         without_data = [address for address in spares if address not in voters_in(self.lists[address])]
         voting = [self.lists[address] for address in spares if address not in without_data]
         if not all(keys(remaining) <= keys(members) for members in voting):
-            inspect = remote_command("dqshell", "inspect", "DIR1", "DIR2", "...")
+            nodes = listed([member.address for member in remaining])
             return (
-                f"compare copies of the data of {listed([member.address for member in remaining])} with `{inspect}`. "
+                f"compare copies of the data of {nodes} with `{comparing_command()}`. "
                 "Recover from the newest copy, and keep only members that this copy lists"
             )
         cure = how_to_recover([member.address for member in remaining], without_data)
