@@ -263,7 +263,8 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     name = name.removeprefix(".").removesuffix(";").lower()
     if not name:
         raise InterfaceError("a dot alone is not a command", advice=".help lists the commands.")
-    name = _ALIASES.get(name, name)
+    if name not in commands:  # the prompt of a sandbox has a .status of its own
+        name = _ALIASES.get(name, name)
     if name in commands:
         return commands[name]
     if name == "reconfigure":
