@@ -57,7 +57,7 @@ def test_frozen_voters_come_back_by_the_advised_restart(fresh_cluster) -> None:
 
     cluster.kill(second)
     text = said(cluster, "nodes", "--timeout", "2")
-    assert (text, "recover" in text) == (Facts(f"start {cluster.addresses[second - 1]}.", f"{frozen} accepts"), False)
+    assert (text, "recover" in text) == (Facts(f"Start {cluster.addresses[second - 1]}.", f"{frozen} accepts"), False)
     restart_and_write(cluster, first)
 
 
