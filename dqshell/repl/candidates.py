@@ -240,11 +240,6 @@ def _offer_columns(offers: _Offers, sources: list[FromItem]) -> None:
 
 def _offer_expression(offers: _Offers, context: CursorContext, catalog: SchemaNames) -> None:
     sources = context.sources(catalog.columns_of)
-    if context.before[-2:] == ["USING", "("]:  # columns that the last two relations have in common
-        if len(sources) > 1:
-            left, right = sources[-2:]
-            offers.names([name for name in left.columns if name in right.columns], 0, "column")
-        return
     offers.words(followers(context.before), -1)
     _offer_columns(offers, sources)
     if context.before[-1] == "SELECT" or context.before[-2:] == ["COUNT", "("]:

@@ -250,19 +250,11 @@ class _Queries:
             ends_column = index + 1 == end or words[index + 1] == ","  # the last word of a column gives its name
             if not isinstance(item, InputToken) or not ends_column:
                 continue
-            if item.text == "*":
-                qualifier = level[index - 2] if words[index - 1] == "." else None
-                names += self._all_columns(level, qualifier)
+            if item.text == "*":  # `t.*` gets the columns of the other relations, too
+                names += [column for source in self.sources(level) for column in source.columns]
             elif item.is_name:
                 names.append(item.name)
         return names
-
-    def _all_columns(self, level: Level, qualifier: InputToken | Level | None) -> list[str]:
-        """The columns that `*` or `qualifier.*` stands for."""
-        sources = self.sources(level)
-        if isinstance(qualifier, InputToken):
-            sources = [source for source in sources if source.alias.lower() == qualifier.name.lower()]
-        return [column for source in sources for column in source.columns]
 
 
 class _FromClause:

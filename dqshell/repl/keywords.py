@@ -39,7 +39,7 @@ PRAGMAS = """
 """.split()
 
 # Functions for a FROM clause.
-TABLE_FUNCTIONS = ("json_each", "json_tree", "generate_series", "pragma_table_info", "pragma_index_list")
+TABLE_FUNCTIONS = ("json_each", "json_tree", "pragma_table_info", "pragma_index_list")
 
 COLLATIONS = ("BINARY", "NOCASE", "RTRIM")
 

@@ -77,7 +77,6 @@ def offered(text: str, requested: bool = True) -> list[str]:
         ("ALTER TABLE people |", ["ADD COLUMN", "DROP COLUMN", "RENAME TO"]),
         ("ALTER TABLE people ADD COLUMN x |", ["INTEGER", "TEXT"]),
         ("SELECT * FROM json_e|", ["json_each("]),
-        ("SELECT * FROM people JOIN adults USING (|", ["id"]),
     ],
 )
 def test_the_first_that_is_offered(text: str, first: list[str]) -> None:
