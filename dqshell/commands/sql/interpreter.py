@@ -82,7 +82,7 @@ class Interpreter:
         self.recent = self._executor.recent
         self._one_transaction = self._executor.one_transaction
         self.position = InputPosition(first, in_script)
-        self.resuming = ResumeTracker(self, is_on=in_script or first > 1, skips_transactions=one_transaction)
+        self.resuming = ResumeTracker(self, skips_transactions=one_transaction)
         self.failures = Failures(self._executor, console, self.position, self.resuming)
         self.ending = InputEnd(self._executor, console, self.position, self.failures)
         self.chosen_exit_code: int | None = None  # the exit code that the user has given to .quit

@@ -26,6 +26,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from enum import Enum, auto
 from typing import TYPE_CHECKING
 
 from ...errors import Error, Refused
@@ -50,16 +51,24 @@ _ERROR_SWITCHES = ("bail", "\\set", "\\unset")  # commands that can decide wheth
 Fingerprint = tuple[int, int, int] | None
 
 
+class _Stage(Enum):
+    """How far a run has come. It passes from SKIPPING, or from RUNNING if it is not a resumed one, to FAILED."""
+
+    OFF = auto()  # the input is typed, so there is nothing to resume
+    SKIPPING = auto()  # until the run has reached item N, and has repeated the settings of the skipped items
+    RUNNING = auto()
+    FAILED = auto()  # an item has failed, so the record of withheld numbers belongs to this run
+
+
 class ResumeTracker:
-    """Follows the items that `shell` runs. It does nothing unless it `is_on`.
+    """Follows the items that `shell` runs. It does nothing if they are typed at the prompt.
 
     later  the inputs of the command line that have not begun
     use    the current item's dot-command with its parsed words, or None. Its `nested` is set if the command runs
            further items, as .read does
 
     `skips_transactions` is true with --transaction, which skips the script's own BEGIN and COMMIT. `_sources` are the
-    scripts that are being read. `_has_caught_up` becomes true once a resumed run has reached item N, and has repeated
-    the settings of the skipped items, which the ledger keeps as `repeats`.
+    scripts that are being read. The ledger keeps the settings of the skipped items as `repeats`.
 
     `_is_translating` is true while our commands run in place of one from another shell, as `.tables` does for SHOW
     TABLES. Those commands are parts of the current item, so `begin` and `end` ignore them.
@@ -74,22 +83,22 @@ class ResumeTracker:
         ledger.rows_at     the last item whose statement returns rows
     """
 
-    def __init__(self, shell: Shell, is_on: bool, skips_transactions: bool) -> None:
+    def __init__(self, shell: Shell, skips_transactions: bool) -> None:
         self.later: Sequence[NestedInput] = ()
         self.use: CommandUse | None = None
         self._shell = shell
-        self._is_on = is_on
         self._is_translating = False
         self._first = shell.position.first
         self._ledger = Ledger(self._first, skips_transactions)
         self._sources: list[ScriptPieces] = []  # the innermost script is the last
-        self._has_caught_up = self._first == 1
+        self._stage = _Stage.RUNNING if shell.position.in_script else _Stage.OFF
+        if self._first > 1:
+            self._stage = _Stage.SKIPPING
         self._fingerprints: dict[str, Fingerprint] = {}  # of the nested scripts, when they were read
         self._point = _ResumePoint(self._ledger, shell.position.outputs)
         self._identity: object = None  # identifies the input and its database in the record of withheld numbers
         self._withheld: dict[int, str] = {}  # numbers that a later run must refuse, each with the reason
         self._gone_past: dict[int, str] = {}  # numbers to withhold once a later item changes something; see `went_on`
-        self._has_failed = False
         self._entered_at = 0  # the last item that is known to run other items, as .read does
         self._generators: dict[int, str] = {}  # the places of the items like `.read |COMMAND`, by number
 
@@ -106,7 +115,8 @@ class ResumeTracker:
         If the current item was not known to run other items, a resumed run could not skip those, which is an obstacle.
         """
         ledger = self._ledger
-        if self._is_on and self._sources and not self._is_translating and self._entered_at != ledger.number:
+        is_nested = self._sources and not self._is_translating
+        if self._stage is not _Stage.OFF and is_nested and self._entered_at != ledger.number:
             ledger.obstruct(
                 f"the command at {ledger.where()} has run statements of its own. dqshell does not know how many, so it "
                 "cannot find the place to resume at"
@@ -132,13 +142,13 @@ class ResumeTracker:
     def begin(self, item: Item, place: InputPlace) -> bool:
         """Take note of an item, before it is run or skipped. Returns whether the input goes on."""
         self.use = None
-        if not self._is_on or self._is_translating:
+        if self._stage is _Stage.OFF or self._is_translating:
             return True
         shell, ledger = self._shell, self._ledger
         self._sources[-1].current = item
         if self._identity is None and not self._begin_input(item):
             return False
-        if place.number == self._first and not self._has_caught_up and not self._catch_up(item):
+        if place.number == self._first and self._stage is _Stage.SKIPPING and not self._catch_up(item):
             return False
         # No transaction is open, so this item becomes the latest one at which the script could be resumed.
         if shell.position.began == place.number and place.number >= self._first:
@@ -181,7 +191,7 @@ class ResumeTracker:
         return True
 
     def end(self, place: InputPlace) -> None:
-        if not self._is_on or self._is_translating:
+        if self._stage is _Stage.OFF or self._is_translating:
             return
         self._ledger.end(place)
         if self._gone_past and self._shell.position.is_done and self._ledger.changed_at == place.number:
@@ -211,7 +221,7 @@ class ResumeTracker:
         once a later item has changed something (see `end`).
         """
         ledger = self._ledger
-        if not self._is_on:
+        if self._stage is _Stage.OFF:
             return
         if ledger.set_at == ledger.number:
             ledger.obstruct(f"the setting at {ledger.where()} has failed, but would take effect in a resumed run")
@@ -222,8 +232,8 @@ class ResumeTracker:
 
     def failed(self) -> None:
         """An item has failed. Clear the numbers that an earlier run has withheld, because this run replaces it."""
-        if self._identity is not None and self._has_caught_up and not self._has_failed:
-            self._has_failed = True
+        if self._identity is not None and self._stage is _Stage.RUNNING:
+            self._stage = _Stage.FAILED
             self._record().replace({})
 
     def _withhold(self, first: int, reason: str) -> str:
@@ -264,7 +274,7 @@ class ResumeTracker:
                 return False
             shell.console.done()  # for .once, the item that opens the file counts, too
         ledger.repeats.clear()
-        self._has_caught_up = True
+        self._stage = _Stage.RUNNING
         return True
 
     def _repeat(self, repeat: Replay) -> bool:
@@ -286,7 +296,7 @@ class ResumeTracker:
         `is_done`: the current item has ended, so its result is complete.
         """
         ledger = self._ledger
-        if not (self._is_on and self._has_caught_up):
+        if self._stage in (_Stage.OFF, _Stage.SKIPPING):
             return ""
         if ledger.obstacle and ledger.obstacle_at < first:
             # Withhold the number: if a file changes, another run may reach `first` without meeting this obstacle.

@@ -10,16 +10,15 @@ until the iteration reaches them. An error that occurs while reading ahead is al
 
 from __future__ import annotations
 
-import os
-import select
-import stat
 from collections import deque
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from io import IOBase
+from typing import BinaryIO, NamedTuple
 
 from ...errors import Error
 from ...errors.classes import Cancelled
 from ..script import Item, Script
+from ..script_file import has_writer
 
 _MAX_BYTES_AHEAD = 16 << 20
 
@@ -45,7 +44,9 @@ class ScriptPieces:
     current  the item that is being run
     """
 
-    def __init__(self, pieces: Iterable[str] | Iterable[bytes], name: str = "", file: object = None) -> None:
+    def __init__(
+        self, pieces: Iterable[str] | Iterable[bytes], name: str = "", file: BinaryIO | Iterable[bytes] | None = None
+    ) -> None:
         self.name = name
         self.current: Item | None = None
         self._reading = Script().read(pieces)
@@ -98,14 +99,7 @@ class ScriptPieces:
         raise InputNotVisible
 
 
-def _is_complete(file: object) -> bool:
-    """Whether the file can be read to its end without waiting for a writer."""
-    try:
-        descriptor = file.fileno()  # type: ignore[attr-defined]
-    except (AttributeError, OSError):  # it is in memory
-        return True
-    if stat.S_ISREG(os.fstat(descriptor).st_mode):
-        return True
-    poll = select.poll()
-    poll.register(descriptor, select.POLLHUP)
-    return any(events & select.POLLHUP for _, events in poll.poll(0))
+def _is_complete(file: BinaryIO | Iterable[bytes] | None) -> bool:
+    """Whether the file can be read to its end without waiting for a writer, or for somebody who types."""
+    is_typed = isinstance(file, IOBase) and file.isatty()
+    return file is None or not (is_typed or has_writer(file))
