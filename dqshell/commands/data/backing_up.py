@@ -102,12 +102,11 @@ class _Content:
         obstacle = self._obstacle
         if obstacle is None:
             return
-        advice = advice_after_backup(obstacle)
         if obstacle.is_certain:
             console.warning(f"{name} was made, but dqshell cannot restore it: {obstacle.reason}")
-            console.tell("hint", advice, shown=True)
+            console.tell("hint", advice_after_backup(obstacle), shown=True)
         else:
-            console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}. {advice}")
+            console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}. {obstacle.advice}")
 
 
 def make(
@@ -133,10 +132,6 @@ def make(
     else:
         if os.path.isdir(path):
             path = _new_path_in(path, database)
-        elif path.endswith("/"):
-            raise Error(
-                f"there is no folder {path}", advice=f"To create it, run:\n  {shell_command('mkdir', '-p', '--', path)}"
-            )
         copy = copy_to(path)
         call.show(_result(console, path, path, copy.manifest))
         if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
@@ -173,10 +168,9 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Backup], content: _Content)
     """
     console = call.console
     if call.at_prompt or console.environment.stdout_is_terminal:
-        where = "between the results of other commands" if call.at_prompt else "to a terminal"
         raise InterfaceError(
-            f"'-' means standard output, but dqshell does not write a backup {where}",
-            advice="Name a file, or pipe the backup into another program. For a file named '-', write './-'.",
+            "'-' means standard output, but dqshell writes no backup to a terminal, or between other results",
+            advice="Name a file, or pipe the backup into another program.",
         )
     if call.has_format:
         raise InterfaceError("-f cannot be used with '-', because the backup itself goes to standard output")
@@ -210,12 +204,6 @@ def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> No
 
 
 def verify_file(console: Console, path: str) -> CommandResult:
-    if path == "-":
-        dry_run = shell_command("dqshell", "restore", "--force", "--dry-run", "-", "DATABASE")
-        raise InterfaceError(
-            "--verify cannot read standard input, because it compares a backup with the manifest beside it",
-            advice=f"To check a backup from a pipe, run:\n  {dry_run}",
-        )
     with explained("read", path, sudo=True):  # otherwise, the error would be about its manifest
         os.stat(path)
     if os.path.isdir(path):

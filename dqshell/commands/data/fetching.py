@@ -70,7 +70,8 @@ def from_leader(console: Console, target: Target, copy: Callable[[Connection], C
                     may_try_again = has_lost_leader = True
                 if attempt == _MAX_ATTEMPTS or not may_try_again:
                     if has_lost_leader and not error.advice:
-                        raise error.amended(advice=_after_lost_leaders()) from error.__cause__
+                        advice = f"No copy was made. Check the cluster with `{shell_command('dqshell', 'health')}`."
+                        raise error.amended(advice=advice) from error.__cause__
                     raise
                 console.notice(
                     f"the attempt to copy from {connection.address} failed: {error.reason}. dqshell is copying again"
@@ -85,10 +86,3 @@ def check_one_cluster(connection: Connection, target: Target) -> None:
         if strangers := unlisted(target.cluster, connection.address, members):
             leader = (connection.server or connection.leader()).address or connection.address
             check_servers(strangers, leader, members, target.network)
-
-
-def _after_lost_leaders() -> str:
-    return (
-        f"No copy was made. Check with `{shell_command('dqshell', 'nodes')}` whether the nodes run. If a node is down, "
-        "read its log before you try again."
-    )

@@ -255,10 +255,9 @@ def _received(call: Call, file: str, name: str, database: str) -> Iterator[str]:
     """Yield the path of a temporary file with what comes through a pipe."""
     console = call.console
     if file == "-" and (call.at_prompt or console.environment.stdin_is_terminal):
-        why = "dqshell reads your statements from there" if call.at_prompt else "standard input is a terminal"
         raise InterfaceError(
-            f"'-' means standard input, but no backup can be read from it, because {why}",
-            advice="Name a file, or start dqshell with the backup piped into it. For a file named '-', write './-'.",
+            "'-' means standard input, but dqshell reads no backup from a terminal, or between your statements",
+            advice="Name a file, or start dqshell with the backup piped into it.",
         )
     pipe = nullcontext(console.environment.stdin) if file == "-" else piping.open_pipe(file)
     with pipe as stream, scratch_path() as path:
@@ -309,8 +308,7 @@ def _save_old_content(call: Call, database: str) -> str:
     except Error as error:
         advice = (
             "Nothing was restored. This restore first saves the old content below $XDG_STATE_HOME. Set that variable "
-            "to a writable directory with enough room, and run the restore again. If you do not need the old content, "
-            "you can first drop its largest tables."
+            "to a writable directory with enough room, and run the restore again."
         )
         raise error.amended(context=f"the old content of {database} could not be saved", advice=advice) from None
     call.console.caveat(

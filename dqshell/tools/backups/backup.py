@@ -294,17 +294,14 @@ def extract(
                 # By default, an archive shows only its newest snapshot. An older one, or the log, may be intact.
                 directory = read_directory(place.files.during(0, END_INDEX), pages)
             directory.files = place.files  # those of `stable_files` are closed now
-            if database in pages.bytes and not pages.bytes[database]:
-                problem = f"{place.shown} has nothing in the database {database!r}: it was deleted, or never used"
-                raise ProgrammingError(problem)
             bad_snapshot = directory.snapshot.file if directory.snapshot and not directory.has_all_pages else ""
             if database not in pages.bytes and (bad_snapshot or directory.lost):
                 problem = (
                     f"{database!r} cannot be read from {place.shown}, because {bad_snapshot or 'its log'} is damaged"
                 )
                 raise ProgrammingError(problem, advice="Try another member's directory.")
-            if database not in pages.bytes:
-                names = ", ".join(sorted(pages.bytes)) or "none"
+            if not pages.bytes.get(database):  # one that was deleted, or never used, has no bytes
+                names = ", ".join(sorted(name for name, size in pages.bytes.items() if size)) or "none"
                 raise ProgrammingError(f"{place.shown} has no database {database!r}", advice=f"Its databases: {names}.")
             pages.copy.finish()
         check = partial(check_file, main.partial, progress, written_by=pages.copy.written_by)
@@ -365,14 +362,10 @@ def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
     size, digest = _size_and_digest(path, progress)
     forget = shell_command("mv", "--", manifest_of(path), f"{manifest_of(path)}.old")
     if (size, digest) != (manifest.size, manifest.sha256):
-        problem = f"its checksum differs from the one in its manifest (the sha256 is now {digest})"
-        if size != manifest.size:
-            problem = f"it has {size} bytes, but had {manifest.size} when it was made"
         raise Error(
-            f"{path} is not the original backup: {problem}",
+            f"{path} is not the original backup: its size or its sha256 differs from the one in its manifest",
             advice="The file was changed or damaged, so use another backup. If you have changed the file yourself, "
-            "for example with VACUUM, you can still restore it. First move aside its manifest, which has the old "
-            f"checksum:\n  {forget}\n{how_to_save_rows(path)}",
+            f"for example with VACUUM, first move its manifest aside:\n  {forget}",
         )
     if manifest.lacks:
         raise Error(

@@ -30,7 +30,7 @@ from .filling import SharedBatch
 from .loading import BackupLoader
 from .row_order import early_indexes, row_order
 from .staging import Staging
-from .unfinished import UNFINISHED, how_to_clean_up, restore_command
+from .unfinished import UNFINISHED_TABLE, clean_up_command, restore_command
 
 _log = logging.getLogger(__name__)
 
@@ -94,11 +94,11 @@ class BatchedRestore:
             self._loading.make(item.sql, self._staging.definition(item))
 
     def _empty_the_database(self) -> None:
-        """Drop the old content, and record that in the table UNFINISHED, with the paths of the file and of `saved`."""
+        """Drop the old content, and record that in UNFINISHED_TABLE, with the paths of the file and of `saved`."""
         run = self._session.run
         self._session.drop(self._session.objects())
-        run(f"CREATE TABLE {UNFINISHED} (file TEXT, saved TEXT)")
-        run(f"INSERT INTO {UNFINISHED} VALUES (?, ?)", [self._source.origin, self._saved])
+        run(f"CREATE TABLE {UNFINISHED_TABLE} (file TEXT, saved TEXT)")
+        run(f"INSERT INTO {UNFINISHED_TABLE} VALUES (?, ?)", [self._source.origin, self._saved])
         # Try all definitions now. If the server rejects one, this transaction fails, and the old content stays.
         run("SAVEPOINT trial")
         self._loading.make_all(self._source.definitions + self._source.triggers)
@@ -146,7 +146,9 @@ class BatchedRestore:
                     advice=f"Nothing of {self._source.name} was restored. Find out who else works on {database}.",
                 )
         except (Error, Cancelled):
-            advice.append(f"dqshell could not drop the temporary tables of this restore. {how_to_clean_up(database)}")
+            advice.append(
+                f"To drop the temporary tables that this restore has left, run:\n  {clean_up_command(database)}"
+            )
         detail = f"nothing was restored, and {database} has its old content"
         again = f"To start again, run:\n  {self._loading.command()}"
         if self._empties:

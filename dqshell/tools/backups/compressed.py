@@ -150,7 +150,4 @@ def _content_of(path: str, name: str) -> Generator[bytes]:
     except InterfaceError as error:  # like any other backup that cannot be read, it is a failure, and not bad usage
         raise error.converted(Error, error.advice) from None
     except Exception as reason:  # each library has its own errors
-        is_unsupported = isinstance(reason, (ImportError, MemoryError, RuntimeError, ValueError))
-        if is_unsupported or getattr(reason, "errno", None):
-            raise Error(f"{name} cannot be unpacked: {reason}") from None
-        raise Error(f"{name} is damaged, and cannot be unpacked: {reason}") from None
+        raise Error(f"{name} cannot be unpacked, and may be damaged: {reason}") from None

@@ -378,12 +378,8 @@ class _Copy:
         if shape.was_never_vacuumed:
             return
         if not self._options.followers.keeps_up(self._connection, self._database, shape):
-            advice = f"Run the command again when the node has caught up. {_OTHER_WAYS}"
-            raise self._refusal(
-                "this node has not caught up with the leader, so its database may have just shrunk",
-                advice,
-                FollowerMayLag,
-            )
+            reason = "this node has not caught up with the leader, so its database may have just shrunk"
+            raise self._refusal(reason, "Run the command again when the node has caught up.", FollowerMayLag)
         self._refuse_if_unsafe(Shape.of(leader))  # somebody may have run VACUUM while we waited
 
     def _copy_by_sql(self) -> tuple[int, int] | None:
@@ -462,6 +458,7 @@ class _Copy:
         connection = self._connection
         files = self._files
         sizes: list[int] = []
+        wrong_files = f"the copy failed: {connection.address} did not send exactly the two files of a database"
         done = 0
         file = files[0]
         connection.timeout = self._preparing
@@ -475,7 +472,7 @@ class _Copy:
                 self._report_progress(done, sizes[-1])
             elif hasattr(event, "size"):  # the next file begins
                 if len(sizes) == len(files):
-                    raise Error(f"the copy failed: {connection.address} sent more files than a database has")
+                    raise Error(wrong_files)
                 self._options.sizes[self._database] = sum(sizes) + event.size
                 if not sizes:
                     self._begun()
@@ -486,9 +483,7 @@ class _Copy:
             with explained("write", str(file.name)):
                 file.flush()
         if len(sizes) != len(files):
-            raise Error(
-                f"the copy failed: {connection.address} sent {len(sizes)} files, where a database has {len(files)}"
-            )
+            raise Error(wrong_files)
         return sizes[0], sizes[1]
 
     def _report_progress(self, done: int, size: int) -> None:

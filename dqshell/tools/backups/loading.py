@@ -46,17 +46,14 @@ class BackupLoader:
 
     def check_unchanged(self, planned: Sequence[str]) -> None:
         """Check that the database still has the tables and views of the plan, now that nobody else can write."""
-        self._check_tables(planned)
-        if self.session.value("PRAGMA encoding") != self.encoding:
+        if not self._has_planned_tables(planned) or self.session.value("PRAGMA encoding") != self.encoding:
             raise Refused(
-                f"the encoding of {self.session.database} has changed in the meantime",
-                advice="Nothing was restored. Run the restore again.",
+                f"the schema of {self.session.database} has changed in the meantime",
+                advice="Nothing was restored. Check the database's tables, and then run the restore again.",
             )
 
-    def _check_tables(self, planned: Sequence[str]) -> None:
-        if self.session.content() != planned:
-            advice = "Nothing was restored. Check which tables the database has now, and then run the restore again."
-            raise Refused(f"the tables of {self.session.database} have changed in the meantime", advice=advice)
+    def _has_planned_tables(self, planned: Sequence[str]) -> bool:
+        return self.session.content() == planned
 
     def replace_at_once(self) -> None:
         """Drop the old content, and load the new one."""

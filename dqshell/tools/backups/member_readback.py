@@ -35,24 +35,19 @@ def edit_and_check(
     """
     if fault := _uncopyable_certificates(source, saved, live):
         return fault
-    if not edits:
-        return _lacking_identity(restored=saved, saved=saved, live=live)  # the backup is restored as it is
+    restored: Roster | None = saved  # without edits, the backup is restored as it is
     dangled = {}  # by table, the foreign keys that are broken even before the edits
-    for table in source.stored_tables:
-        with suppress(Error):  # SQLite cannot check a key whose parent has no unique index; such a key never worked
-            dangled[table.name] = _dangling_rows(source, table.name)
-    try:
-        source.amend(edits)
-    except EditRejected as error:
-        return f"A constraint or trigger in the backup rejects their present details, with the error {error.message!r}"
-    restored = read_roster(source.query, application)
-    if restored is None:
-        return (
-            "After dqshell had put the present members into a copy of the backup, it could not read the list of "
-            "members there"
-        )
-    if fault := _lacking_identity(restored, saved, live):
-        return fault
+    if edits:
+        for table in source.stored_tables:
+            with suppress(Error):  # SQLite cannot check a key whose parent has no unique index; it never worked
+                dangled[table.name] = _dangling_rows(source, table.name)
+        try:
+            source.amend(edits)
+        except EditRejected as error:
+            return f"A constraint or trigger in the backup rejects their details, with the error {error.message!r}"
+        restored = read_roster(source.query, application)
+    if restored is None or not _has_identities(restored, saved, live):
+        return "An attempt on a copy of the backup failed to set their ids, names, addresses and certificates"
     if tables := [repr(name) for name, before in dangled.items() if _dangling_rows(source, name) - before]:
         return f"Adapting the backup would break foreign keys in the {plural(len(tables), 'table')} {listed(tables)}"
     return ""
@@ -78,7 +73,7 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
     without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
     if without_pem and not all(member.certificate for member in live.members):
         return (
-            f"The present certificate of {_the_members(without_pem)} is not in the backup, and dqshell did not find "
+            f"The present certificate of {listed(without_pem)} is not in the backup, and dqshell did not find "
             "it in the running database either"
         )
     if live.has_certificates and not missing:
@@ -96,28 +91,18 @@ def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) ->
     return ""
 
 
-def _lacking_identity(restored: Roster, saved: Roster, live: Roster) -> str:
-    """Say which `live` members lack their row or their certificate in the `restored` roster; or return "".
+def _has_identities(restored: Roster, saved: Roster, live: Roster) -> bool:
+    """Whether all `live` members have their row and their certificate in the `restored` roster.
 
     `member.row` is a member's id in the application's table.
     """
     found = {(member.row, member.name, member.address) for member in restored.members}
-    if names := [member.name for member in live.members if (member.row, member.name, member.address) not in found]:
-        return f"An attempt on a copy of the backup failed to set the id, name and address of {_the_members(names)}"
+    if any((member.row, member.name, member.address) not in found for member in live.members):
+        return False
     # The application finds a certificate by its fingerprint. If the backup has a certificate for it, we expect that
     # text, because the live text may be the very damage that the restore is to undo.
-    locked_out = [
-        str(entry.name)
-        for key, entry in live.certificates.items()
-        if entry.pem and restored.pem(key) != (saved.pem(key) or entry.pem)
-    ]
-    if locked_out:
-        return f"An attempt on a copy of the backup failed to set the certificate of {_the_members(locked_out)}"
-    return ""
-
-
-def _the_members(names: Sequence[str]) -> str:
-    return f"the {plural(len(names), 'member')} {listed(names)}"
+    present = {key: entry.pem for key, entry in live.certificates.items() if entry.pem}
+    return all(restored.pem(key) == (saved.pem(key) or pem) for key, pem in present.items())
 
 
 def _dangling_rows(source: SqliteFile, table: str) -> Counter[tuple[Value, Value]]:

@@ -50,7 +50,7 @@ from .restore import content_of
 from .restoring_session import ask
 from .roster import Pair, Roster, have_same_address, identity, pair_up, read_roster
 from .sqlite_file import SqliteFile
-from .unfinished import UNFINISHED
+from .unfinished import UNFINISHED_TABLE
 
 
 class MemberCheck:
@@ -121,15 +121,15 @@ class MemberCheck:
 
         Returns None if there is no list, or if it describes another cluster, as it does for a copy in a sandbox.
 
-        A restore that has dropped the old content leaves the table UNFINISHED, with the path of a backup of that
+        A restore that has dropped the old content leaves UNFINISHED_TABLE, with the path of a backup of that
         content in its second column, `saved`. The list is then read from this backup.
         """
         session = self._session
         if session.is_missing():
             return None
         live = read_roster(partial(ask, session), self._application)
-        if live is None and UNFINISHED in content_of(session):  # an earlier restore has saved and dropped the list
-            _, *saved = next(iter(ask(session, f"SELECT * FROM {UNFINISHED}")), [""])
+        if live is None and UNFINISHED_TABLE in content_of(session):
+            _, *saved = next(iter(ask(session, f"SELECT * FROM {UNFINISHED_TABLE}")), [""])
             if saved and os.path.isfile(str(saved[0])):
                 with SqliteFile(str(saved[0]), progress=str) as old:  # `str` shows no progress
                     live = read_roster(old.query, self._application)
@@ -168,7 +168,7 @@ class MemberCheck:
             raise refusal(
                 f"{file} has no list of the members of {application.title}, so {application.title} could not start "
                 "after the restore",
-                f"Name a backup of {application.database}.{self._source.how_to_look()}",
+                f"Name a backup of {application.database}.",
             )
         self._refuse_newer(saved, live)
         pairs = pair_up(saved, live, application)
@@ -178,10 +178,9 @@ class MemberCheck:
             raise self._refusal_for_unlisted(joined, saved, unpaired)
         for member in unpaired:
             if taken := [one for one in live.members if member.name == one.name or have_same_address(member, one)]:
-                shared = "name" if any(member.name == one.name for one in taken) else "address"
                 raise refusal(
-                    f"{file} lists a former member {_named([member])}, whose {shared} now belongs to {_named(taken)}. "
-                    f"The restored data would have two members with the same {shared}",
+                    f"{file} lists a former member {_named([member])}, whose name or address now belongs to "
+                    f"{_named(taken)}",
                     self._how_to_rebuild(saved),
                 )
         if application.identities:
@@ -253,7 +252,8 @@ class MemberCheck:
             )
         all_edits = [edit for statements in edits.values() for edit in statements]
         if fault := edit_and_check(self._source, all_edits, self._application, saved, live):
-            raise self._cannot_keep(fault, saved, pairs)
+            what = f"dqshell cannot adapt {file} to the present members of {title}"
+            raise refusal(f"{what}. {fault}", _how_to_get_the_members())
         # If the cluster has no certificates, but the same members, the backup brings deleted certificates back.
         brings_them_back = live.trust == saved.trust and saved.has_certificates and not all_edits
         if not live.has_certificates and not brings_them_back:
@@ -276,75 +276,50 @@ class MemberCheck:
             text += ". If that is wrong, rename the members to their names in the backup, and run the restore again"
         self._warn(text)
 
-    def _cannot_keep(self, fault: str, saved: Roster, pairs: Sequence[Pair]) -> Refused:
-        advice = (
-            "Use a backup that was made with the present members, or bring back the old cluster from an archive or "
-            f"from the files of one of its members: see `{shell_command('dqshell', 'recover', '--help')}`."
-        )
-        if any(old.name != new.name for old, new in pairs):  # LXD refuses a member with the name of a client
-            advice += f" It may also help to give the members the names that they have in the backup: {_names(saved)}."
-        what = f"dqshell cannot adapt {self._source.name} to the present members of {self._application.title}"
-        return refusal(f"{what}. {fault}", advice + self._source.how_to_look())
-
     def _refuse_changed(self, pairs: Sequence[Pair]) -> None:
         if changed := [new for old, new in pairs if identity(old) != identity(new)]:
-            parts = [
-                part
-                for part in ("name", "address", "id", "certificate")
-                if any(getattr(old, part) != getattr(new, part) for old, new in pairs)
-            ]
             raise refusal(
-                f"{self._source.name} does not have the present {listed(parts)} of {_named(changed)}. After a "
+                f"{self._source.name} has another name, address, id or certificate for {_named(changed)}. After a "
                 f"restore, the members of {self._application.title} may refuse each other",
-                self._without_identities(),
+                _how_to_get_the_members(),
             )
 
     def _refusal_for_unlisted(
         self, joined: Sequence[ListedMember], saved: Roster, unpaired: Sequence[ListedMember]
     ) -> Refused:
         application = self._application
-        what = f"{self._source.name} does not list {_named(joined)} among the members of {application.title}"
-        if not application.identities:
-            return refusal(
-                f"{what}. After the restore, a member that is not listed might never start again",
-                self._without_identities(),
-            )
-        what += ". After the restore, a member that is not listed would never start again"
-        if unpaired == saved.members:  # no member of the file is in the cluster
+        what = (
+            f"{self._source.name} does not list {_named(joined)} among the members of {application.title}. After the "
+            "restore, a member that is not listed might never start again"
+        )
+        # If the file has members that the cluster lacks, the unlisted ones have probably replaced those.
+        if not application.identities or any(not member.is_pending for member in unpaired):
             return refusal(what, self._how_to_rebuild(saved))
-        advice = "Use a newer backup if you have one."
-        if gone := [member.name for member in unpaired if not member.is_pending]:
-            advice += (
-                f" The backup lists {listed(gone)}, which the cluster no longer has. If a new member has replaced an "
-                "old one, give the new member the name from the backup, and run the restore again."
-            )
-        advice += (
-            "\nOtherwise, remove each unlisted member, run the restore, and let the member join again. To remove a "
-            "member, first export and delete its instances. Then run this on another member:"
+        advice = (
+            "Use a newer backup if you have one. Otherwise, remove each unlisted member, run the restore, and let the "
+            "member join again. To remove a member, first export and delete its instances. Then run this on another "
+            "member:"
         )
         advice += "".join(f"\n  {application.remove_command(one.name, one.address, is_lost=False)}" for one in joined)
         return refusal(what, advice)
 
     def _how_to_rebuild(self, saved: Roster) -> str:
         if not self._application.identities:
-            return self._without_identities()
+            return _how_to_get_the_members()
+        names = listed([member.name for member in saved.members if not member.is_pending])
         return (
-            "Check that this is the right backup. A restore matches members by name, so the cluster needs members "
-            f"named {_names(saved)}. Rename or add members until it has them, and run the restore again."
+            "Use a backup of the present members if you have one. A restore matches members by name, so this file "
+            f"needs members named {names}. Rename or add members until the cluster has them, and run the restore again."
         )
 
-    def _without_identities(self) -> str:
-        """The advice for an application whose members dqshell cannot edit in a backup, such as Juju."""
-        return (
-            "Use a backup that was made with the present members, or recover the old cluster from an archive. "
-            "A restore into a cluster with other members was not tested with "
-            f"{self._application.title}.{self._source.how_to_look()}"
-        )
+
+def _how_to_get_the_members() -> str:
+    """The advice if dqshell cannot edit the members in a backup, as with Juju."""
+    return (
+        "Use a backup that was made with the present members, or bring back the old cluster from an archive or "
+        f"from the files of one of its members: see `{shell_command('dqshell', 'recover', '--help')}`."
+    )
 
 
 def _named(members: Sequence[ListedMember]) -> str:
     return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])
-
-
-def _names(roster: Roster) -> str:
-    return listed([member.name for member in roster.members if not member.is_pending])

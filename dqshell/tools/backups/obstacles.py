@@ -15,7 +15,7 @@ from contextlib import closing, contextmanager
 from typing import NamedTuple
 
 from ...errors import Error, Refused
-from ...shell_command import remote_command, shell_command
+from ...shell_command import shell_command
 from ...sqltext.schema import SchemaReader
 from ...sqltext.tokens import tokens
 from ...system.compression import ending_of
@@ -139,13 +139,8 @@ def advice_after_backup(obstacle: Obstacle) -> str:
     """The obstacle's advice. If later backups would have the same obstacle, it also names another protection."""
     if obstacle is ONLY_A_PART:
         return obstacle.advice
-    archive = remote_command("dqshell", "archive", "DIR", "ARCHIVE")
-    recover = remote_command("dqshell", "recover", "COPY", "--keep", "ADDRESS")
-    return (
-        f"{obstacle.advice}\nFor the future, you can protect this database with an archive instead. On a node's "
-        f"machine, archive its data directory DIR into a new folder ARCHIVE:\n  {archive}\nIf the cluster is ever "
-        f"lost, make a COPY of that folder, and rebuild the node from it, giving the node's ADDRESS:\n  {recover}"
-    )
+    archive = shell_command("dqshell", "archive", "--help")
+    return f"{obstacle.advice}\nFor the future, protect this database with an archive instead: see `{archive}`."
 
 
 def refuse_sql_dump(beginning: bytes, name: str, database: str, *, is_piped: bool) -> None:

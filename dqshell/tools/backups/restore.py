@@ -24,7 +24,7 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from ...driver import Session
-from ...driver.quirks.releases import CANNOT_SHRINK, COMPARES_BEGINNINGS
+from ...driver.quirks.releases import COMPARES_BEGINNINGS
 from ...driver.routing.databases import find, may_confuse
 from ...driver.routing.member_releases import risk_of_another_database
 from ...driver.sessions.exactly_once.token import TABLE_EXISTS
@@ -38,7 +38,7 @@ from .restoring_session import RestoringSession, ask
 from .sqlite_file import SqliteFile
 from .staging import drop_leftovers
 from .trial import try_schema
-from .unfinished import UNFINISHED, is_marker
+from .unfinished import UNFINISHED_TABLE, is_marker
 
 _log = logging.getLogger(__name__)
 
@@ -53,7 +53,6 @@ It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, n
 
 CLEANING_UP = "drop the tables of unfinished restores"
 
-_AUTO_VACUUM = {0: "NONE", 1: "FULL", 2: "INCREMENTAL"}
 _AUTO_VACUUM_FULL = 1
 _SERVER_PAGE_BYTES = 4096  # servers use no other
 _RESTORED_INTERNALS = ("sqlite_sequence", "sqlite_stat1")
@@ -75,7 +74,7 @@ def plan(
         # No other name is suggested, because some servers do not survive a second database.
         advice = (
             "Nothing was restored. Add --force to replace the whole content of the database, or --table to restore "
-            f"single tables. At the prompt, the form with --force is `.restore --force FILE`.{source.how_to_look()}"
+            "single tables. At the prompt, the form with --force is `.restore --force FILE`."
         )
         raise Refused(
             f"database {session.database!r} is not empty: it has {listed(present, _MAX_LISTED_NAMES)}", advice=advice
@@ -126,7 +125,7 @@ class Restore:
     replaces    the tables and views that are dropped
     unfinished  the marker tables of other restores (see unfinished.py), whose tables are dropped, too
     no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
-    must_save   the caller must back up the old content first. False if `replaces` has the table UNFINISHED, because
+    must_save   the caller must back up the old content first. False if `replaces` has UNFINISHED_TABLE, because
                 the old content is then only what an unfinished restore has left
 
     `_plain` is the user's session, and `_session` is the RestoringSession around it. `_makes_tokens` says that the
@@ -157,7 +156,7 @@ class Restore:
             except DatabaseError as error:
                 raise error.amended(context="nothing was restored") from None
         self.no_swap = self._why_no_swap()
-        self.must_save = bool(self.no_swap) and UNFINISHED not in replaces
+        self.must_save = bool(self.no_swap) and UNFINISHED_TABLE not in replaces
         self.loading = BackupLoader(self._session, source, contents, self._encoding)
 
     def _measure(self) -> None:
@@ -197,7 +196,7 @@ class Restore:
 
     def save_first(self) -> None:
         """Apply --save-first: plan to save the old content, and to drop it before the batches, even if both fit."""
-        self.must_save = bool(self.replaces) and UNFINISHED not in self.replaces
+        self.must_save = bool(self.replaces) and UNFINISHED_TABLE not in self.replaces
         if self.in_batches and self.must_save and not self.no_swap:
             self.no_swap = f"you have chosen --save-first for {self.database}"
 
@@ -215,14 +214,13 @@ class Restore:
         if readable_size(after) == now:
             yield f"{self.database} {will} keep its size of about {now}, {where}"
         else:
-            lasting = "The database does not shrink by itself"
-            if self._plain.kind.may(CANNOT_SHRINK):
-                lasting = "On this server, which runs dqlite 1.18.1 or older, nothing makes the database smaller again"
-            yield f"{self.database} {will} grow from {now} to as much as {readable_size(after)}, {where}. {lasting}"
-        rows = "some of the replaced rows may" if self.no_swap else "the replaced rows"
+            yield (
+                f"{self.database} {will} grow from {now} to as much as {readable_size(after)}, {where}. The database "
+                "does not shrink by itself"
+            )
         yield (
-            f"{rows} stay readable in the unused space of {self.database} and of its later backups, until new rows "
-            "overwrite them. This matters only if the old rows contain secrets"
+            f"the replaced rows may stay readable in the unused space of {self.database} and of its later backups, "
+            "until new rows overwrite them. This matters only if the old rows contain secrets"
         )
         if after > least * _NOTABLE_SIZE_RATIO:
             yield from self._smaller_way(least)
@@ -297,7 +295,7 @@ class Restore:
     def _left_out(self) -> Iterator[str]:
         if self.source.staged:
             yield f"{self.source.name} has the temporary tables of an unfinished restore, which are left out"
-        yield from _settings_left_out(self.contents, self.database, self._auto_vacuum)
+        yield from _settings_left_out(self.contents, self._auto_vacuum)
 
     def try_out(self) -> str:
         """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
@@ -337,8 +335,7 @@ class Restore:
         Raises Error, whose outcome is that of the whole restore.
         """
         filling = self.loading.filling
-        manner = "in batches" if self.in_batches else "in one transaction"
-        _log.info("restoring %d rows into %s %s", filling.total, self.database, manner)
+        _log.info("restoring %d rows into %s", filling.total, self.database)
         self._session.progress = progress
         if self._plain.is_new():
             self._plain.creation.create()
@@ -396,25 +393,15 @@ def _conversions(contents: FileValues, database: str, encoding: str) -> Iterator
         )
 
 
-def _settings_left_out(contents: FileValues, database: str, auto_vacuum: int) -> Iterator[str]:
-    """A notice for each setting and internal table of the file that the database does not get. Raises Error."""
-    wanted = int(str(contents.setting("auto_vacuum")))
-    if wanted != auto_vacuum:
-        # See CANNOT_SHRINK and CRASHES_ON_DUMP.
-        why = (
-            ". dqshell leaves the setting alone on purpose, because most releases of dqlite can fail after "
-            "auto_vacuum has shrunk a database"
-            if wanted
-            else ""
-        )
-        yield (
-            f"the file's setting auto_vacuum={_AUTO_VACUUM[wanted]} is not restored, so {database} keeps "
-            f"auto_vacuum={_AUTO_VACUUM[auto_vacuum]}{why}"
-        )
-    if (page_size := contents.setting("page_size")) != _SERVER_PAGE_BYTES:
-        yield (
-            f"the file's setting page_size={page_size!r} is not restored, because servers use only "
-            f"{_SERVER_PAGE_BYTES}. This does not affect the rows"
-        )
-    if others := [name for name in contents.internal_tables() if name not in _RESTORED_INTERNALS]:
-        yield f"these internal tables of SQLite are not restored: {listed(others)}"
+def _settings_left_out(contents: FileValues, auto_vacuum: int) -> Iterator[str]:
+    """A notice if the database does not get some settings or internal tables of the file. Raises Error.
+
+    Servers use only one page size, and most can fail after auto_vacuum has shrunk a database (see CANNOT_SHRINK and
+    CRASHES_ON_DUMP).
+    """
+    parts = [f"table {name}" for name in contents.internal_tables() if name not in _RESTORED_INTERNALS]
+    for name, present in ("auto_vacuum", auto_vacuum), ("page_size", _SERVER_PAGE_BYTES):
+        if contents.setting(name) != present:
+            parts.append(f"setting {name}")
+    if parts:
+        yield f"the restore leaves out the file's {listed(parts)}. This does not affect the rows of your tables"

@@ -20,7 +20,6 @@ from typing import NamedTuple, TypeVar
 from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
-from ...shell_command import shell_command
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...system.atomic_file import explained
@@ -127,13 +126,6 @@ class SqliteFile:
         """The SQL of the tables and views. Virtual tables come last, because they may look at the others."""
         stored = [table.sql for table in self.stored_tables if not table.is_shadow]
         return stored + self.views + [table.sql for table in self.tables if table.is_virtual]
-
-    def how_to_look(self) -> str:
-        """A sentence to append to a refusal, with the command that opens the file; "" if it has come from a pipe."""
-        if self.origin == "-":
-            return ""
-        look = shell_command("dqshell", "--directory", self.name)
-        return f" To look into the file without restoring it, run:\n  {look}"
 
     def count(self, table: str) -> int:
         """The rows of a table that are restored."""

@@ -19,7 +19,7 @@ from ...driver.sessions.exactly_once.token import TABLE
 from ...shell_command import shell_command
 from ...sqltext.schema import Query
 
-UNFINISHED = "dqshell_restore_unfinished"
+UNFINISHED_TABLE = "dqshell_restore_unfinished"
 _MARKER = "dqshell_restore_[0-9a-f]{8}"
 
 
@@ -45,38 +45,38 @@ def own_name(staged: str) -> str:
 
 def has_begun(tables: Collection[str]) -> bool:
     """Whether a restore is running, or has stopped before its end."""
-    return any(is_marker(name) or name == UNFINISHED for name in tables)
+    return any(is_marker(name) or name == UNFINISHED_TABLE for name in tables)
 
 
 def is_incomplete(tables: Collection[str]) -> bool:
     """Whether the database has no content of its own, but only what an unfinished restore has loaded."""
     staged = set(staged_among(tables))
     own = [name for name in tables if name not in staged and name != TABLE and not name.startswith("sqlite_")]
-    return UNFINISHED in tables or bool(staged and not own)
+    return UNFINISHED_TABLE in tables or bool(staged and not own)
 
 
 def describe(query: Query, tables: Collection[str], database: str) -> str:
     """What an operator must know about an unfinished restore; "" if there is none. Raises what `query` raises.
 
-    The first column of a marker and of UNFINISHED has the path of the file that is being restored. The second column of
-    UNFINISHED has the path of the backup of the old content.
+    The first column of a marker and of UNFINISHED_TABLE has the path of the file that is being restored. The second
+    column of UNFINISHED_TABLE has the path of the backup of the old content.
     """
-    notes = sorted(name for name in tables if is_marker(name) or name == UNFINISHED)
+    notes = sorted(name for name in tables if is_marker(name) or name == UNFINISHED_TABLE)
     if not notes:
         return ""
-    # UNFINISHED sorts after the markers, so it is read if it exists. In its older forms, the second column is missing,
-    # or is a number.
+    # UNFINISHED_TABLE sorts after the markers, so it is read if it exists. In its older forms, the second column is
+    # missing, or is a number.
     file, *rest = next(iter(query(f"SELECT * FROM {notes[-1]}", [])), ["FILE"])
     text = f"{database} has an unfinished restore"
     check = "Check whether the restore is still running on the machine where it was started"
     if not is_incomplete(tables):
         return (
             f"{text}, but still has all its old data. {check}. If the restore has stopped, drop its temporary tables "
-            f"with this command, or let the next restore drop them:\n  {_clean_up_command(database)}"
+            f"with this command, or let the next restore drop them:\n  {clean_up_command(database)}"
         )
     again = restore_command(str(file), database)
     text += f", so its content is incomplete. {check}. If it has stopped, start it again on that machine:\n  {again}"
-    if UNFINISHED in tables and rest and isinstance(rest[0], str) and rest[0]:
+    if UNFINISHED_TABLE in tables and rest and isinstance(rest[0], str) and rest[0]:
         back = restore_command(rest[0], database)
         text += f"\nTo bring the old content back instead, run this on the same machine:\n  {back}"
     return text
@@ -87,9 +87,5 @@ def restore_command(file: str, database: str, tables: Sequence[str] = ()) -> str
     return shell_command("dqshell", "restore", "--force", *options, "--", file, database)
 
 
-def how_to_clean_up(database: str) -> str:
-    return f"The next restore will drop those tables. To drop them now, run:\n  {_clean_up_command(database)}"
-
-
-def _clean_up_command(database: str) -> str:
+def clean_up_command(database: str) -> str:
     return shell_command("dqshell", "restore", "--clean-up", "--", database)

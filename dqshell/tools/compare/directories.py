@@ -93,18 +93,13 @@ def _compare_logs(log: Log, newest: Log, database: str) -> ComparisonResult:
     index = _last_common(log, newest)
     with closing(Moment(log, index, database)) as own_moment, closing(Moment(newest, index, database)) as other_moment:
         if not (index and own_moment.is_complete and other_moment.is_complete):
-            result.state, result.problem = (
-                UNKNOWN,
+            result.state = UNKNOWN
+            result.problem = (
                 f"its log and that of {newest.place.shown} have no entry in common at which both databases can be "
-                "rebuilt",
+                "rebuilt"
             )
-            for one in (log, newest):
-                if damaged := next((finding.file for finding in one.damage if finding.file.startswith("snapshot")), ""):
-                    owner = "it" if one is log else f"the other directory, {one.place.shown},"
-                    result.problem = (
-                        f"{owner} has a damaged snapshot ({damaged}). Use an undamaged copy in place of "
-                        f"{one.place.shown}"
-                    )
+            if damaged := [one.place.shown for one in (log, newest) if one.damage]:
+                result.problem += f". There are damaged files in {listed(damaged)}"
             return result
         own, other = own_moment.of(database), other_moment.of(database)
         numbers = range(1, max(own.last, other.last) + 1)

@@ -367,7 +367,7 @@ def test_a_backup_that_was_damaged_does_not_pass(cluster: Sandbox, database: str
     with pytest.raises(Error, match=r"is not the original.* sha256"):
         verify(str(path), silence)
     path.write_bytes(content[:-1])
-    with pytest.raises(Error, match=f"{len(content) - 1} bytes, but had {len(content)} when it was made"):
+    with pytest.raises(Error, match=r"is not the original.* size"):
         verify(str(path), silence)
     # A manifest that fits a file which SQLite does not like: the damage was there before.
     path.write_bytes(content[:4096] + b"\xff" * 4096 + content[8192:])

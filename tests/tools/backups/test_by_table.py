@@ -224,7 +224,7 @@ def test_what_cannot_be_right_is_refused_with_its_reason(live):
         assert (done.code, done.stderr) == (7, Facts(reason)), table
     make(Path("k8s.db"), f"CREATE TABLE kine ({', '.join(COLUMNS)})")
     assert live.restore("kine", file="k8s.db").stderr == Facts("kube restore")
-    for name, reason in ("shown", "not a table"), ("widr", "Did you mean wider"), ("wider,parent", "Repeat --table"):
+    for name, reason in ("shown", "has no table"), ("widr", "Did you mean wider"), ("wider,parent", "Repeat --table"):
         done = live.restore(name)
         assert (done.code, done.stderr) == (1, Facts(reason))
     assert live.everything() == before

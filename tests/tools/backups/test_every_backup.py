@@ -12,7 +12,7 @@ import pytest
 
 from dqshell.driver.routing.leader import Search
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.unfinished import UNFINISHED
+from dqshell.tools.backups.unfinished import UNFINISHED_TABLE
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.repl.terminal import ENTER, Terminal
@@ -206,20 +206,19 @@ def test_what_cannot_be_restored_is_said_at_once_and_comes_back_from_an_archive(
     assert refused.stderr == Facts("Nothing was restored", "restore that copy")
 
     data = Path(node.directory, "node1")
-    filled_in = {"DIR": str(data), "ARCHIVE": "archive", "COPY": "copy", "ADDRESS": node.addresses[0]}
-    archive, recover = ([filled_in.get(word, word) for word in words] for words in commands_in(done.stderr))
-    assert within(*archive).code == 0
+    assert done.stderr == Facts("dqshell archive")
+    assert within("archive", str(data), "archive").code == 0
     node.stop(1)
     shutil.rmtree(data)
     shutil.copytree("archive", "copy")
-    assert within("--yes", *recover).code == 0
+    assert within("--yes", "recover", "copy", "--keep", node.addresses[0]).code == 0
     shutil.move("copy", data)
     node.start(1)
     assert fetch(node, "library", "SELECT a FROM t") == [("kept",)]
 
 
 def test_a_backup_of_an_unfinished_restore_says_so(node: Sandbox) -> None:
-    as_a_program(node, f"CREATE TABLE {UNFINISHED} (file)")
+    as_a_program(node, f"CREATE TABLE {UNFINISHED_TABLE} (file)")
     node.stop(1)
     done = within("backup", "library", "a.db", "--directory", str(Path(node.directory, "node1")))
     assert (done.code, done.first) == (0, Facts("warning", "in the middle of a restore")), done

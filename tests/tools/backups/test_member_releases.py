@@ -137,7 +137,7 @@ def test_identities_may_swap_their_names_in_spite_of_the_triggers(scene):
 def test_a_client_with_the_name_of_a_member_is_in_the_way(scene):
     scene.has(cluster(scene, LXD_6_9, "new", "abx"))
     backup = cluster(scene, LXD_6_9, "old") + LXD_6_9.trust("x", "laptop", type=1)
-    assert refusal(scene, backup) == Facts("the name is taken", "a, b and c")
+    assert refusal(scene, backup) == Facts("the name is taken")
 
 
 @pytest.mark.parametrize("name", ONE_OF_EACH_FORM)
@@ -227,14 +227,11 @@ def test_an_unknown_schema_suits_only_the_same_members(scene, reason):
     assert scene.dump() == before
 
 
-@pytest.mark.parametrize(
-    ("event", "reason"),
-    [("INSERT ON identities_certificates", "set the certificate"), ("UPDATE OF id ON nodes", "set the id")],
-)
-def test_a_trigger_that_swallows_an_edit_is_noticed(scene, event, reason):
+@pytest.mark.parametrize("event", ["INSERT ON identities_certificates", "UPDATE OF id ON nodes"])
+def test_a_trigger_that_swallows_an_edit_is_noticed(scene, event):
     scene.has(cluster(scene, LXD_6_9, "new"))
     trigger = f"CREATE TRIGGER swallow BEFORE {event} BEGIN SELECT RAISE(IGNORE); END;"
-    assert reason in refusal(scene, cluster(scene, LXD_6_9, "old", "cab") + trigger)
+    assert "failed to set" in refusal(scene, cluster(scene, LXD_6_9, "old", "cab") + trigger)
 
 
 def test_members_without_any_certificates_are_restored_with_a_warning(scene):

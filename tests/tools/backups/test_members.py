@@ -8,7 +8,7 @@ import pytest
 from dqshell.driver import Connection, Session
 from dqshell.output.console import Console
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.unfinished import UNFINISHED
+from dqshell.tools.backups.unfinished import UNFINISHED_TABLE
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.facts import Facts
@@ -154,7 +154,7 @@ def test_a_member_that_has_left_gives_way_and_is_named(scene, addresses):
         ("ab", "", "lxc cluster remove c"),
         ("abc", "UPDATE nodes SET state = 1 WHERE id = 3;", "lxc cluster remove c"),
         ("xyz", "UPDATE nodes SET address = name || '.invalid:1';", "x, y and z"),
-        ("abz", "UPDATE nodes SET address = 'z.invalid:1' WHERE id = 3;", "backup lists z"),
+        ("abz", "UPDATE nodes SET address = 'z.invalid:1' WHERE id = 3;", "a, b and z"),
         ("abd", "INSERT INTO nodes (name, address) VALUES ('c', 'c.invalid:1');", "a, b, d and c"),
         ("abc", "INSERT INTO schema VALUES (61);", "Upgrade LXD"),
         ("abc", "UPDATE nodes SET schema = 61;", "Upgrade LXD"),
@@ -191,7 +191,7 @@ def test_a_copy_in_another_database_is_replaced_by_any_other(cluster, database, 
 def test_the_members_are_read_from_what_an_unfinished_restore_has_saved(scene, addresses, tmp_path):
     members, saved = scene.rows(MEMBERS), tmp_path / "old.db"
     saved.write_bytes(scene.save(lxd("abc", addresses)))
-    scene.has(f"CREATE TABLE {UNFINISHED} AS SELECT 'backup.db' AS file, '{saved}' AS saved;")
+    scene.has(f"CREATE TABLE {UNFINISHED_TABLE} AS SELECT 'backup.db' AS file, '{saved}' AS saved;")
     scene.restore(lxd("abc", addresses, "old"))
     assert scene.rows(MEMBERS) == members
 
@@ -210,7 +210,7 @@ def test_microcluster_takes_only_a_backup_of_its_present_members(scene, addresse
     for change in "UPDATE core_cluster_members SET certificate = 'old'", "DELETE FROM core_cluster_members":
         said = scene.restore(f"{sql} {change} WHERE id = 1;", code=7)
         assert f"m1 ({addresses[1]})" in said
-        assert "not tested" in said
+        assert "dqshell recover" in said
 
 
 def test_the_last_member_of_microcluster_can_remove_another_only_if_dqlite_lists_that(fresh_cluster, tmp_path):

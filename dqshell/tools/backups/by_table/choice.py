@@ -95,9 +95,6 @@ def _no_such_table(source: SqliteFile, name: str) -> ProgrammingError | Refused:
         return refusal(
             f"{name!r} is an internal table, which cannot be restored alone", "Name only your own tables with --table."
         )
-    if other := source.schema.find(name):
-        problem = f"the {other.kind} {other.name!r} in {source.name} is not a table, so it has no rows to restore"
-        return ProgrammingError(problem, advice="Nothing was restored. Name only tables with --table.")
     names = {fold(table.name): named(table.name) for table in source.tables if not table.is_shadow}
     if "," in name:
         advice = "Repeat --table for each table."

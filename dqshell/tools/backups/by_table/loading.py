@@ -15,12 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ....errors import Refused
 from ....sqltext.schema import Query, SchemaReader
 from ..loading import BackupLoader
 from ..staging import Staging
 from ..unfinished import restore_command
-from .choice import ChosenTable, count_rows, objects_of, the_table
+from .choice import ChosenTable, count_rows, objects_of
 
 
 class TableLoader(BackupLoader):
@@ -42,15 +41,13 @@ class TableLoader(BackupLoader):
     def command(self) -> str:
         return restore_command(self.source.origin, self.session.database, [table.name for table in self._chosen])
 
-    def _check_tables(self, planned: Sequence[str]) -> None:
-        """Raise Refused if a chosen table has changed since the plan. The other tables, in `planned`, do not matter."""
+    def _has_planned_tables(self, planned: Sequence[str]) -> bool:
+        """Whether the chosen tables are defined as in the plan. The other tables, in `planned`, do not matter."""
         objects = self.session.schema.objects()
         for table in self._chosen:
             if {item.sql for item in objects_of(table.name, objects)} != {item.sql for item in table.live}:
-                raise Refused(
-                    f"another client has changed the definition of {the_table(table.name)} in the meantime",
-                    advice="Nothing was restored. Check the table's new definition, and then run the restore again.",
-                )
+                return False
+        return True
 
     def replace_at_once(self) -> None:
         self.filling.read = 0  # the count of copied rows, for the progress
