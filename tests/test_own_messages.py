@@ -35,7 +35,6 @@ REGEX_FUNCTIONS = "search match fullmatch findall finditer sub".split()
 KNOWN = """
 cluster/maintenance/rolling/unfinished.py:_how_to_continue
 cluster/membership/member_change.py:_note_failure
-commands/data/compare.py:_advice
 commands/framework/call.py:_may_create
 commands/framework/call.py:known_databases
 commands/framework/help.py:_option_row
@@ -54,7 +53,6 @@ sandbox/starting.py:_did_not_start
 tools/history/log.py:check_snapshots
 tools/history/undo/__init__.py:undo
 tools/history/undo/rehearsal.py:without_uncertain
-tools/import_export/importing/run.py:_error_about_file
 tools/kube/kubectl.py:kubectl
 tools/recovery/losses.py:_newer_files
 tools/recovery/recovery.py:_obstacles

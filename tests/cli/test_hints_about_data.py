@@ -92,10 +92,3 @@ def test_an_older_server_is_not_said_to_drop_a_database(run):
 def test_a_refused_attach_shows_how_to_read_a_backup(run):
     [line] = re.findall("`dqshell (--directory FILE)`", run("DB \"ATTACH 'old.db' AS old\"").stderr)
     assert run(f"{line.replace('FILE', 'old.db')} -e .tables").stdout == "loans\n"
-
-
-@pytest.mark.parametrize(("words", "code"), [("old.db", 1), ("DB old.db", 2), ("DB --directory old.db", 1)])
-def test_compare_shows_how_to_read_a_backup(words, code, run):
-    done = run(f"compare {words}")
-    assert done.code == code
-    assert "CREATE TABLE loans" in run(done.stderr.splitlines()[-1].removeprefix("  dqshell")).stdout

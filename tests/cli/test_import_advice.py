@@ -45,8 +45,8 @@ def test_a_table_with_the_name_of_a_file_is_exported_in_any_home(run, monkeypatc
     assert run("export {database} sales.csv", DQSHELL_DATABASE="").stdout == "1,Ada\n"
     assert (run("export books out.csv").code, Path("out.csv").read_text()) == (0, "1,Emma\n")
     done = run("export {database} sales.csv -f csv", DQSHELL_DATABASE="other", DQSHELL_CREATE="")
-    *_, as_table = suggested(done)
-    assert run(as_table, DQSHELL_DATABASE="other").stdout.split() == ["1,Ada"]
+    assert (done.code, done.first, Path("sales.csv").exists()) == (1, Facts("there is no database", "other"), False)
+    assert run("export {database} --table sales.csv", DQSHELL_DATABASE="other").stdout.split() == ["1,Ada"]
 
 
 @pytest.mark.parametrize("words", ["books", "--table books", "{database}"])

@@ -8,7 +8,7 @@ result, `other` is the reference that the node was compared with, and `changes` 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing
 from functools import partial
 from itertools import chain
 
@@ -16,10 +16,9 @@ import click
 
 from ...cluster.status.lookup import connect_to_leader
 from ...driver.sessions.padding import PADDING
-from ...errors import Error, InterfaceError, ProgrammingError
+from ...errors import InterfaceError
 from ...errors.facts import ExitCode
 from ...shell_command import shell_command
-from ...tools.backups.compressed import is_sqlite_file
 from ...tools.backups.dump import CopyOptions, NeedsPadding
 from ...tools.compare.comparison import NodeComparison
 from ...tools.compare.directories import compare_directories
@@ -36,39 +35,7 @@ from .fetching import check_one_cluster
 _MAX_SHOWN_ROWS_PER_NODE = 10
 
 
-def _about_backups(words: Sequence[str]) -> str:
-    """Advice if one of the user's words names a backup; otherwise ""."""
-    backup = next(filter(is_sqlite_file, words), None)
-    if backup is None:
-        return ""
-    dump = shell_command("dqshell", "--directory", backup, "-e", ".dump")
-    return (
-        f"{backup} is a backup, and only nodes can be compared. To compare a backup with a database, print both as "
-        f"SQL with .dump, and use diff. This command prints the backup:\n  {dump}"
-    )
-
-
-@contextmanager
-def _explaining_backups(words: Sequence[str], kind: type[Error]) -> Iterator[None]:
-    """Give an error of this kind the advice about backups, if that applies."""
-    try:
-        yield
-    except kind as error:
-        if advice := _about_backups(words):
-            raise error.amended(advice=advice) from None
-        raise
-
-
-class _Compare(Command):
-    """A command that answers `compare DATABASE BACKUP` with advice about backups, and not only with its usage."""
-
-    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        # Look only at words with a dot. The word DATABASE may name a file, too, which `dqshell dump` has left here.
-        with _explaining_backups([word for word in args if "." in word], InterfaceError):
-            return super().parse_args(ctx, args)
-
-
-@click.command(cls=_Compare)
+@click.command(cls=Command)
 @click.argument("database", type=ValueKind("DATABASE"), required=False)
 @click.option(
     "--directory",
@@ -98,6 +65,8 @@ def compare(
     later entries counts as the same. A notice then says how many entries it lacks. If damage has destroyed
     entries, the exit code is 1.
 
+    Only nodes can be compared. To compare a backup with a database, print both as SQL with .dump, and use diff.
+
     Other clients may keep writing during the comparison. A node that lags behind gets --wait seconds to catch up. If a
     node does not catch up in that time, or does not answer, it is not compared.
 
@@ -115,7 +84,7 @@ def compare(
     other node, and more often if something seems to differ.
     """
     console = call.console
-    with _explaining_backups(directory, Error), find_data(directory) as places:  # empty without --directory
+    with find_data(directory) as places:  # empty without --directory
         if len(places) == 1:
             raise InterfaceError(
                 f"{directory[0]} is the data of one node, and a comparison needs at least two",
@@ -178,15 +147,12 @@ def _compare_nodes(call: Call, database: str | None) -> Iterator[ComparisonResul
             others = comparison.others()
             if not others:
                 console.notice("nothing was compared, because no other node has data")
-                if advice := _about_backups([name]):
-                    console.notice(advice)
             for address in others:
-                with _explaining_backups([name], ProgrammingError):  # there is no such database
-                    try:
-                        yield comparison.compare(address)
-                    except NeedsPadding as refusal:
-                        _pad(call, name, refusal)
-                        yield comparison.compare(address)
+                try:
+                    yield comparison.compare(address)
+                except NeedsPadding as refusal:
+                    _pad(call, name, refusal)
+                    yield comparison.compare(address)
 
 
 def _pad(call: Call, database: str, refusal: NeedsPadding) -> None:

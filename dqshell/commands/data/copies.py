@@ -75,9 +75,7 @@ def dump(call: Call, *words: str, leader: bool, output: str, unsafe: bool) -> Co
         try:
             node = find_node(call.console, call.target, node, lenient=True).address
         except InterfaceError as error:
-            context = "the first argument of dump must name one node" if type(error) is InterfaceError else ""
-            advice = f"{error.advice} {_kinds_of_copies(call, words)}".lstrip()
-            raise error.amended(context=context, advice=advice) from None
+            raise error.amended(advice=f"{error.advice} {_kinds_of_copies(call, words)}".lstrip()) from None
     named = next(iter(words if leader else words[1:]), None)
     database = chosen_database(call, named, "dump", node or "--leader", "DATABASE", *typed_options(call, "output"))
     known = call.known_databases(is_asked_for=named is not None)

@@ -77,7 +77,7 @@ def settings_for(path: str, mode: str = "") -> Settings:
     if packed == "xlsx":
         settings.mode = "xlsx"
     else:
-        choose(settings, mode or exporting.format_of(f".{ending}"))
+        choose(settings, mode or exporting.format_of(ending))
     return settings
 
 
@@ -154,7 +154,7 @@ def export(
             export = partial(exporting.export_query, session, console, str(query), settings)
         else:
             export = exporting.TableExport(session, console, table, settings).run
-        check = partial(check_reads, session, console, "run the export again")
+        check = partial(check_reads, session, console)
         if path is None:
             _to_standard_output(console, export, check)
         else:
@@ -198,38 +198,21 @@ def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
 def _check_last_word(
     call: Call, session: Session, words: Sequence[str], table: str | None, options: Sequence[str]
 ) -> None:
-    """Raise InterfaceError if the table or database is missing, and the last word looks like a file, as sales.csv does.
+    """Raise InterfaceError if a missing table or database was named by a last word that looks like a file.
 
-    The word may have been misread, so the advice shows how to give it as the output file, or as the table.
+    The user has probably left out an argument, as in `export library sales.csv`.
     """
-    if not words or not {".", "/"}.intersection(words[-1]):
+    if not words or words[-1] not in (table, session.database) or not {".", "/"}.intersection(words[-1]):
         return
     *others, last = words
-    lacks_database = is_empty(session)
-    if not lacks_database and (table is None or TargetTable(session, table).ordinary_columns() is not None):
+    if is_empty(session):
+        problem, arguments = f"there is no database {session.database!r}", [call.database or "DATABASE", *others]
+    elif table is not None and TargetTable(session, table).ordinary_columns() is None:
+        problem, arguments = f"there is no table {identifier(table)}", [*others, "TABLE"]
+    else:
         return
-    problem = f"there is no database {session.database!r}"
-    if table is not None and not lacks_database:
-        problem = f"there is no table {identifier(table)}"
-    if last in (table, session.database):  # it was read as the table or database, as in `export library sales.dat`
-        arguments = [call.database or "DATABASE", *others] if lacks_database else [*others, "TABLE"]
-        command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
-        names = f"\n{call.which_databases(session.database)}" if lacks_database else ""
-        order = ""
-        if lacks_database and others:
-            example = f", such as the configured {call.database!r}" if call.database else ""
-            order = f"If {others[0]!r} is a table, name its database before it{example}. "
-        advice = f"{order}If {last!r} is the output file, put -o before it:\n  {command}{names}"
-        raise InterfaceError(problem, advice=advice)
-    if others == [table]:  # it was read as the file, as in `export library sales.csv` with "shop" configured
-        command = shell_command("dqshell", "export", *options, "--table", last, "--", *others)
-        with_table = shell_command("dqshell", "export", *options, "-o", last, "--", *others, "TABLE")
-        raise InterfaceError(
-            problem,
-            advice=f"{table!r} was read as a table of the configured database {session.database!r}. If {table!r} is a "
-            f"database, also name the table to export:\n  {with_table}\n"
-            f"If {last!r} is that table, and not the output file, run:\n  {command}",
-        )
+    command = shell_command("dqshell", "export", *options, "-o", last, "--", *arguments)
+    raise InterfaceError(problem, advice=f"If {last!r} is the output file, put -o before it:\n  {command}")
 
 
 def _database_and_table(
@@ -240,9 +223,7 @@ def _database_and_table(
         raise InterfaceError("--table and --query exclude each other")
     has_source = table is not None or query is not None
     if len(words) > (1 if has_source else 2):
-        advice = (
-            "Name either a table or a query, and only once. If the extra argument is the output file, put -o before it."
-        )
+        advice = "If the extra argument is the output file, put -o before it."
         raise InterfaceError("export was given too many arguments", advice=advice)
     if has_source:
         return words[0] if words else None, table

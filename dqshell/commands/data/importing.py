@@ -46,7 +46,7 @@ from ..framework.parsing import DATABASE_OR_NEXT, FILE_OR_STREAM, Command, PathK
 from ..sql.kubernetes import warn_of_import
 from .arguments import are_swapped, chosen_database, is_database, is_empty, typed_options, wrong_order
 
-# The options that a resumed or corrected import must have again.
+# The options that a corrected import must have again.
 _OPTIONS_TO_REPEAT = """
     format headers columns skip_lines delimiter quote encoding sheet types null batch on_conflict on_error reject
     """.split()
@@ -241,10 +241,6 @@ def import_(
         types=types,
         on_conflict=on_conflict,
     )
-
-    def resuming(skip: int) -> str:
-        return _import_command(database, file, plan.table, [*options, "--skip", str(skip)])
-
     call.values.update(format=None, headers=None)  # they are about the file, not about results
     if file == "-":
         source = ImportSource("standard input", call.environment.stdin)
@@ -258,7 +254,7 @@ def import_(
         warn_of_import(call.console, session, table, plan.updates)
         with UsingTokens(session):
             missing_options = ["--table", table] if must_be_new else []  # by then, the table is no longer new
-            return Import(session, call.console, plan, resuming, missing_options).run(source)
+            return Import(session, call.console, plan, missing_options).run(source)
 
 
 def _import_command(database: str, file: str, table: str, options: Sequence[str]) -> str:

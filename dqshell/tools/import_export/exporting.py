@@ -27,7 +27,6 @@ from ...render.settings import Settings
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
-from ...sqltext.tokens import tokens
 from ...system.atomic_file import AtomicFile, explained
 from ...system.environment import OutputStream
 from ...system.interrupts import raise_if_interrupted
@@ -54,9 +53,9 @@ _BY_ENDING = {
 OWN_STREAMS = ("/dev/std", "/dev/fd/", "/proc/self/fd/")  # paths of open files, which other programs may write to, too
 
 
-def format_of(path: str) -> str:
-    """The mode for a file name's ending; csv by default."""
-    return _BY_ENDING.get(path.rpartition(".")[2].lower(), "csv")
+def format_of(ending: str) -> str:
+    """The mode for a file name's ending, such as "ndjson"; csv by default."""
+    return _BY_ENDING.get(ending, "csv")
 
 
 def is_file_name(word: str) -> bool:
@@ -80,10 +79,7 @@ class TableExport:
         table = TargetTable(session, name)
         columns = table.ordinary_columns()
         if columns is None:
-            advice = None
-            if next(tokens(name), "") in ("SELECT", "WITH"):
-                advice = "A query needs --query before it."
-            raise InterfaceError(f"there is no table {table.shown}", advice=advice)
+            raise InterfaceError(f"there is no table {table.shown}")
         self._session = session
         self._console = console
         self._settings = settings

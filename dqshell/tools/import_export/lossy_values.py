@@ -13,7 +13,6 @@ user.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Collection, Sequence
 
 from ...output.console import Console
@@ -72,17 +71,9 @@ def report(whole: WholeTexts, settings: Settings, console: Console) -> None:
     """Say in one message which columns have such values."""
     if settings.mode not in _IMPORTED_MODES:
         return
-    names: dict[ColumnFindings, list[str]] = defaultdict(list)
-    for name, found in zip(whole.names, whole.found, strict=True):
-        for one in found:
-            names[one].append(name)
-    effects = {
-        ColumnFindings.BLOB: "turn the blobs in the {} into texts",
-        ColumnFindings.NUMBER: "read some numbers in the {} as texts or integers",
-        ColumnFindings.TEXT: "read some texts in the {} as NULL, numbers or blobs",
-        ColumnFindings.NUL: "refuse the texts that have a NUL character in the {}",
-    }
-    if parts := [effect.format(named_columns(names[found])) for found, effect in effects.items() if names[found]]:
-        tell = console.warning if names[ColumnFindings.BLOB] else console.notice
-        all_effects = ". It could also ".join(parts)
-        tell(f"a later import of this data could {all_effects}. For an exact copy, export to .sql")
+    if names := [name for name, found in zip(whole.names, whole.found, strict=True) if found]:
+        tell = console.warning if any(ColumnFindings.BLOB in found for found in whole.found) else console.notice
+        tell(
+            f"a later import of this data could refuse some values in the {named_columns(names)}, or give them "
+            "another type. For an exact copy, export to .sql"
+        )

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from ....errors import InterfaceError
+from ....output.output_file import kind_of
 from ....shell_command import shell_command
 from ..exporting import format_of
 
 FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
-_PACKED = (".gz", ".bz2", ".xz", ".zip")
 _TYPED = {"\\t": "\t", "tab": "\t", "comma": ",", "semicolon": ";", "pipe": "|", "space": " "}  # what users may type
 
 
@@ -53,14 +53,11 @@ def form_of(file: str, format: str = "", **known: Any) -> FileForm:
     """A FileForm with the `known` attributes. Without `format`, the file's name tells it. Raises InterfaceError."""
     if format:
         return FileForm(format, **known)
-    name = file.lower()
-    for ending in _PACKED:
-        name = name.removesuffix(ending)
-    ending = name.rpartition(".")[2]
+    ending, _ = kind_of(file)
     if ending == "sql":
         advice = f"Type:\n  {shell_command('dqshell', 'DATABASE', '--read', 'FILE')}"
         raise InterfaceError("a script must be run, not imported", advice=advice)
-    guessed = "xlsx" if ending == "xlsm" else format_of(name)
+    guessed = "xlsx" if ending == "xlsm" else format_of(ending)
     if guessed not in FORMATS:  # an export in another format
         raise InterfaceError(
             f"a .{ending} file cannot be imported",

@@ -76,7 +76,6 @@ class FileLoader:
         self.read = 0  # records so far
         self.last_line = 0  # the line of the last of them
         self.bulk: Bulk | None = None
-        self.resuming: Callable[[int], str] | None = None  # writes the whole command for a value of --skip
         self.missing_options: Sequence[str] = ()  # what a resumed import needs in addition, apart from --skip
         self.updates = False  # whether a record that is not new changes its row
         self._reject = reject
@@ -275,8 +274,6 @@ class FileLoader:
                 f" Then run the import with {self._skipping(self.done(settled + doubtful))} if those rows were "
                 f"imported, or with {self._skipping(done)} if they were not."
             )
-        elif isinstance(error, LoadStopped) and self.resuming:
-            advice += f" To resume, run:\n  {self.resuming(done)}"
         elif isinstance(error, LoadStopped):
             advice += f" To resume, run the import with {self._skipping(done)}."
         elif done or self.missing_options:
@@ -294,8 +291,6 @@ class FileLoader:
             if not (self.bulk.fell_short or _may_span_lines(self.bulk.stopped_at.origin)):
                 unit = "" if done + 1 == line else " (--skip counts records, not lines)"
                 advice += f" To leave out line {line} instead, use {self._skipping(done + 1)}{unit}."
-            elif done and self.bulk.fell_short:
-                advice = f"Some good rows before line {line} are not imported yet, but resuming adds them. {advice}"
         return advice.lstrip()
 
     def _skipping(self, records: int) -> str:

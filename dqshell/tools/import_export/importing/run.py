@@ -11,7 +11,7 @@ is dropped again.
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 
 from ....driver import Session
@@ -40,6 +40,7 @@ from .text import encoding_advice
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _MAX_LISTED_COLUMNS = 12
+_GIVE = "give the import subcommand"  # .import lacks these options
 _DUPLICATE = "UNIQUE constraint failed"
 _GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference cycles, which rows do not have
 
@@ -47,17 +48,11 @@ _GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference 
 class Import:
     """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume.
 
-    `resuming` writes the command that goes on with a given --skip. `missing_options` are those that the user must add
-    to the command line to resume, apart from --skip.
+    `missing_options` are those that the user must add to the command line to resume, apart from --skip.
     """
 
     def __init__(
-        self,
-        session: Session,
-        console: Console,
-        plan: ImportPlan,
-        resuming: Callable[[int], str] | None = None,
-        missing_options: Sequence[str] = (),
+        self, session: Session, console: Console, plan: ImportPlan, missing_options: Sequence[str] = ()
     ) -> None:
         self._session = session
         self._console = console
@@ -65,7 +60,6 @@ class Import:
         self._table = TargetTable(session, plan.table)
         reject = None if plan.stops else self._reject
         self._loader = FileLoader(self._table, plan.skip, reject)
-        self._loader.resuming = resuming
         self._loader.missing_options = missing_options
         self._has_created_table = False
         self._conflicts: Conflicts | None = None
@@ -221,12 +215,11 @@ class Import:
 
     def _option_for(self, cause: Error | Cancelled) -> str:
         """The advice for a bad record that an option would let in; "" if there is none."""
-        how = "add" if self._loader.resuming else "use the import subcommand with"
         if isinstance(cause, NoNumber):
-            return _way_for(cause, how)
+            return _way_for(cause)
         is_duplicate = isinstance(cause, Error) and cause.reason.startswith(_DUPLICATE)
         if is_duplicate and not (self._conflicts or self._table.is_view):
-            return f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
+            return f"To update or keep rows that exist, {_GIVE} `--on-conflict update` or `--on-conflict ignore`."
         return ""
 
     def _without_table(self, error: Error) -> Error:
@@ -244,14 +237,14 @@ class Import:
         return self._loader.with_progress(error)
 
 
-def _way_for(error: NoNumber, how: str) -> str:
+def _way_for(error: NoNumber) -> str:
     """Name the options with which such a text goes into a column for numbers."""
     styles = {"decimal-comma": COMMA, "decimal-point": POINT} if error.column.style is PLAIN else {}
     kinds = [kind for kind, style in styles.items() if style.plain(error.text)]
     options = " or ".join(f"`{shell_command('--types', f'{error.column.name}={kind}')}`" for kind in kinds or ["text"])
     if kinds:
-        return f"To read it as a number, {how} {options}."
-    return f"To store such texts as they are, {how} {options}. If the text stands for NULL, give it to --null."
+        return f"To read it as a number, {_GIVE} {options}."
+    return f"To store such texts as they are, {_GIVE} {options}. If the text stands for NULL, give it to --null."
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:
@@ -260,8 +253,6 @@ def _error_about_file(error: Error, bulk: Bulk) -> Error:
         error = Interrupted("interrupted")
     if isinstance(error, LocalProtocolError):  # the problem is in the file, not in the command
         error = error.converted(DataError)
-        if bulk.stopped_at is not None and error.reason.startswith("parameter "):  # of a statement for that one row
-            error = error.amended(reason=f"column {error.reason.removeprefix('parameter ')}")
     if bulk.stopped_at is not None:
         error = error.amended(context=f"line {bulk.stopped_at.line}")
     return error

@@ -16,6 +16,7 @@ from __future__ import annotations
 import re
 import warnings
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import datetime, time, timedelta
 from importlib.util import find_spec
 from itertools import chain, dropwhile, islice
@@ -26,6 +27,7 @@ from ....driver import Listener
 from ....errors import InterfaceError
 from ....output.output_file import OUR_SHEET
 from ....system.atomic_file import MachineError
+from ....system.compression import ZIP
 from ....system.interrupts import raise_if_interrupted
 from ....wire.values import Value
 from .form import FileForm
@@ -56,21 +58,10 @@ _ESCAPE = re.compile("_x([0-9A-Fa-f]{4})_")  # of characters that XML cannot con
 
 def is_sheet(source: ImportSource, form: FileForm) -> bool:
     """Whether the file is to be read as a spreadsheet, and not as text."""
-    return form.format == "xlsx" or (form.is_guessed and _is_workbook(source.path))
-
-
-def _is_workbook(path: str) -> bool:
-    try:
-        with open(path, "rb") as file:
-            if file.read(4) != b"PK\x03\x04":
-                return False
-    except (OSError, ValueError):
-        return False
-    try:
-        with ZipFile(path) as archive:
+    if form.is_guessed and form.format != "xlsx" and source.beginning().startswith(ZIP):
+        with suppress(BadZipFile, OSError), ZipFile(source.path) as archive:  # a workbook under another name
             return _BOOK in archive.namelist()
-    except (BadZipFile, OSError):
-        return False
+    return form.format == "xlsx"
 
 
 class SheetRecords(Records):

@@ -24,24 +24,19 @@ from ....system.decoding import WrongEncoding, encoding_of, recoded
 from .records import Readable
 from .source import ImportSource
 
-# The first bytes of files that are not text, their names, and advice.
-_KINDS = (
-    (b"SQLite format 3\0", "an SQLite database", "`{restore}` copies it into the cluster."),
-    (b"PAR1", "a Parquet file", "Convert it to csv, for example with DuckDB."),
-    (b"ARROW1", "an Arrow file", "Convert it to csv, for example with DuckDB."),
-    (
-        b"\xd0\xcf\x11\xe0",
-        "an old spreadsheet (.xls), or an encrypted one",
-        "Save it as .xlsx without a password, or as csv.",
-    ),
-    (b"%PDF", "a PDF", "Export the table as csv."),
-    (b"{\\rtf", "a text document (RTF)", "Save it as plain text."),
-    (b"PGDMP", "an archive of pg_dump", "`pg_restore -f -` converts it to SQL, which needs changes for SQLite."),
-    (b"\x28\xb5\x2f\xfd", "compressed with zstd", "Unpack it:\n  zstd -dc FILE | {import_stdin}"),
-    (b"\x04\x22\x4d\x18", "compressed with lz4", "Unpack it:\n  lz4 -dc FILE | {import_stdin}"),
-    (b"7z\xbc\xaf\x27\x1c", "an archive of 7-Zip", "Unpack it first."),
-    (b"Rar!", "an archive of RAR", "Unpack it first."),
-)
+# The first bytes of files that are not text, and their names.
+_KINDS = {
+    b"PAR1": "a Parquet file",
+    b"ARROW1": "an Arrow file",
+    b"\xd0\xcf\x11\xe0": "an old spreadsheet (.xls), or one with a password",
+    b"%PDF": "a PDF",
+    b"{\\rtf": "a text document (RTF)",
+    b"PGDMP": "an archive of pg_dump",
+    b"\x28\xb5\x2f\xfd": "compressed with zstd",
+    b"\x04\x22\x4d\x18": "compressed with lz4",
+    b"7z\xbc\xaf\x27\x1c": "an archive of 7-Zip",
+    b"Rar!": "an archive of RAR",
+}
 _WEB_PAGES = (b"<!doctype html", b"<html", b"<?xml", b"<table")
 _READ_BYTES = 1 << 18
 
@@ -98,14 +93,12 @@ def _unpacked(source: ImportSource, peeked: PeekedFile) -> Iterator[bytes]:
 
 def check_kind(name: str, head: bytes) -> None:
     """Raise InterfaceError if a file that begins with these bytes is of a kind that cannot be imported."""
-    for beginning, kind, advice in _KINDS:
+    if head.startswith(b"SQLite format 3\0"):
+        advice = f"`{shell_command('dqshell', 'restore', 'FILE', 'DATABASE')}` copies it into the cluster."
+        raise InterfaceError(f"{name} is an SQLite database, which cannot be imported", advice=advice)
+    for beginning, kind in _KINDS.items():
         if head.startswith(beginning):
-            restore = shell_command("dqshell", "restore", "FILE", "DATABASE")
-            import_stdin = shell_command("dqshell", "import", "DATABASE", "-", "--table", "TABLE")
-            raise InterfaceError(
-                f"{name} is {kind}, which cannot be imported",
-                advice=advice.format(restore=restore, import_stdin=import_stdin),
-            )
+            raise InterfaceError(f"{name} is {kind}, which cannot be imported", advice="Convert it to plain csv first.")
     if head[:1000].lstrip(b"\xef\xbb\xbf \t\r\n").lower().startswith(_WEB_PAGES):
         raise InterfaceError(f"{name} is a web page or XML, not a table", advice="Export the table as csv.")
 
