@@ -30,10 +30,6 @@ from .context import CheckScope, CommandContext
 from .local_causes import add_local_causes
 from .local_node import add_local_faults
 
-_NOT_PROVEN = "whether the voters reach each other and keep up (--prove)"
-_NOT_WRITTEN = "whether a database accepts writes (--write)"
-_OPTIONAL_TESTS = {_NOT_PROVEN: "replication (--prove)", _NOT_WRITTEN: "writes (--write)"}
-
 
 @dataclass
 class ExtraFindings:
@@ -92,8 +88,7 @@ class Examination:
 
         max_latency    the milliseconds that a voter may take to answer
         leaderless     for how many seconds the cluster has had no leader
-        write_problem  why a test write has failed
-        lagging        the addresses of nodes that were absent at the roll call after that write
+        lagging        the addresses of nodes that were absent at the roll call after a test write
         proof          the result of a quorum check (--prove)
     """
 
@@ -105,7 +100,6 @@ class Examination:
         *,
         max_latency: float | None = None,
         leaderless: float = 0.0,
-        write_problem: str = "",
         lagging: Collection[str] = (),
         proof: ElectionsResult | None = None,
     ) -> None:
@@ -115,51 +109,47 @@ class Examination:
         view.names = lambda: self.members.names  # a newer view would ask the leader again
         findings = gathered.findings
         listed, names = context.target.listed, self.members.names
-        self.health = Health(
-            view, listed, max_latency, leaderless, write_problem, proof, gathered=findings, names=names, lagging=lagging
-        )
-        self.tests_not_made = list(_tests_not_made(view, gathered.scope, proof))
-        self._unchecked = [*findings.unchecked, *self.tests_not_made]
-        self.unchecked = list(map(on_one_line, self._unchecked))
+        failed = [*lagging, *(proof.failed if proof else ())]
+        self.health = Health(view, listed, max_latency, leaderless, gathered=findings, names=names, failed=failed)
+        # Checks that could not be made, and tests that the user has not asked for.
+        self._not_possible = [*findings.unchecked, *_voters_not_tested(view, proof)]
+        self._not_requested = list(_tests_not_requested(view, gathered.scope, proof))
+        self.unchecked = [on_one_line(text) for text in self._not_possible + self._not_requested]
 
-    def remarks(
-        self, *, on_terminal: bool = False, with_minor: bool = True, in_short: bool = False
-    ) -> Iterator[tuple[str, str]]:
+    def remarks(self, *, on_terminal: bool = False, in_short: bool = False) -> Iterator[tuple[str, str]]:
         """The lines below the summary, each with its label: the problems, hints and warnings, and what was not checked.
 
-        `on_terminal` changes only the layout. With `in_short`, nodes with the same problem are named together.
-        Without `with_minor`, the tests that need --prove or --write are not listed one by one as not checked. A cluster
-        without problems then gets a single line that names these options.
+        See `Health.remarks` for the arguments. `in_short` also leaves out the tests that need --prove or --write, if
+        the cluster has a problem anyway.
         """
-        yield from self.health.remarks(on_terminal=on_terminal, with_minor=with_minor, in_short=in_short)
-        left_out = [] if with_minor else [text for text in self.tests_not_made if text in _OPTIONAL_TESTS]
-        for text in self._unchecked if on_terminal else self.unchecked:
-            if text not in left_out:
-                yield "not checked", text
-        if left_out and not self.health.problems:
-            yield "not checked", ", ".join(_OPTIONAL_TESTS[text] for text in left_out)
+        yield from self.health.remarks(on_terminal=on_terminal, in_short=in_short)
+        for text in self._not_possible:
+            yield "not checked", text if on_terminal else on_one_line(text)
+        if not (in_short and self.health.problems):
+            yield from (("not checked", text) for text in self._not_requested)
 
-    def line(self, on_terminal: bool) -> str:
+    def line(self, may_wrap: bool) -> str:
         """The verdict in one line. If there is no problem, it also names the first check that could not be made."""
-        line = self.health.line(may_wrap=on_terminal)
-        failed = [text for text in self._unchecked if text not in _OPTIONAL_TESTS]
-        if failed and not self.health.problems:
-            line += f"; not checked: {first_of(failed, on_terminal)}"
+        line = self.health.line(may_wrap)
+        if self._not_possible and not self.health.problems:
+            line += f"; not checked: {first_of(self._not_possible, may_wrap)}"
         return line
 
 
-def _tests_not_made(view: View, scope: CheckScope, proof: ElectionsResult | None) -> Iterator[str]:
-    """Yield a "not checked" text for --prove and --write if they were not given, and for each voter left untested."""
-    if view.leader is None:
+def _voters_not_tested(view: View, proof: ElectionsResult | None) -> Iterator[str]:
+    """Yield a "not checked" text for each voter that --prove has left untested."""
+    if view.leader is None or proof is None:
         return
-    if proof is not None:
-        tried = [*proof.heard, *proof.failed]  # the voters that have led in the check, or have failed to
-        for address in (node.address for node in view.voters if node.address not in tried):
-            why = "the quorum check has ended without making it leader"
-            if proof.withheld is None:  # a withheld check has given its own advice
-                why += ". To test that voter, repeat this command while the voter is online"
-            yield f"whether {address} can commit, because {why}"
-    elif len(view.voters) > 1:
-        yield _NOT_PROVEN
-    if not scope.write_to:
-        yield _NOT_WRITTEN
+    tried = [*proof.heard, *proof.failed]  # the voters that have led in the check, or have failed to
+    for address in (node.address for node in view.voters if node.address not in tried):
+        why = "the quorum check has ended without making it leader"
+        if proof.withheld is None:  # a withheld check has given its own advice
+            why += ". To test that voter, repeat this command while the voter is online"
+        yield f"whether {address} can commit, because {why}"
+
+
+def _tests_not_requested(view: View, scope: CheckScope, proof: ElectionsResult | None) -> Iterator[str]:
+    if view.leader and proof is None and len(view.voters) > 1:
+        yield "whether the voters reach each other and keep up (--prove)"
+    if view.leader and not scope.write_to:
+        yield "whether a database accepts writes (--write)"

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from ..cluster.status.elections_result import ElectionsResult
@@ -21,6 +21,7 @@ from ..cluster.status.node import View
 from ..cluster.status.poller import ClusterPoller
 from ..cluster.status.probe import probe
 from ..cluster.status.target import Target, reusing_connections
+from ..driver.routing.advice.finding import Finding
 from ..driver.routing.countdown import Countdown
 from ..errors.facts import ExitCode
 from ..output.console import Console
@@ -40,28 +41,23 @@ _LOCAL_WRITE_WAIT_SECONDS = 2.0
 class HealthOptions:
     """What to check beside the answers of the nodes.
 
+    scope               the databases and the data directory that the user has named
     prove               move the leadership to each voter
     max_latency         the milliseconds that a voter may take to answer
-    directory           the data of this machine's node; without it, that of the selected application
     is_verdict_only     only the verdict is shown, as with -q or for Prometheus. It does not need the causes of a
-                        failure, so `directory` is normally not searched for them
+                        failure, so the data directory is normally not searched for them
     has_advice          the verdict includes the next step; False for Prometheus. If there is no leader, that step
-                        depends on the node's data, so `directory` is then searched even with `is_verdict_only`
-    application_database
-                        the database with an application's tables; see CheckScope
-    write_to            the database for a test write
+                        depends on the node's data, so that is then searched even with `is_verdict_only`
     watches_log         check that this machine's node stores the test write in its log
     log_wait            how many seconds to wait for the nodes to catch up, if the user has given a number
     until_green         wait for every problem to end, and not only for an election
     """
 
+    scope: CheckScope
     prove: bool = False
     max_latency: float | None = None
-    directory: str | None = None
     is_verdict_only: bool = False
     has_advice: bool = True
-    application_database: str | None = None
-    write_to: str | None = None
     watches_log: bool = False
     log_wait: float | None = None
     until_green: bool = False
@@ -76,7 +72,6 @@ class WriteTest:
     """
 
     milliseconds: float | None = None
-    problem: str = ""
     local: LocalWrite | None = None
     caught_up: dict[str, bool | None] | None = None
 
@@ -118,31 +113,23 @@ def check(context: CommandContext, target: Target, options: HealthOptions) -> He
         else:
             view, leaderless = _probe_past_an_election(console, reusing, target.wait)
         lacks_leader = bool(view.voters) and not view.leader_is_confirmed
-        scope = CheckScope(
-            options.application_database,
-            options.write_to,
-            options.directory,
-            reads_stopped_node=not options.is_verdict_only or (options.has_advice and lacks_leader),
-        )
+        reads_stopped_node = not options.is_verdict_only or (options.has_advice and lacks_leader)
+        scope = replace(options.scope, reads_stopped_node=reads_stopped_node)
         gathered = gather(context, view, scope, reusing.network)
 
-    write = _test_write(context, view, target, options, gathered.findings) if options.write_to else WriteTest()
+    findings = gathered.findings
+    write = _test_write(context, view, target, options, findings) if scope.write_to else WriteTest()
     proof = None
     if options.prove and view.leader_is_confirmed:
         from .prove import prove_quorum
 
         proof = prove_quorum(context, view)
+        findings.problems[:0] = proof.problems  # first, because `health -q` shows only one problem
         view, leaderless = _probe_past_an_election(console, target, target.wait)  # the leadership has moved
 
+    lagging = write.nodes(has_caught_up=False)
     examination = Examination(
-        context,
-        view,
-        gathered,
-        max_latency=options.max_latency,
-        leaderless=leaderless,
-        write_problem=write.problem,
-        lagging=write.nodes(has_caught_up=False),
-        proof=proof,
+        context, view, gathered, max_latency=options.max_latency, leaderless=leaderless, lagging=lagging, proof=proof
     )
     return HealthResult(options, examination, proof, write)
 
@@ -159,32 +146,33 @@ def _test_write(
     from .caught_up import who_has_caught_up
     from .local_write import LocalWrite
 
-    assert options.write_to
+    database = options.scope.write_to
+    assert database
     console, known = context.console, context.known_databases()
     calls_roll = not options.is_verdict_only and view.leader_is_confirmed and roll_call.is_possible(view.members())
-    with closing(LocalWrite(context, options.write_to)) as local:
+    with closing(LocalWrite(context, database)) as local:
         if options.watches_log:
-            local.watch(view, options.directory, reads_log=not calls_roll)
-        milliseconds, problem = prove_write(options.write_to, view, target, console, context.readonly, known)
+            local.watch(view, options.scope.directory, reads_log=not calls_roll)
+        milliseconds, problem = prove_write(database, view, target, console, context.readonly, known)
         if problem:
-            return WriteTest(None, problem, local)
+            findings.problems.insert(0, Finding(problem, is_caveat=True))
+            return WriteTest(None, local)
         findings.extend(local.wait(milliseconds, options.log_wait or target.network.brief(_LOCAL_WRITE_WAIT_SECONDS)))
         if not calls_roll:
-            return WriteTest(milliseconds, "", local)
+            return WriteTest(milliseconds, local)
         committed = clock.monotonic()
         caught_up = who_has_caught_up(view, target, console, options.log_wait or target.network.timeout, findings)
         local.take_from_roll_call(caught_up, milliseconds + (clock.monotonic() - committed) * 1000)
-        return WriteTest(milliseconds, "", local, caught_up)
+        return WriteTest(milliseconds, local, caught_up)
 
 
 def _probe_until_green(context: CommandContext, target: Target, options: HealthOptions) -> tuple[View, float]:
     """Repeat `_probe_past_an_election` until the cluster is green, or the time is up."""
     console = context.console
     countdown = Countdown(target.wait, console)
-    scope = CheckScope(options.application_database, options.write_to, options.directory)
     while True:
         view, leaderless = _probe_past_an_election(console, target, countdown.left)
-        gathered = gather(context, view, scope, target.network)
+        gathered = gather(context, view, options.scope, target.network)
         health = Examination(context, view, gathered, max_latency=options.max_latency).health
         if health.state == GREEN or not countdown.keep_waiting("the cluster is not green yet"):
             return view, leaderless
@@ -225,13 +213,13 @@ def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str
 def _lines(checked: HealthResult, on_terminal: bool, in_short: bool) -> Iterator[str]:
     health = checked.health
     yield health.summary
-    for label, text in checked.examination.remarks(on_terminal=on_terminal, with_minor=not in_short, in_short=in_short):
+    for label, text in checked.examination.remarks(on_terminal=on_terminal, in_short=in_short):
         yield f"{label}: {text}"
     if checked.proof is not None and len(checked.proof.heard) > 1:
         yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
     write = checked.write
     if write.milliseconds is not None:
-        text = f"a write to {checked.options.write_to} took {write.milliseconds:.0f} ms"
+        text = f"a write to {checked.options.scope.write_to} took {write.milliseconds:.0f} ms"
         if present := write.nodes(has_caught_up=True):
             text += f"; {listed(present)} {plural(len(present), 'has', 'have')} caught up"
         elif (local := write.local) and local.is_stored:

@@ -50,7 +50,7 @@ def show_metrics(context: CommandContext, checked: HealthResult, cluster: str | 
     common_labels = {"cluster": cluster} if cluster else {}
     view = checked.examination.view
     sizes = _database_sizes(context, view)
-    election = _last_election(context, checked.options.directory)
+    election = _last_election(context, checked.options.scope.directory)
     gauges = (
         *_cluster_gauges(checked.health),
         *_node_gauges(view),

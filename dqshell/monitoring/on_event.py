@@ -147,6 +147,6 @@ def _variables_of(event: ClusterEvent) -> dict[str, str]:
         "EVENT_NODE": event.node,
         "EVENT_BEFORE": event.before,
         "EVENT_AFTER": event.after,
-        "EVENT_TEXT": str(event),
+        "EVENT_TEXT": event.text,
     }
     return {name: sanitize(text or "") for name, text in variables.items()}

@@ -157,8 +157,6 @@ class Report:
         if remarks:
             yield ""
         for label, text in remarks:
-            if text in self._examination.tests_not_made:  # these remarks name options of `health`, which `report` lacks
-                text = text.replace(" (--", " (health --")
             text = _OPTIONS_OF_A_RESTART.sub(
                 " ... (the options are left out of this report; `health` shows the whole command)", text
             )

@@ -11,7 +11,6 @@ The loop in `watch` probes all nodes at each interval, and gets their answers as
 from __future__ import annotations
 
 import json
-import re
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, closing
@@ -22,13 +21,13 @@ from time import gmtime, localtime, strftime, time
 from typing import TypeVar
 
 from ..cluster.status.events import ClusterEvent, ClusterWatch
+from ..cluster.status.health import GREEN
 from ..cluster.status.node import Node, View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS, probe_quickly
 from ..cluster.status.target import Target, reusing_connections
 from ..driver import VOTER
 from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
 from ..driver.routing.witness import Witness
-from ..output.colours import BAD_VERDICT
 from ..output.console import Console
 from ..output.messages import safe
 from ..output.wrapping import wrapped
@@ -91,10 +90,11 @@ def watch(context: CommandContext, interval: float, command: str | None, cluster
             view = watcher.probe_quickly(max(interval, 1.0))
             if on_event is not None:
                 on_event.see(view, begun)
-            events = list(seen.see(view, begun))
+            events = seen.see(view, begun)
             if screen is not None:
-                state = examiner.examine(view, seen.leaderless(begun)).line(on_terminal=True)
-                picture.add(view, state, [*map(str, events), *notices], time())
+                examination = examiner.examine(view, seen.leaderless(begun))
+                state, is_green = examination.line(may_wrap=True), examination.health.state == GREEN
+                picture.add(view, state, [*map(str, events), *notices], time(), is_green=is_green)
                 notices.clear()
                 is_over = screen.show_until(next_probe)
             else:
@@ -218,15 +218,17 @@ class ClusterScreen:
         self._colour = colour
         self._nodes: Sequence[Node] = ()
         self._state = ""
+        self._state_colour = _PLAIN
         self._trouble: dict[str, str] = {}  # why nodes do not count, by address
         self._latencies: dict[str, deque[float | None]] = {}  # by address, in the order of their first appearance
         self._leaders: deque[str | None] = deque(maxlen=_MAX_KEPT_VIEWS)
         self._log: deque[str] = deque(maxlen=_MAX_KEPT_EVENTS)
 
-    def add(self, view: View, state: str, events: Iterable[str], now: float) -> None:
+    def add(self, view: View, state: str, events: Iterable[str], now: float, *, is_green: bool) -> None:
         """Add a view, with the cluster's `state` of health in one line. `now` is in seconds since the epoch."""
         self._nodes = view.nodes
         self._state = state
+        self._state_colour = _PLAIN if is_green else _RED
         self._trouble = {node.address: "drained" for node in view.nodes if node.is_drained}
         self._trouble |= {node.address: node.said for node in view.nodes if node.error or node in view.cut_off}
         self._leaders.append(view.leader.address if view.leader else None)
@@ -247,7 +249,7 @@ class ClusterScreen:
         state = list(takewhile(lambda line: len(line) < width, whole[:_MAX_STATE_LINES]))  # never half a command
         if state and state != whole:
             state[-1] += "…"
-        rows += [(line, _RED if re.match(BAD_VERDICT, self._state) else _PLAIN) for line in state]
+        rows += [(line, self._state_colour) for line in state]
         rows.append(("", _PLAIN))
         event_lines = min(len(self._log), _MIN_EVENT_LINES, height // 4)
         rows += [*self._table(width, height - len(rows) - 1 - event_lines), ("", _PLAIN)]

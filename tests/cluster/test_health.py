@@ -8,11 +8,13 @@ import pytest
 
 from dqshell.applications import by_name
 from dqshell.cluster.status.health import Health
+from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.cluster.status.node import View, why_replaced
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark
 from dqshell.driver.routing.advice.absent import NotAwaited
+from dqshell.driver.routing.advice.finding import Finding
 from dqshell.driver.transport.dial import NotAccepted, NotConnected
 from dqshell.errors import NodeUnreachable
 from tests.facts import Facts
@@ -24,6 +26,11 @@ NO_STANDBY = "there is no stand-by that could replace a voter immediately"
 
 def judge(cluster: Cluster, listed: dict[int, str] | None = None, max_latency: float | None = None) -> Health:
     return Health(cluster.view, listed or {}, max_latency)
+
+
+def after_a_write(cluster: Cluster, problem: str) -> Health:
+    found = HealthFindings([Finding(problem, is_caveat=True)] if problem else [])
+    return Health(cluster.view, {}, None, gathered=found)
 
 
 def test_all_is_well() -> None:
@@ -50,7 +57,7 @@ def test_the_one_line_never_hides_a_lone_first_node(write_problem: str) -> None:
     cluster.nodes[0].members[0] = ServerInfo(1, "n1.invalid:1", VOTER)
     cluster.stranger("n9.invalid:1")
     cluster.kill(2)
-    line = str(Health(cluster.view, {}, None, write_problem=write_problem))
+    line = str(after_a_write(cluster, write_problem))
     assert line == Facts(
         write_problem or "green", "warning", "n9.invalid:1", "stop it before you start the other nodes"
     )
@@ -68,7 +75,7 @@ def test_the_one_line_has_a_warning_unless_a_problem_is_more_urgent() -> None:
 def test_the_one_line_does_not_hide_a_failed_write_behind_an_absent_node() -> None:
     cluster = voters(3)
     cluster.kill(2)
-    line = str(Health(cluster.view, {}, None, write_problem="a write failed"))
+    line = str(after_a_write(cluster, "a write failed"))
     assert line == Facts("works", "n2.invalid:1 does not answer", "a write failed")
 
 
@@ -278,7 +285,7 @@ def test_the_restart_of_a_marked_voter_waits_for_one_that_is_down() -> None:
     cluster = voters(3)
     cluster.nodes[1].restart_mark = RestartMark.CUT_RESULT
     cluster.kill(3)
-    assert judge(cluster).problems[-1] == Facts("must be restarted", "first bring the other voters back")
+    assert judge(cluster).problems[-1] == Facts("must be restarted", "keep it running", "First bring n3.invalid:1 back")
 
 
 def test_a_new_stand_by_is_not_called_another_node() -> None:

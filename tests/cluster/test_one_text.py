@@ -53,7 +53,7 @@ def test_a_terminal_and_a_program_get_the_same_problems():
     cluster.kill(2)
     cluster.nodes[2].error = Replaced(BLANK)
     health = Health(cluster.view, {}, None)
-    down, _, replaced, step = (text for _, text in health.remarks(on_terminal=True, with_minor=False))
+    down, _, replaced, step = (text for _, text in health.remarks(on_terminal=True))
     assert health.problems == [down, f"{replaced}. {step}"]
 
 

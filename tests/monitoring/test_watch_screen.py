@@ -28,9 +28,9 @@ def view(leader: int, *latencies: float | None) -> View:
 
 def picture(colour: bool = False) -> ClusterScreen:
     drawn = ClusterScreen("the title", colour)
-    drawn.add(view(1, 0.2, 0.4, 3.0), "green: fine", ["first", "second"], NOON)
-    drawn.add(view(0, 0.2, 0.4, None), "degraded: not fine", ["third\x1b[1m"], NOON + 1)
-    drawn.add(view(2, 0.2, 8.0, None), "degraded: better", [], NOON + 2)
+    drawn.add(view(1, 0.2, 0.4, 3.0), "green: fine", ["first", "second"], NOON, is_green=True)
+    drawn.add(view(0, 0.2, 0.4, None), "degraded: not fine", ["third\x1b[1m"], NOON + 1, is_green=False)
+    drawn.add(view(2, 0.2, 8.0, None), "degraded: better", [], NOON + 2, is_green=False)
     return drawn
 
 
@@ -57,7 +57,7 @@ def test_colours_mark_the_leader_the_lost_and_a_bad_verdict() -> None:
 
 def test_a_large_cluster_leaves_room_for_its_dead_nodes_and_the_events() -> None:
     drawn = ClusterScreen("the title", colour=False)
-    drawn.add(view(2, *[0.2] * 49, None), "degraded", [f"event {number}" for number in range(50)], NOON)
+    drawn.add(view(2, *[0.2] * 49, None), "degraded", [f"event {number}" for number in range(50)], NOON, is_green=False)
     lines = drawn.lines(80, 24, NOON)
     shown = [line.split()[1] for line in lines if ".invalid" in line]
     assert {"n2.invalid:9001", "n50.invalid:9001"} <= set(shown)

@@ -24,14 +24,6 @@ LEADER = "leader_changed"
 
 _LEARN_LEADER_SECONDS = 2.0  # seconds for a voter to hear of a new leader
 
-_TEXTS = {
-    JOINED: "{node} is a member: {after}",
-    LEFT: "{node} is no longer a member; it was {before}",
-    ROLE: "{node} is {after} now; it was {before}",
-    LOST: "{node} {absence}: {after}",
-    BACK: "{node} answers again",
-}
-
 
 @dataclass(eq=False)
 class ClusterEvent:
@@ -41,41 +33,17 @@ class ClusterEvent:
         LOST, BACK          the reason why the node does not answer, or does not count as a voter
         LEADER              addresses; None while there is no leader
 
-    The other fields:
-
-        node        an address; None for LEADER
-        seconds     for LEADER: how long there was no leader before, if known
-        unreached   for LEADER: the text to show if the nodes name a leader that this machine cannot reach
-        is_cut_off  for LOST and BACK: the node has answered all the time, but did not follow the leader
-        absence     for LOST: the words for how the node is lost
+    `node` is an address, and None for LEADER. `text` says the same in words.
     """
 
     kind: str
     node: str | None
     before: str | None
     after: str | None
-    seconds: float | None = None
-    unreached: str = ""
-    is_cut_off: bool = False
-    absence: str = "does not answer"
+    text: str
 
     def __str__(self) -> str:
-        if self.kind == LEADER:
-            return self._about_the_leader()
-        if self.kind == LOST and self.is_cut_off:
-            return f"{self.node} {self.after}"
-        if self.kind == BACK and self.is_cut_off:
-            return f"{self.node} follows the leader again"
-        return _TEXTS[self.kind].format(node=self.node, before=self.before, after=self.after, absence=self.absence)
-
-    def _about_the_leader(self) -> str:
-        if self.after is None:
-            return self.unreached or f"no leader; it was {self.before}"
-        if self.before is not None:
-            return f"leadership moved from {self.before} to {self.after}"
-        if self.seconds is not None:
-            return f"{self.after} leads, after {self.seconds:.1f} s without a leader"
-        return f"{self.after} leads"
+        return self.text
 
 
 class _Loss(NamedTuple):
@@ -146,11 +114,11 @@ class ClusterWatch:
         for address in {**before, **roles}:
             old, new = before.get(address), roles.get(address)
             if old is None:
-                events.append(ClusterEvent(JOINED, address, None, new))
+                events.append(ClusterEvent(JOINED, address, None, new, f"{address} is a member: {new}"))
             elif new is None:
-                events.append(ClusterEvent(LEFT, address, old, None))
+                events.append(ClusterEvent(LEFT, address, old, None, f"{address} is no longer a member; it was {old}"))
             elif old != new:
-                events.append(ClusterEvent(ROLE, address, old, new))
+                events.append(ClusterEvent(ROLE, address, old, new, f"{address} is {new} now; it was {old}"))
         return events
 
     def _answers(self, view: View, now: float) -> list[ClusterEvent]:
@@ -162,12 +130,12 @@ class ClusterWatch:
         asked = {node.address: node for node in view.nodes}
         for address, loss in lost.items():
             if address not in before:
-                event = ClusterEvent(LOST, address, None, loss.reason, is_cut_off=loss.is_cut_off)
-                event.absence = asked[address].absence
-                events.append(event)
+                what = loss.reason if loss.is_cut_off else f"{asked[address].absence}: {loss.reason}"
+                events.append(ClusterEvent(LOST, address, None, loss.reason, f"{address} {what}"))
         for address, loss in before.items():
             if address not in lost and address in asked:  # a node that was removed is not back
-                events.append(ClusterEvent(BACK, address, loss.reason, None, is_cut_off=loss.is_cut_off))
+                what = "follows the leader" if loss.is_cut_off else "answers"
+                events.append(ClusterEvent(BACK, address, loss.reason, None, f"{address} {what} again"))
         return events
 
     def _not_following(self, view: View, now: float) -> dict[str, _Loss]:
@@ -199,7 +167,13 @@ class ClusterWatch:
             self._leaderless = now
         if leader == before:
             return []
-        event = ClusterEvent(LEADER, None, before, leader, seconds)
-        if error := view.out_of_reach():
-            event.unreached = error.message
-        return [event]
+        if leader is None:
+            unreached = view.out_of_reach()
+            text = unreached.message if unreached else f"no leader; it was {before}"
+        elif before is not None:
+            text = f"leadership moved from {before} to {leader}"
+        elif seconds is not None:
+            text = f"{leader} leads, after {seconds:.1f} s without a leader"
+        else:
+            text = f"{leader} leads"
+        return [ClusterEvent(LEADER, None, before, leader, text)]

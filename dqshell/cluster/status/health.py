@@ -44,10 +44,10 @@ from .absences import (
     how_to_wait_for_a_vote,
 )
 from .agreement import about, about_several_clusters, contradictions, outdated
-from .elections_result import ElectionsResult
 from .health_findings import HealthFindings
 from .node import Node, View
 from .quorum import Member, QuorumState, without, without_drained
+from .restart_advice import advise_restart
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 
@@ -66,40 +66,28 @@ class Health:
         listed: Mapping[int, str],
         max_latency: float | None,
         leaderless: float = 0.0,
-        write_problem: str = "",
-        proof: ElectionsResult | None = None,
         *,
         gathered: HealthFindings | None = None,
         names: Mapping[str, str] | None = None,
-        lagging: Collection[str] = (),
+        failed: Collection[str] = (),
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
-        `leaderless`: how many seconds there has been no leader. `write_problem`: why a test write failed.
-        `proof`: the result of the elections of --prove. `gathered`: what was found beyond the answers of the
-        nodes. `names`: the application's names for the nodes, by address. `lagging`: the nodes that were absent at
-        a roll call."""
+        `leaderless`: how many seconds there has been no leader. `gathered`: what was found beyond the answers of the
+        nodes. `names`: the application's names for the nodes, by address. `failed`: the nodes that were absent at a
+        roll call, or could not take the leadership."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
-        self.quorum_state = _quorum_state(view, [*lagging, *(proof.failed if proof else ())])
-        self._numbers = _numbers(view, self.quorum_state)
-        self._may_have_quorum = self.quorum_state.works or _quorum_is_unknown(view) or _needs_lone_voter(view)
-        self._is_known = view.authority is not None
+        self._doubt = _why_the_count_proves_nothing(view)
+        self.quorum_state = _quorum_state(view, failed, bool(self._doubt))
         self._view = view
         self._names = names or {}
-        self._to_restart = [node.address for node in view.nodes if node.restart_reason and node.is_online]
-        self._lone_voters = [node.address for node in view.nodes if node.would_lead_alone]
-        self._drains = list(_about_drained_members(view))
 
         found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
         for node in view.nodes:
             if node.certificate_days is not None:
                 what = f"the certificate of {node.address}"
                 found.note_expiry(what, node.certificate_days, HOW_TO_RENEW, subject=node.address)
-        if write_problem:
-            found.problems.append(Finding(write_problem, is_caveat=True))
-        if proof is not None:
-            found.problems += proof.problems
         if gathered is not None:
             found.extend(gathered)
         self._choose_steps(found, view, leaderless)
@@ -126,9 +114,9 @@ class Health:
 
     @property
     def state(self) -> str:
-        if not self._is_known:
+        if self._view.authority is None:
             return UNKNOWN
-        if not self._may_have_quorum:
+        if not (self.quorum_state.works or self._doubt):
             return NO_QUORUM
         return DEGRADED if self._problems else GREEN
 
@@ -148,18 +136,20 @@ class Health:
         steps = [problem.step for problem in self._problems if problem.fact is Fact.ABSENT and problem.step]
         return next(iter([*steps, *(one.hint for one in self._hints)]), "")
 
-    def remarks(
-        self, *, on_terminal: bool = False, with_minor: bool = True, in_short: bool = False
-    ) -> Iterator[tuple[str, str]]:
+    def remarks(self, *, on_terminal: bool = False, in_short: bool = False) -> Iterator[tuple[str, str]]:
         """The problems, hints and warnings for a person, each with its label.
 
         If an absent node was drained, the drain is reported in place of the absence.
         `on_terminal` changes only the layout: steps and their commands get lines of their own. `in_short`: nodes with
-        the same problem are named together, and certificates only by their names. Without `with_minor`, minor warnings
-        are left out.
+        the same problem are named together, certificates only by their names, and minor warnings are left out.
         """
         drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
-        problems, warnings, hints = self._parts(in_short, drained=drains)
+        lone_voters = [node.address for node in self._view.nodes if node.would_lead_alone]
+        problems, warnings, hints = self._problems, self._warnings, [one.hint for one in self._hints]
+        if in_short:
+            problems, hints = self._with_short_mismatch()
+            problems = self._merged(problems, drains)
+            warnings = self._merged([warning for warning in warnings if not warning.is_minor], drains)
         for problem in problems:
             if problem.fact in (Fact.CONFLICT, Fact.ABSENT):
                 # A drain that is shown here is taken out of `drains`, so it is not repeated as a warning.
@@ -168,28 +158,18 @@ class Health:
                 if step := cause.step or problem.step:
                     yield "hint", step
             elif on_terminal and problem.fact is Fact.NO_LEADER and problem.step:
-                if with_minor or self.state != NO_QUORUM:  # the summary "no quorum" says it already
+                if not (in_short and self.state == NO_QUORUM):  # the summary "no quorum" says it already
                     yield "problem", problem.text
                 hints.insert(0, problem.hint)  # this hint comes after the lines about the nodes that are down
-            elif not on_terminal and problem.node in self._lone_voters:
+            elif not on_terminal and problem.node in lone_voters:
                 yield "problem", str(problem)  # as for an absent node, its removal has a line of its own
             else:
                 yield from _labelled("problem", problem, on_terminal)
         yield from (("hint", hint if on_terminal else on_one_line(hint)) for hint in hints)
         for warning in warnings:
             is_said = warning.fact is Fact.DRAINED and warning.node not in drains  # in place of its absence
-            if not is_said and (with_minor or not warning.is_minor):
+            if not is_said:
                 yield from _labelled("warning", warning, on_terminal)
-
-    def _parts(self, in_short: bool, drained: Collection[str]) -> tuple[list[Finding], list[Finding], list[str]]:
-        """The problems, the warnings and the hints for `remarks`.
-
-        With `in_short`, equal findings about several nodes are merged, except for those about the `drained` nodes.
-        """
-        if not in_short:
-            return self._problems, self._warnings, [one.hint for one in self._hints]
-        problems, hints = self._with_short_mismatch()
-        return self._merged(problems, drained), self._merged(self._warnings, drained), hints
 
     def _with_short_mismatch(self) -> tuple[list[Finding], list[str]]:
         """The problems and the hints. For a mismatch, one problem replaces the absences of all nodes concerned."""
@@ -202,6 +182,7 @@ class Health:
         return [cause, *others], [self.hint, *later_hints]
 
     def _merged(self, findings: list[Finding], drained: Collection[str]) -> list[Finding]:
+        """Merge equal findings about several nodes, except for those about the `drained` nodes."""
         if len(findings) < 2:
             return findings
         from .same_problem import SameProblems  # a healthy cluster does without it
@@ -216,8 +197,12 @@ class Health:
 
     @property
     def summary(self) -> str:
-        """The state, and the numbers behind it."""
-        return f"{self.state}: {self._numbers}"
+        """The state, and the numbers behind it. It says "NO QUORUM" only if that is certain."""
+        if self._doubt:
+            return f"{self.state}: {self.quorum_state.counts}: {self._doubt}"
+        if self.state == UNKNOWN:
+            return f"{self.state}: {self._view.no_members}"
+        return f"{self.state}: {self.quorum_state}"
 
     def __str__(self) -> str:
         return self.line()
@@ -228,7 +213,7 @@ class Health:
         It also names the drained nodes, because the numbers still count them, and the nodes that must be restarted.
         If the line `may_wrap`, its commands are in backticks.
         """
-        drains = list(map(self._with_name, self._drains))
+        drains = list(map(self._with_name, _about_drained_members(self._view)))
         parts = [self.summary, *(drain.text for drain in drains)]
         warnings = [warning for warning in self._warnings if not warning.is_minor and warning not in drains]
         if self._problems:
@@ -237,7 +222,7 @@ class Health:
             caveats = [one for one in self._problems[1:] if one.is_caveat and self.is_confirmed]
             parts += [first_of([one.text], may_wrap) for one in caveats]
             if len(problems) > 1:  # if a needed restart is the only problem, it is in the line already
-                parts += [f"{address} must be restarted" for address in self._to_restart]
+                parts += [f"{node.address} must be restarted" for node in _to_restart(self._view)]
             warnings = [warning for warning in warnings if warning.is_caveat and self.is_confirmed]
         if warnings:
             parts.append(f"warning: {first_of(list(map(str, warnings)), may_wrap)}")
@@ -282,7 +267,7 @@ def _named_by_a_majority(view: View) -> str | None:
     return leader.address
 
 
-def _quorum_state(view: View, failed: Collection[str]) -> QuorumState:
+def _quorum_state(view: View, failed: Collection[str], is_in_doubt: bool) -> QuorumState:
     """Count the votes that help to commit.
 
     A voter that has `failed` in a roll call or an election does not count, although it answers.
@@ -290,20 +275,9 @@ def _quorum_state(view: View, failed: Collection[str]) -> QuorumState:
     many voters must come back. So without a leader, all voters that answer are counted in two cases: there is certainly
     no quorum, or too few voters can be asked.
     """
-    if view.leader is None and (_cannot_ask_enough(view) or not _quorum_is_unknown(view)):
+    if view.leader is None and (_cannot_ask_enough(view) or not is_in_doubt):
         return view.votes
     return QuorumState(without(view.members(), failed))
-
-
-def _quorum_is_unknown(view: View) -> bool:
-    """Whether the cluster may work although too few voters count: it may elect a leader, or be out of our reach."""
-    may_elect = view.leader is None and view.majority_answers
-    return may_elect or view.unreached_leader is not None or _lacks_tunnels(view) or _cannot_ask_enough(view)
-
-
-def _needs_lone_voter(view: View) -> bool:
-    """Whether the leader has its majority only with a voter that has probably lost its data."""
-    return not view.majority_answers and any(node.would_lead_alone for node in view.voters)
 
 
 def _cannot_ask_enough(view: View) -> bool:
@@ -317,28 +291,30 @@ def _lacks_tunnels(view: View) -> bool:
     return bool(view.via.routes and not view.majority_answers and view.tunnels_needed)
 
 
-def _numbers(view: View, quorum_state: QuorumState) -> str:
-    """The votes, and what they mean. It says "NO QUORUM" only if that is certain."""
-    if _needs_lone_voter(view):
-        return f"{quorum_state.counts}: works only with a vote that cannot be trusted"
+def _why_the_count_proves_nothing(view: View) -> str:
+    """Why the cluster may work although too few voters count; "" if the count decides.
+
+    The cluster may elect a leader, or be out of our reach. Or the leader may have its majority with a voter that has
+    probably lost its data.
+    """
+    if not view.majority_answers and any(node.would_lead_alone for node in view.voters):
+        return "works only with a vote that cannot be trusted"
     if view.has_busy_leader:
-        return f"{quorum_state.counts}: the leader is busy or frozen"
+        return "the leader is busy or frozen"
     if _cannot_ask_enough(view):
         unusable = view.absent(view.voters).possible_nodes
-        return f"{quorum_state.counts}: {counted(len(unusable), 'more voter')} may be running, but cannot be asked"
+        return f"{counted(len(unusable), 'more voter')} may be running, but cannot be asked"
     if view.unreached_leader is not None:
         verb = "ask" if view.unreached_leader.presence is Presence.UNUSABLE else "reach"
-        return f"{quorum_state.counts}: this machine cannot {verb} the leader"
+        return f"this machine cannot {verb} the leader"
     if _lacks_tunnels(view):
-        return f"{quorum_state.counts}: there is no tunnel to the other nodes"
+        return "there is no tunnel to the other nodes"
     if view.leader is None and view.majority_answers:
         return (
-            f"{quorum_state.counts}: a majority answers, but there is no leader, so the cluster serves no requests. "
-            "The voters that answer are not counted as online until they have a leader"
+            "a majority answers, but there is no leader, so the cluster serves no requests. The voters that answer are "
+            "not counted as online until they have a leader"
         )
-    if view.authority is None:
-        return view.no_members
-    return str(quorum_state)
+    return ""
 
 
 # Problems.
@@ -357,10 +333,12 @@ def _problems(view: View, max_latency: float | None, leaderless: float) -> Itera
         has_own_cluster = several and node.claims_to_lead and not node.is_leader  # which is reported above
         if not has_own_cluster and (problem := _node_problem(node, view, max_latency)):
             yield problem
-    for node in view.nodes:
-        if node.restart_reason and node.is_online:
-            text = f"must be restarted: {node.restart_reason}"
-            yield about(node, text, _how_to_restart(node, view), Fact.NEEDS_RESTART)
+    for node in _to_restart(view):
+        yield about(node, f"must be restarted: {node.restart_reason}", _how_to_restart(node, view), Fact.NEEDS_RESTART)
+
+
+def _to_restart(view: View) -> list[Node]:
+    return [node for node in view.nodes if node.restart_reason and node.is_online]
 
 
 def _leadership_problem(view: View, leaderless: float) -> Finding | None:
@@ -441,47 +419,37 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
     return None
 
 
-def _before_a_restart(node: Node, view: View) -> Iterator[str]:
-    """The steps that keep the cluster working while this node is down.
+def _how_to_restart(node: Node, view: View) -> str:
+    """How to restart a node, so that the cluster keeps working while it is down.
 
     A leader on dqlite 1.18.2 (KEEPS_TRANSACTIONS) may crash after a handover, so none is advised for it.
     """
-    quorum_state = view.votes
     crashes_in_handover = node.is_leader and node.release is not None and node.release.may(KEEPS_TRANSACTIONS)
-    if node.role == VOTER and quorum_state.voters == quorum_state.online == 2:
-        if crashes_in_handover:
-            yield "The cluster has only two voters, so it is down during the restart."
-        else:
-            yield f"The quorum needs both voters, so first run `{shell_command('dqshell', 'drain', node.address)}`."
-        return
-    if node.role == VOTER and quorum_state.tolerates == 0 and quorum_state.online < quorum_state.voters:
-        yield (
-            "The quorum needs this node, so first bring the other voters back, and only then take the following steps."
-        )
-    if node.is_leader and len(view.voters) > 1 and not crashes_in_handover:
-        transfer = shell_command("dqshell", "transfer", "--away-from", node.address)
-        yield f"To move the leadership away first, run `{transfer}`."
-
-
-def _how_to_restart(node: Node, view: View) -> str:
-    steps = []
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT  # a query that was left open damages no data
+    advice = how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}"
+    application = view.application
+    if application is not None and application.home:  # `home` tells how the application is installed
+        lead = "The machine needs no reboot. To restart the node, run this on its machine"
+        advice = f"{advice}. {application.service(application.home).restart_advice(lead)}".rstrip()
+    if len(_to_restart(view)) > 1:
+        advice = f"Take only one node down at a time. {advice}"
+
+    if node.role == VOTER and view.votes.voters == view.votes.online == 2 and not crashes_in_handover:
+        drain = shell_command("dqshell", "drain", node.address)
+        advice = f"The quorum needs both voters, so first run `{drain}`. {advice}"
+    else:
+        if node.is_leader and len(view.voters) > 1 and not crashes_in_handover:
+            transfer = shell_command("dqshell", "transfer", "--away-from", node.address)
+            advice = f"To move the leadership away first, run `{transfer}`. {advice}"
+        if view.leader_is_confirmed:  # otherwise, the cluster is down already
+            advice = advise_restart(view, node, advice, is_fault_seen=True)
+
     if node.is_leader and may_be_damaged:
-        steps.append(
+        return (
             "This node is the leader, so it may have damaged the data on the other nodes. Check that with `PRAGMA "
-            "integrity_check`."
+            f"integrity_check`. {advice}"
         )
-    steps += _before_a_restart(node, view)
-    if sum(bool(other.restart_reason) for other in view.nodes) > 1:
-        steps.append("Take only one node down at a time.")
-    steps.append(how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}")
-    advice, application = " ".join(steps), view.application
-    if application is None or not application.home:  # `home` tells how the application is installed
-        return advice
-    command = application.service(application.home).restart_advice(
-        "The machine needs no reboot. To restart the node, run this on its machine"
-    )
-    return f"{advice}. {command}".rstrip()
+    return advice
 
 
 # Warnings.

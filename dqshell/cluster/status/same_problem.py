@@ -44,7 +44,7 @@ class SameProblems:
                 return finding
             # Nodes that are absent for different reasons still share their step.
             text = "" if finding.fact is Fact.ABSENT else self._without_node(finding.text, finding.node)
-            return finding.fact, finding.is_minor, text, self._without_node(finding.step, finding.node)
+            return finding.fact, text, self._without_node(finding.step, finding.node)
 
         return [finding for group in _grouped(ordered, problem_of) for finding in self._merge(group)]
 

@@ -284,26 +284,23 @@ def health(
     directory of any running go-dqlite program that uses dqlite 1.16.5 or later.
     """
     from ...monitoring import health_check, local_causes
+    from ...monitoring.context import CheckScope
 
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
         raise ConfigurationError("--cluster-label is only for -f prometheus")
-    options = health_check.HealthOptions(
-        prove=prove, max_latency=max_latency, directory=directory, until_green=until_green
-    )
+    scope = CheckScope(database, directory=directory)
+    if write:
+        scope = CheckScope(write_to=database or call.database, directory=directory)
+        if not scope.write_to:
+            advice = f"Run:\n  {shell_command('dqshell', 'health', '--write', 'DATABASE')}\n{call.which_databases()}"
+            raise ConfigurationError("--write needs a database that exists", advice=advice)
+    options = health_check.HealthOptions(scope, prove, max_latency, log_wait=wait, until_green=until_green)
     # Finding out why a node is down reads all of its data, which is too much for a check that runs every minute.
     options.is_verdict_only = format == _PROMETHEUS or quiet
     options.has_advice = format != _PROMETHEUS
-    if write:
-        options.write_to = database or call.database
-        if not options.write_to:
-            advice = f"Run:\n  {shell_command('dqshell', 'health', '--write', 'DATABASE')}\n{call.which_databases()}"
-            raise ConfigurationError("--write needs a database that exists", advice=advice)
-        options.watches_log = format != _PROMETHEUS and (call.has_format or not quiet)  # only where it is shown
-        options.log_wait = wait
-    else:
-        options.application_database = database
+    options.watches_log = write and format != _PROMETHEUS and (call.has_format or not quiet)  # only where it is shown
     if prove and call.readonly:
         raise Refused("--prove is refused, because this session is read-only and --prove moves the leadership")
     try:
@@ -320,7 +317,7 @@ def health(
         return exit_code
     row = health_check.as_row(checked)
     if quiet:
-        text = [checked.examination.line(on_terminal=False)]
+        text = [checked.examination.line(may_wrap=False)]
     else:
         text = health_check.in_words(checked, console, bool(verbose))
     row["write_succeeded"] = checked.write.milliseconds is not None if write else None
