@@ -146,9 +146,6 @@ class _Family(Application):
         except OSError as error:
             raise NotInstalled(f"{path}: {error}") from None
         if not members or not exists(f"{directory}/cluster.crt"):
-            fault, cure = self.start_obstacle(Folder(self.data_directory(directory)))
-            if fault:
-                raise NotInstalled(f"{directory}: not clustered, but {fault}", advice=cure)
             read = shell_command("dqshell", "-C", self.name, "inspect")
             copy = shell_command("dqshell", "backup", "db.bin", "FILE", "--directory", self.data_directory(directory))
             raise NotInstalled(

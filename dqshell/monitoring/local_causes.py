@@ -63,10 +63,7 @@ def with_local_causes(
     with suppress(Error, OSError):
         for path in [directory] if directory else context.data_directories():
             findings = choose(_causes_in_directory(context, None, application, path))
-            # Leave out a finding whose step is the advice that the error already has. The two are compared word by
-            # word, so that line breaks do not matter. If the error has no advice, all findings are kept.
-            said = (error.advice or "").split()
-            advice = [*(str(one) for one in findings if not said or one.step.split() != said), *advice]
+            advice = [*map(str, findings), *advice]
             # `dropped_files` reports damaged segments that the node has renamed, and has started without.
             advice += [str(Finding(f"The node of {path} {fault}", cure)) for fault, cure in dropped_files(path)]
     return error.amended(advice="\n".join(advice))

@@ -27,18 +27,14 @@ from ...driver.routing.advice.absent import Absent, Presence, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import shell_command
-from ...wording import listed
+from ...wording import listed, plural
 from .agreement import about
 from .node import ALONE, Node, View
 
 
 def about_absence(node: Node, view: View) -> Finding:
-    """The finding for a member that is not online. It offers the removal, unless the node shows signs of running."""
-    absent = view.absent([node])
-    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on that node's machine to see why."
-    if not (absent.unusable or absent.accepting):
-        step += f" {if_gone_for_good(node, view)}"
-    return about(node, f"{node.absence}: {node.error}", step, Fact.ABSENT)
+    """The finding for a member that is not online."""
+    return about(node, f"{node.absence}: {node.error}", step_for_absences([node], view), Fact.ABSENT)
 
 
 def absence_of_several(nodes: Sequence[Node], view: View) -> str:
@@ -52,16 +48,17 @@ def absence_of_several(nodes: Sequence[Node], view: View) -> str:
 
 
 def step_for_absences(nodes: Sequence[Node], view: View) -> str:
-    """The step of `about_absence` for several nodes at once. The command for a removal names the first of them."""
+    """The step for members that are not online. It offers to remove the first, unless they show signs of running."""
     absent = view.absent(nodes)
-    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on their machines to see why."
+    machines = plural(len(nodes), "that node's machine", "their machines")
+    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on {machines} to see why."
     if absent.unusable or absent.accepting:
         return step
-    example = f"For {nodes[0].address}, {_how_to_remove(nodes[0], view)}"
-    return f"{step}{_effect_of_removal(view)} Remove a node only if it is gone for good. {example}"
+    first = plural(len(nodes), "the node", nodes[0].address)
+    return f"{step} {if_gone_for_good(nodes[0], view, first)}"
 
 
-def if_gone_for_good(node: Node, view: View, called: str = "the node") -> str:
+def if_gone_for_good(node: Node, view: View, called: str) -> str:
     """The advice to remove a member, with what else its application then deletes."""
     how = _how_to_remove(node, view)
     return f"Remove {called} only if it is gone for good.{_effect_of_removal(view)} To remove it, {how}"
@@ -118,13 +115,8 @@ def how_a_vote_returns(view: View) -> Finding | None:
         if node.role in (None, VOTER) or not is_away:
             continue
         name = view.names().get(node.address, node.address)
-        if application is None:
-            step = "Then make it a voter, unless your application assigns the roles itself"
-            return Finding("", f"Start {name}, which does not answer. {step}")
-        if not node.is_evacuated:
-            # An application with only two members keeps a single voter, so it would not promote this one.
-            aim = f", so that {application.title} can make it a voter" if len(view.nodes) > 2 else ""
-            return Finding("", f"Start {name}, which does not answer{aim}")
+        if application is None or not node.is_evacuated:
+            return Finding("", f"Start {name}, which does not answer")
         step = f"{application.title} gives {name} no vote until its evacuation has ended"
         if node.application_state and node.application_state.phase is MemberPhase.EVACUATED:
             start = "" if node.is_online else "First start it. "

@@ -278,10 +278,7 @@ def _check_phases(found: MemberFindings, application: Application) -> None:
     for member in found.members:
         phase, text = member.state.phase, f"{_named(member)} {member.state.absence}"
         if phase is MemberPhase.UNKNOWN:
-            why = "dqshell has found no state for that member"
-            if (stored := member.state.stored_phase) is not None:
-                why = f"{application.title} gives that member the state {stored!r}, whose meaning dqshell does not know"
-            found.unchecked.append(f"whether {member.name} is in service in {application.title}, because {why}")
+            found.unchecked.append(f"whether a member is in service in {application.title}: {text}")
         elif phase is not MemberPhase.IN_SERVICE:
             step = f"Take no other member down until {application.title} has finished with {member.name}"
             if phase is MemberPhase.EVACUATED:

@@ -156,10 +156,7 @@ def check(call: Call) -> CommandResult:
             faultless.append(path)
         rows += [{"file": path, "mistake": text} for text in found]
     for path in faultless:
-        if rows:
-            call.console.notice(f"{path}: no mistakes in this file, but the other file has some")
-        else:
-            call.console.notice(f"{path}: no mistakes")
+        call.console.notice(f"{path}: no mistakes")
     for notice in settings_left_out(variables):
         call.console.notice(notice)
     messages = [row["mistake"] for row in rows]
