@@ -12,18 +12,18 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 
 from ..cluster.planning.drain_records import with_recorded_drains
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
-from ..cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
+from ..cluster.status.lookup import probe_majority, unconfirmed, why_no_leader
 from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import probe
 from ..cluster.status.target import Target
 from ..driver.routing.advice.absent import Presence
 from ..driver.routing.advice.next_steps import no_leader_error
+from ..driver.routing.countdown import Countdown
 from ..errors.classes import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
 from ..shell_command import shell_command
@@ -64,7 +64,7 @@ def show_nodes(console: Console, target: Target) -> None:
                 f"the members shown are those that {view.authority.address} lists, because dqshell could not ask a "
                 "leader. That list may be old"
             )
-        raise _no_leader(view, console)
+        raise _no_leader(view)
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
 
@@ -108,12 +108,13 @@ def _probe_past_a_failover(console: Console, target: Target) -> View:
     if view.leader is not None or not (cut and view.majority_answers):
         return view
     target = target.reached_through(node.address for node in view.nodes)
-    view = probe(target, console, with_releases=True)
-    if not any(node.refuses_connections for node in view.voters if node.address in cut):
-        return view  # no voter has died: a tunnel, or a node that expects TLS, closes every connection
-    with suppress(NoLeader):
-        connect_to_leader(console, target).close()
-    return probe(target, console, with_releases=True)
+
+    def obstacle(view: View) -> str:
+        # If no voter has died, there is no election: a tunnel, or a node that expects TLS, closes every connection.
+        has_died = any(node.refuses_connections for node in view.voters if node.address in cut)
+        return "waiting for a leader" if has_died and view.leader is None else ""
+
+    return Countdown(target.wait, console).until(lambda: probe(target, console, with_releases=True), obstacle)
 
 
 def _has_closed_connection(node: Node) -> bool:
@@ -251,14 +252,11 @@ def _table_width(columns: Sequence[str], rows: Sequence[Row]) -> int:
     return 1 + sum(3 + max(map(len, cells)) for cells in shown)
 
 
-def _no_leader(view: View, console: Console) -> NoLeader:
+def _no_leader(view: View) -> NoLeader:
     """The error below the table. It does not repeat the answers of the nodes."""
     if unreached := view.out_of_reach():
         return NoLeader(unreached.message, advice=unreached.advice)
-    if console.is_for_a_person:
-        return no_leader_error(why_no_leader(view), (), view.outage())
-    lead = "To get a majority" if view.voters and not view.majority_answers else ""  # the first words of the advice
-    return no_leader_error(why_no_leader(view), (), view.outage(), lead)
+    return no_leader_error(why_no_leader(view), (), view.outage())
 
 
 def show_like_go_dqlite(console: Console, target: Target) -> None:
