@@ -453,7 +453,7 @@ def test_who_leads_may_be_expected(cluster: Sandbox) -> None:
     assert plan(probe_nodes(cluster.addresses), there, expected=here).leader.address == here
     with pytest.raises(Refused) as caught:
         plan(probe_nodes(cluster.addresses), here, expected=there)
-    assert caught.value.message == f"{here} leads already, not {there} as expected, so dqshell has changed nothing"
+    assert caught.value.message == f"{here} leads, not {there}, so the leadership was not moved"
 
 
 def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_nothing_to_do(cluster: Sandbox) -> None:

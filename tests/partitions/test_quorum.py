@@ -102,7 +102,9 @@ def test_a_deaf_voter_counts_nowhere(site: Site) -> None:
     assert metrics == Facts("dqlite_voters_online 2", "dqlite_failures_tolerated 0")
     for words in ["drain", b.address], ["drain", leader.address], ["remove", b.address], ["assign", b.address, "spare"]:
         done = run(site, *words, "--yes", "--wait", "0.1")
-        assert (done.code, done.stderr) == (7, Facts("quorum", "lost", "Fix the network", c.address)), done
+        assert (done.code, done.stderr) == (7, Facts("quorum", "lost", "dqshell health", f"wrong with {c.address}")), (
+            done
+        )
         assert "Start" not in done.stderr
     assert run(site, "transfer", "--yes", "--wait", "0.1", c.address).code == 7
     check_that_it_can_go(site, c)

@@ -207,21 +207,14 @@ def _wait_until_it_leads(
         if view.leader_is_confirmed and leader == wanted:
             return gap
         if view.leader_is_confirmed and deadline.elapsed - since > _SETTLED_AFTER_SECONDS and not is_denied:
-            raise _went_elsewhere(plan, leader, gap or 0.0)
+            message = f"{plan.leader.address} gave up the leadership, but {leader} was elected instead of {wanted}"
+            raise LeaderElsewhere(message, leader, gap or 0.0)
         # If the old leader has died over the request, an ordinary election follows.
         is_electing = view.leader is None and view.majority_answers and not is_denied
         if is_electing and end.has_passed:
             end = deadline
         if not end.pause(_POLL_SECONDS):
             raise _did_not_arrive(plan, view, target.patience, refusal)
-
-
-def _went_elsewhere(plan: TransferPlan, leader: str, gap: float) -> LeaderElsewhere:
-    old, wanted = plan.leader.address, plan.next_leader.address
-    message = f"{old} gave up the leadership, but {leader} was elected instead of {wanted}"
-    if leader == old:
-        message = f"the handover to {wanted} failed, and the old leader {old} was elected again"
-    return LeaderElsewhere(message, leader, gap)
 
 
 def _did_not_arrive(plan: TransferPlan, view: View, wait: float, refusal: OutcomeUnknown | None) -> Error:

@@ -34,7 +34,6 @@ from ..planning.known_databases import databases_to_lock, known_databases
 from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again
-from ..status.elections_result import IF_CUT_OFF
 from ..status.node import Node, View
 from ..status.quorum import QuorumState
 from ..status.target import Target
@@ -74,8 +73,6 @@ def plan(
         raise view.out_of_reach() or NoLeader(message, view.answers())
     if expected is not None and view.find_abbreviated(expected) is not leader:
         instead = view.find_abbreviated(expected).address
-        if wanted == leader.address:
-            raise Refused(f"{leader.address} leads already, not {instead} as expected, so dqshell has changed nothing")
         raise Refused(f"{leader.address} leads, not {instead}, so the leadership was not moved")
     unwanted = leader if away_from is None else view.find_abbreviated(away_from)
     if wanted is not None:
@@ -104,13 +101,9 @@ def _best(view: View, policy: Policy) -> Node:
     for node in view.voters:
         if node.restart_reason and node.is_online and not node.is_leader:
             raise _needs_restart(node)
-    if view.cut_off:
-        raise Refused("no other voter follows the leader, so the leadership cannot move", advice=IF_CUT_OFF)
-    absent = view.absent(view.voters)
-    advice = absent.about_those_not_down() or "Add another voter first."
-    if absent.down:
-        advice = f"Start {' or '.join(absent.down)} first."
-    raise Refused("no other voter is online, so the leadership cannot move", advice=advice)
+    if len(view.voters) == 1:
+        raise Refused("there is no other voter, so the leadership cannot move", advice="Add another voter first.")
+    raise Refused("no other voter follows the leader, so the leadership cannot move", advice=_see_health())
 
 
 def _check_that_it_can_lead(node: Node, view: View) -> None:
@@ -121,30 +114,18 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
     """
     if node not in view.voters:
         role = f"a {node.role_name}" if node.role_name else "not a member"
-        advice = "Make it a voter first."
-        if view.application is not None:
-            advice = (
-                f"{view.application.title} chooses the voters. Name one of the present voters, or name no node to "
-                "let dqshell choose."
-            )
+        advice = "Name one of the present voters, or name no node to let dqshell choose."
         raise Refused(f"{node.address} is {role}, and only a voter can lead", advice=advice)
-    if node.is_replaced:
-        raise Refused(
-            f"{node.address} cannot lead: {node.said}",
-            advice="Run the command without a node, so that dqshell chooses the best voter.",
-        )
+    if node.is_replaced or node in view.cut_off:
+        raise Refused(f"{node.address} cannot lead: {node.said}", advice=_see_health())
     if not node.is_online:
-        silence = view.absent([node]).about_those_not_down()
-        raise Refused(
-            f"{node.address} {node.absence} ({node.error}), so it cannot lead",
-            advice=silence
-            or f"Start {node.address} first. Or run the command without a node, so that dqshell chooses the best "
-            "voter.",
-        )
-    if node in view.cut_off:
-        raise Refused(f"{node.address} answers, but {node.said}, so it cannot lead", advice=IF_CUT_OFF)
+        raise Refused(f"{node.address} {node.absence} ({node.error}), so it cannot lead", advice=_see_health())
     if node.restart_reason and not node.is_leader:
         raise _needs_restart(node)
+
+
+def _see_health() -> str:
+    return f"To see what is wrong with the voters, run `{shell_command('dqshell', 'health')}`."
 
 
 def _needs_restart(node: Node) -> Refused:
@@ -294,11 +275,6 @@ class _Move:
             if next_leader.restart_reason:
                 raise _needs_restart(next_leader)
         assert problem is not None
-        if plan.is_guarded and isinstance(problem, NotLeader):  # a repetition would expect the same leader in vain
-            problem = problem.amended(
-                detail=f"dqshell has therefore not moved the leadership to {plan.next_leader.address}",
-                advice=f"Before you try again, see which node leads now with `{shell_command('dqshell', 'leader')}`.",
-            )
         raise self._after_moving_to(plan.leader.address, problem)
 
     def _attempt(self, plan: TransferPlan, earlier: Error | None) -> Error | None:

@@ -41,7 +41,7 @@ _log = logging.getLogger(__name__)
 
 _WAIT = (
     "The other change is probably the promotion of a node that has yet to catch up, which can take a minute. Try "
-    "again with --wait 90"
+    "again with --wait 90."
 )
 
 _PROMOTION_WAIT_SECONDS = 90.0  # more than the minute for which a leader waits for a spare
@@ -239,20 +239,11 @@ class MemberChange:
     def _advice_after_timeout(self, leader: str, voters: int) -> str:
         """The advice for the most likely reason why the step has not taken effect in time.
 
-        In this order, the reasons are: a full disk, a leader whose list differs from that of most voters, a promoted
-        node that is still catching up, and another change of the members that is under way.
+        In this order, the reasons are: a full disk, a promoted node that is still catching up, and another change of
+        the members that is under way.
         """
         if self._may_happen and self._if_it_hangs:
             return self._if_it_hangs
-        # On dqlite 1.18.2, a transfer during a write transaction would crash the leader, so advise a restart.
-        if voters == 1 or must_not_lead_again(leader, self._target.network):
-            wait, depose = f"{_WAIT}.", f"restart {leader}"
-        else:
-            wait = f"{_WAIT}. To stop waiting for that node instead, transfer the leadership."
-            depose = "transfer the leadership to another voter"
-        if self._outdated_leader:
-            nodes = shell_command("dqshell", "nodes")
-            return f"If `{nodes}` keeps showing that the nodes list different members, {depose}. Then try again."
         if self._may_happen and isinstance(self._step, AssignStep) and self._step.role == VOTER:
             longer = max(_PROMOTION_WAIT_SECONDS, 2 * self._target.patience)
             # `_about_the_data` names rarer causes once the leader gives up. Until then, a removal has to wait, too.
@@ -264,9 +255,12 @@ class MemberChange:
                 f"with the id of the member, which is {self._step.id} in decimal. If they differ, remove the node with "
                 f"this command, and add it again:\n  {remove}"
             )
-        if isinstance(self._cause, MembershipChanging):
-            return wait
-        return f"{_how_to_find_out()} If it was not, try again with a longer --wait."
+        if not isinstance(self._cause, MembershipChanging):
+            return f"Try again with a longer --wait. If that fails, too, run `{shell_command('dqshell', 'health')}`."
+        # On dqlite 1.18.2, a transfer during a write transaction would crash the leader.
+        if voters == 1 or must_not_lead_again(leader, self._target.network):
+            return _WAIT
+        return f"{_WAIT} To stop waiting for that node instead, transfer the leadership."
 
     def _about_the_data(self) -> str:
         """The advice if the leader has given up a promotion, because the node did not catch up (_NO_CONNECTION)."""

@@ -48,7 +48,7 @@ def with_roll_calls(plan: Plan, node: Member) -> Plan:
         voters = _voters_to_rely_on(plan.states[at], node, needed)
         if needed > sum(one.leads for one in voters):  # a follower has to answer
             checks[at] = RollCallCheck(node, [one.address for one in voters], needed)
-    return Plan(plan.before, steps, plan.leaves, plan.again, checks)
+    return Plan(plan.before, steps, plan.leaves, checks)
 
 
 def _voters_to_rely_on(members: Members, node: Member, needed: int) -> list[Member]:
@@ -80,7 +80,7 @@ def with_elections(plan: Plan, node: Member, network: Network) -> Plan:
         return plan  # the leader is a majority by itself
     leader = next(one for one in members if one.leads)
     step = ElectionsStep(node, leader, elections.in_turn(followers, members, network))
-    return Plan(plan.before, [*plan.steps, step], plan.leaves, plan.again, plan.roll_calls)
+    return Plan(plan.before, [*plan.steps, step], plan.leaves, plan.roll_calls)
 
 
 def check_by_roll_call(check: RollCallCheck, target: Target, listener: Listener, policy: Policy) -> None:

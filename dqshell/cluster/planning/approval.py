@@ -31,7 +31,7 @@ from ...driver import SPARE, VOTER
 from ...driver.routing.advice.absent import Presence
 from ...errors import Error, Refused
 from ...shell_command import shell_command
-from ...wording import joined, listed, plural
+from ...wording import joined
 from ..status.node import View
 from ..status.quorum import Member, QuorumState
 from .differences import (
@@ -132,13 +132,10 @@ class Approval:
             mattering = [one for one in found if one.change is not DifferenceKind.LEADS]
         if mattering:
             self.lapsed_by = mattering
-            message = (
-                f"the cluster has changed while this command was running, so dqshell will not {self._task}. "
-                f"{_sentences(mattering)}"
-            )
+            message = f"the cluster has changed while this command was running. {_sentences(mattering)}"
             if dangers:
                 message += f". Going on would be dangerous: {joined(*dangers)}"
-            raise ApprovalLapsed(message, advice=_when_to_try_again(mattering))
+            raise ApprovalLapsed(message, advice=f"{_check_the_nodes()} before you try again.")
 
     def meets_another_drain(self, view: View) -> bool:
         """Whether this is a drain, and another node has got a drain marker since it was planned."""
@@ -167,9 +164,9 @@ class Approval:
             return error
         if any(one.address == view.authority.address and one.presence is Presence.REPLACED for one in found):
             found = [one for one in found if one.change is not DifferenceKind.LEFT]  # a stranger's list proves nothing
-        advice = _advice_after_failure(error, found, view)
-        if all(str(one) in error.reason for one in found):
-            return error.amended(advice=advice)
+        advice = f"{_check_the_nodes()} before you change anything else."
+        if all(one.presence is Presence.SILENT for one in found):  # our own request may keep them busy
+            advice = error.advice
         return error.amended(advice=f"{_CHANGED}. {_sentences(found)}. {advice}".rstrip())
 
     @property
@@ -180,13 +177,6 @@ class Approval:
     @property
     def _steps_left(self) -> Plan:
         return Plan(self._expected, self.plan.steps[self._position :], self.plan.leaves)
-
-    @property
-    def _task(self) -> str:
-        if self._leaving is not None:
-            return f"drain {self._leaving.address}"
-        changes = [step.words.planned for step in self._steps_left.steps if not isinstance(step, TransferStep)]
-        return " or ".join(changes) or "go on"
 
     @property
     def _subjects(self) -> set[str]:
@@ -363,29 +353,6 @@ def check_same_cluster(then: Sequence[Member], now: Sequence[Member]) -> None:
 
 def _check_the_nodes() -> str:
     return f"Check the nodes with `{shell_command('dqshell', 'nodes')}`"
-
-
-def _advice_after_failure(error: Error, found: Sequence[MemberDifference], view: View) -> str:
-    if all(one.presence is Presence.SILENT for one in found):  # our own request may keep them busy
-        return error.advice
-    if all(_has_stopped(one) for one in found) and not QuorumState(_members_of(view)).works:
-        nodes = shell_command("dqshell", "nodes")
-        return f"Too few voters are left for a quorum, so bring the missing ones back. Then run `{nodes}`."
-    return f"{_check_the_nodes()} before you change anything else."
-
-
-def _when_to_try_again(found: Sequence[MemberDifference]) -> str:
-    check = _check_the_nodes()
-    if drained := [one.address for one in found if one.change is DifferenceKind.DRAINED]:
-        return f"{check}. Try again when {listed(drained)} {plural(len(drained), 'is', 'are')} back and undrained."
-    if stopped := [one.address for one in found if _has_stopped(one)]:
-        return f"{check}. Try again when {listed(stopped)} {plural(len(stopped), 'is', 'are')} back."
-    return f"{check} before you try again."
-
-
-def _has_stopped(difference: MemberDifference) -> bool:
-    """Whether the member has merely stopped answering, so that it can come back as it was."""
-    return difference.change is DifferenceKind.DOWN and difference.presence in (Presence.DOWN, Presence.SILENT)
 
 
 def _sentences(found: Sequence[MemberDifference]) -> str:

@@ -19,7 +19,7 @@ possible leaders, and less is better. `QuorumState.tolerates` is the number of f
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
@@ -119,13 +119,11 @@ class AddStep:
     presence: Presence = Presence.ONLINE
 
     def __str__(self) -> str:
-        return f"add {self.address} as a spare, with the id {id_text(self.id)}"
+        return self.words.planned
 
     @property
     def words(self) -> StepWords:
-        """They say that the id is hexadecimal, because the user may have typed it in decimal."""
-        base = " (hexadecimal)" if self.id > 9 else ""
-        return _words(("add", "added", "adding"), f"{self.address} as a spare, with the id {id_text(self.id)}{base}")
+        return _words(("add", "added", "adding"), f"{self.address} as a spare, with the id {id_text(self.id)}")
 
     def is_done(self, roles: Mapping[int, int]) -> bool:
         return self.id in roles
@@ -221,7 +219,6 @@ class Plan:
 
     before  the present members
     leaves  the id of a member that goes down after the steps
-    again   plans the same change for another state of the members, to find out what would make a refused plan safe
 
     `roll_calls` has each check with the number of steps that come before it. A roll call is no step, because it leaves
     the cluster as it was, and needs no consent.
@@ -232,14 +229,12 @@ class Plan:
         before: Members,
         steps: Sequence[Step],
         leaves: int | None = None,
-        again: Callable[[Members], Plan] | None = None,
         roll_calls: Mapping[int, RollCallCheck] | None = None,
     ) -> None:
         self.before = list(before)
         self.steps = list(steps)
         self.leaves = leaves
         self.roll_calls = roll_calls or {}
-        self.again = again or (lambda members: Plan(members, steps, leaves))
 
     @property
     def states(self) -> list[list[Member]]:
@@ -258,6 +253,12 @@ class Plan:
     def meanwhile(self) -> list[Member]:
         """The members after all steps, for the time in which the node `leaves` and the drained nodes are down."""
         return without_drained(self.after, self.leaves)
+
+    @property
+    def those_down(self) -> str:
+        """Words to follow "while", for the node `leaves` and the drained voters; "" if there are no such nodes."""
+        away = [one.address for one in self.after if one.id == self.leaves or (one.drained and one.role == VOTER)]
+        return f"{listed(away)} {plural(len(away), 'is', 'are')} down" if away else ""
 
     @property
     def dangers(self) -> list[str]:
@@ -327,15 +328,14 @@ class Plan:
         if self.roll_calls:
             lines.insert(0, f"first, {about_roll_call('that the other voters can commit')}")
         before, after, meanwhile = (str(QuorumState(members)) for members in (self.before, self.after, self.meanwhile))
-        when = _while_down(self.after, self.leaves)
         if before != after:
             lines.append(f"before: {before}")
-            if not (when and after == meanwhile):
+            if not (self.those_down and after == meanwhile):
                 lines.append(f"after:  {after}")
-        elif not when:
+        elif not self.those_down:
             lines.append(f"unchanged: {after}")
-        if when:
-            lines.append(f"{when}: {meanwhile}")
+        if self.those_down:
+            lines.append(f"while {self.those_down}: {meanwhile}")
         return lines
 
 
@@ -346,7 +346,7 @@ def assign(members: Members, node: Member, role: int) -> Plan:
     steps: list[Step] = [AssignStep(node.id, node.address, role)]
     if role != VOTER:
         steps = [*_hand_over(members, node), *steps]
-    return Plan(members, steps, again=lambda now: assign(now, _still_present(now, node), role))
+    return Plan(members, steps)
 
 
 def add(members: Members, id: int, address: str, role: int, presence: Presence) -> Plan:
@@ -360,7 +360,7 @@ def add(members: Members, id: int, address: str, role: int, presence: Presence) 
 def remove(members: Members, node: Member) -> Plan:
     """Remove `node`. If it leads, move the leadership first."""
     steps = [*_hand_over(members, node), AssignStep(node.id, node.address, None)]
-    return Plan(members, steps, again=lambda now: remove(now, _still_present(now, node)))
+    return Plan(members, steps)
 
 
 def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
@@ -377,7 +377,7 @@ def drain(members: Members, node: Member, later: Collection[int] = ()) -> Plan:
     """
 
     def plan(*steps: Step) -> Plan:
-        return Plan(members, steps, leaves=node.id, again=lambda now: drain(now, _still_present(now, node), later))
+        return Plan(members, steps, leaves=node.id)
 
     handover = _hand_over(members, node, later)
     vote_kept = plan(*handover)
@@ -455,7 +455,7 @@ def undrain(members: Members, node: Member, roles: Mapping[int, int]) -> Plan:
     steps: list[Step] = []
     now: list[Member] = list(members)
     for member in changes:
-        change = assign(now, _still_present(now, member), roles[member.id])
+        change = assign(now, next(one for one in now if one.id == member.id), roles[member.id])
         if member.id == node.id or QuorumState(change.after).tolerates >= QuorumState(now).tolerates:
             steps += change.steps
             now = change.after
@@ -480,10 +480,6 @@ def _with_transfer_first(members: Members, steps: list[Step]) -> list[Step]:
             if is_better and QuorumState(members).voters <= 3:
                 steps.append(TransferStep(planned.id, planned.address, voter.id, is_optional=True))
     return steps
-
-
-def _still_present(members: Members, node: Member) -> Member:
-    return next((member for member in members if member.id == node.id), node)
 
 
 def _hand_over(members: Members, node: Member, later: Collection[int] = ()) -> list[Step]:
@@ -516,15 +512,3 @@ def _why_no_quorum(members: Members, leaves: int | None = None) -> str:
     if drained := [one.address for one in voters if one.online and one.drained and not one.drained_by_others]:
         reasons.append(f"{listed(drained)} {plural(len(drained), 'was', 'were')} drained and may go down")
     return ", and ".join(reasons) or f"the cluster has only {counted(QuorumState(members).voters, 'voter')}"
-
-
-def _while_down(members: Members, leaves: int | None) -> str:
-    """Words for the time in which the node `leaves` and the drained voters are down; "" if there are no such nodes."""
-    leaving = next((one.address for one in members if one.id == leaves), "")
-    drained = [one.address for one in members if one.role == VOTER and one.drained and one.id != leaves]
-    if not drained:
-        return f"while {leaving} is down" if leaving else ""
-    names = f"{listed(drained)}, which {plural(len(drained), 'was', 'were')} drained"
-    if leaving:
-        return f"if {leaving} went down together with {names}"
-    return f"while {names}, {plural(len(drained), 'is', 'are')} down"

@@ -9,9 +9,9 @@ The user reads these sentences before confirming a change. For the removal of th
 from __future__ import annotations
 
 from ...driver import VOTER
-from ...wording import counted, listed, plural
+from ...wording import counted
 from ..status.quorum import QuorumState
-from .plan import AssignStep, Plan, TransferStep
+from .plan import AssignStep, Plan
 
 _BY_ROLL_CALL = "that the other voters can commit, by adding and removing a temporary spare."
 
@@ -19,22 +19,16 @@ _BY_ROLL_CALL = "that the other voters can commit, by adding and removing a temp
 def about_steps(plan: Plan, subject: str = "") -> list[str]:
     """The steps in their order. `subject` is the address of the node that the preceding text was about.
 
-    If a step is about the node that was named just before, that node is called "it".
+    If a step is about the node that was named just before, that node is called "it". Beside a round of elections,
+    which names several nodes, that would be unclear.
     """
-    # After a sentence about a node, "This will move the leadership" would seem to be a result of that node's state.
-    actor = "dqshell" if subject and plan.has_check else "This"
-    sentences: list[list[str]] = [[]]  # the clauses of each
+    clauses = []
     for step in plan.steps:
-        if isinstance(step, TransferStep) and step.is_check:
-            leaders = ", then to ".join(step.next_leaders)
-            sentences += [[f"move the leadership to {leaders}, to check that the voters can elect each other"], []]
-        else:
-            is_removal = isinstance(step, AssignStep) and step.role is None
-            clause = f"remove {step.address} permanently" if is_removal else step.words.planned
-            sentences[-1].append(clause.replace(subject, "it") if step.address == subject else clause)
+        is_removal = isinstance(step, AssignStep) and step.role is None
+        clause = f"remove {step.address} permanently" if is_removal else str(step)
+        clauses.append(clause.replace(subject, "it") if step.address == subject and not plan.has_check else clause)
         subject = step.address
-    texts = [", then ".join(clauses) for clauses in sentences if clauses]
-    texts = [f"It will then {text}." if number else f"{actor} will {text}." for number, text in enumerate(texts)]
+    texts = [f"This will {', then '.join(clauses)}."] if clauses else []
     if plan.roll_calls:
         texts.append(f"{'Before that, dqshell' if texts else 'dqshell'} checks {_BY_ROLL_CALL}")
     return texts
@@ -47,9 +41,8 @@ def about_tolerance(plan: Plan) -> str:
     voter_goes_down = any(one.id == plan.leaves and one.role == VOTER for one in plan.after)
     if not after.works or (is_unchanged and not voter_goes_down):
         return ""
-    away = [one.address for one in plan.after if one.id == plan.leaves or (one.drained and one.role == VOTER)]
-    if away:
-        return f"While {listed(away)} {plural(len(away), 'is', 'are')} down, {others_may_fail(after)}."
+    if plan.those_down:
+        return f"While {plan.those_down}, {others_may_fail(after)}."
     voters = f"Afterwards, the cluster has {counted(after.voters, 'voter')}"
     if after.online < after.voters:
         return f"{voters}, with {after.voters - after.online} offline, and {others_may_fail(after)}."

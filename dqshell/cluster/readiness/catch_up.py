@@ -35,6 +35,7 @@ from ...errors import (
     OutcomeUnknown,
     TimedOut,
 )
+from ...shell_command import shell_command
 from ...system import clock
 from ..status.target import Target
 
@@ -152,16 +153,13 @@ def _make_test_write(database: str, target: Target, listener: Listener, waits_fo
 
 def _no_test_write(database: str, error: DatabaseError) -> NoTestWrite:
     why = error.message
-    advice = "Without a test write, it is not known whether the node has caught up."
     if isinstance(error, OutcomeUnknown):
         why = f"{error.reason}, so the cluster may be unable to commit"
-        advice += (
-            " If writes hang, start each voter that is down, and check the disks of the other voters. Then run this "
-            "command again."
-        )
-    elif isinstance(error, Busy):
-        advice += " Run this command again when the other client's transaction has ended."
-    return NoTestWrite(f"no test write could be made in {database!r}: {why}", advice=advice)
+    return NoTestWrite(
+        f"no test write could be made in {database!r}: {why}",
+        advice="Without a test write, it is not known whether the node has caught up. Try again. If this repeats, "
+        f"run `{shell_command('dqshell', 'health', '--write', '--', database)}`.",
+    )
 
 
 def _raise_version(session: Session) -> int:

@@ -211,11 +211,8 @@ def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
     """
     members = keys(admin.view.members())
     candidates = possible_former_selves(newcomer, admin.view)
-    if not candidates or members.isdisjoint(keys(newcomer.members)):
+    if len(candidates) != 1 or members.isdisjoint(keys(newcomer.members)):
         raise _unknown_id(newcomer, "its own list of members does not show which one it is")
-    if len(candidates) > 1:
-        which = " or ".join(f"{one.address} (id {one.id})" for one in candidates)
-        raise _unknown_id(newcomer, f"the node may be {which} with a new address")
     [old] = candidates
     if any(id == old.id for id, _ in members):
         raise InterfaceError(

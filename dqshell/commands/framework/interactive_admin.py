@@ -42,10 +42,9 @@ from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.known_databases import is_there
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.policy import Policy
-from ...cluster.planning.remedy import lacks_voters, remedy, voters_in_the_way
+from ...cluster.planning.remedy import remedy, repair_of_voters, voters_in_the_way
 from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.status.absences import how_a_vote_returns, how_to_wait_for_a_vote, if_gone_for_good
-from ...cluster.status.elections_result import UNLESS_RESTARTED
 from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, QuorumState, absences
 from ...cluster.status.target import Target
@@ -187,17 +186,14 @@ class InteractiveAdmin(ClusterAdmin):
         forcing = "--force overrides this refusal."
         if not QuorumState(plan.meanwhile).works:
             forcing = "--force overrides this refusal, but the cluster may stop."
-        if self.view.application is not None and lacks_voters(plan):  # LXD 6 demotes a member that is away
+        if self.view.application is not None and not repair_of_voters(plan):  # LXD 6 demotes a member that is away
             way_back = how_a_vote_returns(self.view) or how_to_wait_for_a_vote(self.view)
             if way_back:
                 end = "\n" if way_back.quoted_step else ". "  # a command has a line of its own
                 return f"{way_back.step}{end}{forcing}"
-        advice = remedy(plan)
-        if advice and any(member.presence is Presence.CUT_OFF for member in plan.before):
-            advice += f" {UNLESS_RESTARTED}"
         gone = [self.view.find(voter.address) for voter in voters_in_the_way(plan)]
         removals = "".join(f"{if_gone_for_good(node, self.view, node.address)}\n" for node in gone)
-        return f"{advice} {removals}{forcing}".lstrip()
+        return f"{remedy(plan)} {removals}{forcing}"
 
     def _remark_on(self, member: Member, plan: Plan) -> None:
         """Tell the user why this member does not count, or what the plan risks with it."""
@@ -301,7 +297,7 @@ class InteractiveAdmin(ClusterAdmin):
     ) -> CommandResult:
         """The result of a change that was carried out, even if the cluster has no leader any more.
 
-        `what` says what was done. The present quorum is added to it; on a terminal, only the voters that are offline.
+        `what` says what was done. The voters that are offline are added to it.
         `planned`: the members as the plan has left them. If the membership of the node in `fields["node"]` has changed
         since then, the text says so.
         """
@@ -321,12 +317,9 @@ class InteractiveAdmin(ClusterAdmin):
                 )
                 if self.has_format:
                     self.console.warning(what)
-            quorum_state = QuorumState(after)
-            text = f"{what}; {quorum_state}"
-            if self.console.on_terminal:
-                self.console.detail(f"right now: {quorum_state}")
-                missing = absences(one for one in after if one.role == VOTER and not one.online)
-                text = f"{what}. But {', and '.join(missing)}." if missing else f"{what}."
+            self.console.detail(f"right now: {QuorumState(after)}")
+            missing = absences(one for one in after if one.role == VOTER and not one.online)
+            text = f"{what}. But {', and '.join(missing)}." if missing else f"{what}."
         return self.result(text, steps=[*self.taken, *last_steps], before=before, after=after, **fields).wrapped()
 
     def result(
@@ -380,7 +373,6 @@ class InteractiveAdmin(ClusterAdmin):
             return
         why = f"chooses the voters itself, and may change the role of {node.address} back"
         if application.manages:
-            why = f"chooses the voters itself, and would change the role of {node.address} back within seconds"
             advice = application.about_roles()
         elif role == VOTER:
             advice = f"To add a member, {application.how_to_add()}"

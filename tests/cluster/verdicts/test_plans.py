@@ -90,7 +90,7 @@ def brief(plan):
 def test_the_roll_is_called_before_the_vote_goes_and_needs_a_majority_of_the_voters_that_stay(words, command, steps):
     plan, node = plan_of(words, command)
     checked = with_roll_calls(plan, node)
-    assert (brief(checked), checked.leaves, checked.again) == (steps, plan.leaves, plan.again)
+    assert (brief(checked), checked.leaves) == (steps, plan.leaves)
 
 
 @pytest.mark.parametrize(
@@ -226,7 +226,7 @@ def test_the_steps_come_in_the_order_that_never_leaves_the_cluster_weaker(words,
 def test_a_drain_keeps_the_leadership_from_a_node_that_is_drained_next(words):
     members = members_of(words)
     plan = drain(members, members[0], later=[2])
-    assert plan.next_leaders == plan.again(members).next_leaders == [address(3)]
+    assert plan.next_leaders == [address(3)]
 
 
 @pytest.mark.parametrize(
@@ -271,12 +271,6 @@ def test_among_five_voters_undrain_risks_no_election_for_a_preferred_node():
     members = members_of("P V V V V V*")
     members[0] = members[0].changed(preference=0)
     assert brief(undrain(members, members[0], {1: VOTER, 6: SPARE})) == "lead 2, 1 V, 6 P"
-
-
-@pytest.mark.parametrize("command", ["drain 1", "remove 1", "S 1"])
-def test_a_plan_is_made_anew_for_the_members_as_they_are_now(command):
-    plan, _ = plan_of("V* V V", command)
-    assert brief(plan.again(members_of("V V* V"))) == brief(plan_of("V V* V", command)[0])
 
 
 def test_no_voter_is_added_while_another_one_is_cut_off():

@@ -40,7 +40,7 @@ AREAS = {
             "dqshell/cluster/readiness/roll_call.py": "*",
             "dqshell/cluster/status/leftover.py": "*",
             "dqshell/driver/quirks/write_lock.py": "*",
-            "dqshell/cluster/planning/plan.py": "* -*.__str__ -Plan.lines -_while_down",
+            "dqshell/cluster/planning/plan.py": "* -*.__str__ -Plan.lines -Plan.those_down",
         },
         tests=[
             "tests/cluster/verdicts",

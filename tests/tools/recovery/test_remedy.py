@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import pytest
 
 from dqshell.cluster.planning import plan as plans
@@ -25,12 +27,12 @@ def test_a_dead_voter_is_started_first() -> None:
     assert remedy(plans.remove(members, members[1])) == "Start n3.invalid:1 first."
 
 
-def test_a_drained_voter_is_undrained_and_one_that_is_down_as_well_is_started_too() -> None:
+def test_a_drained_voter_is_undrained_and_one_that_is_down_as_well_is_started_first() -> None:
     members = cluster(VOTER, VOTER, VOTER)
     members[2] = members[2].changed(drained=True)
     assert remedy(plans.drain(members, members[1])) == "Undrain n3.invalid:1 first."
     members[2] = members[2].changed(presence=Presence.DOWN)
-    assert remedy(plans.drain(members, members[1])) == "Start n3.invalid:1 and undrain it first."
+    assert remedy(plans.drain(members, members[1])) == "Start n3.invalid:1 first."
 
 
 def test_a_member_that_another_node_has_replaced_is_removed() -> None:
@@ -55,9 +57,18 @@ def test_a_node_that_is_to_vote_is_started() -> None:
 
 
 @pytest.mark.parametrize("change", [plans.drain, plans.remove])
-def test_no_refusal_is_without_a_remedy(change: object) -> None:
+def test_following_each_remedy_in_turn_makes_the_plan_safe(change: Callable[[list[Member], Member], Plan]) -> None:
     for members in led_clusters(4):
-        for node in members:
-            plan = change(members, node)  # type: ignore[operator]
-            assert isinstance(plan, Plan)
-            assert bool(plan.dangers) == bool(remedy(plan)), (members, node, plan.dangers)
+        for at in range(len(members)):
+            now = members
+            for _ in range(3):
+                plan = change(now, now[at])
+                if not plan.dangers:
+                    break
+                advice = remedy(plan)
+                if advice == "Add another voter first.":
+                    now = [*now, Member(len(now) + 1, f"n{len(now) + 1}.invalid:1", VOTER)]
+                else:
+                    assert advice.startswith("Start ")
+                    now = [one.changed(presence=Presence.ONLINE) if one.address in advice else one for one in now]
+            assert not change(now, now[at]).dangers, (members, at)
