@@ -306,7 +306,7 @@ def test_a_drained_spare_whose_record_has_no_roles(four):
     set_weight(four.addresses[3], stored_weight("0ea4518", "drain"))
     install("0ea4518/spare/drained", four)
     done = within(*on(four), "undrain", "--yes", four.addresses[3])
-    assert (done.code, done.stderr) == (0, Facts("stays a spare", "may have been a voter"))
+    assert (done.code, done.stdout) == (0, Facts("is a spare"))
     assert (nodes(four, "role"), nodes(four, "weight")) == (["voter", "voter", "voter", "spare"], [0, 0, 0, 0])
 
 

@@ -159,7 +159,8 @@ def test_undrain_waits_for_a_slow_node(fresh_cluster: ClusterFactory, spares: in
     restart(cluster, node)
     with far_away(node, delay) as via:
         done = run(cluster, *via, "undrain", "--yes", "--wait", "60", node)
-    assert (done.code, done.stdout, "restarted" in done.stderr) == (0, Facts("is a voter", "3 online"), False), done
+    assert (done.code, "restarted" in done.stderr) == (0, False), done
+    assert done.stdout == f"{node} is a voter and has caught up, so it is back in service.\n"
     assert run(cluster, "describe", node).stdout.endswith("|7\n"), "the restart had cleared the weight"
 
 

@@ -125,19 +125,18 @@ def test_transfer_moves_it_once_and_says_how_long_nobody_led(cluster: Sandbox, d
     assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (n)").code == 0  # to check the new leader with
     old = leader_of(cluster)
     target = cluster.addresses[old % 3]
-    done = dqshell("-s", ",".join(cluster.addresses), "transfer", "--yes", target, DQSHELL_DATABASE=database)
+    done = dqshell("-s", ",".join(cluster.addresses), "transfer", "-v", "--yes", target, DQSHELL_DATABASE=database)
     assert done.code == 0
-    assert done.stderr == ""
-    before, _, gap = done.stdout.partition(", no leader for ")
-    assert before == f"{cluster.addresses[old - 1]} -> {target}"
-    assert int(gap.removesuffix(" ms\n")) >= 0
+    assert done.stdout == f"{target} leads now, instead of {cluster.addresses[old - 1]}.\n"
+    assert re.search(rf"{cluster.addresses[old - 1]} -> {target}, no leader for \d+ ms", done.stderr)
+    assert "warning" not in done.stderr
     assert dqshell("-s", cluster.addresses[0], "leader").stdout == f"{target}\n"
     again = dqshell("-s", ",".join(cluster.addresses), "transfer", target)
     assert (again.code, again.stdout) == (0, f"{target} leads already\n"), "nothing to confirm where nothing is done"
 
 
 def test_a_transfer_can_be_tied_to_who_leads_and_only_be_shown(cluster: Sandbox) -> None:
-    leader = leader_of(cluster)
+    leader = leader_of(allowing_checks(cluster))
     here, there = cluster.addresses[leader - 1], cluster.addresses[leader % 3]
     servers = ("-s", ",".join(cluster.addresses))
     shown = within(*servers, "transfer", "--dry-run", there)
@@ -149,7 +148,7 @@ def test_a_transfer_can_be_tied_to_who_leads_and_only_be_shown(cluster: Sandbox)
     assert (idle.code, idle.stdout) == (0, f"{here} leads already\n"), "nothing to confirm where nothing is done"
     assert leader_of(cluster) == leader, "nothing has happened so far"
     moved = within(*servers, "transfer", "--yes", "--away-from", here, "--expect-leader", here)
-    assert (moved.code, moved.stdout.startswith(f"{here} -> ")) == (0, True)
+    assert (moved.code, moved.stdout) == (0, Facts(f"leads now, instead of {here}"))
     assert leader_of(cluster) != leader
 
 
@@ -238,7 +237,7 @@ def test_the_dot_commands_do_the_same_as_the_commands(cluster: Sandbox, database
     assert done.code == 0, done
     lines = done.stdout.splitlines()
     assert lines[:2] == ["here", cluster.addresses[leader - 1]]
-    assert lines[2].startswith(f"{cluster.addresses[leader - 1]} -> {target}, no leader for ")
+    assert lines[2] == f"{target} leads now, instead of {cluster.addresses[leader - 1]}."
     assert lines[3:6] == [target, f"{target} leads already", "still here"]
     assert [list(row) for row in json.loads("\n".join(lines[6:]))] == [KEYS] * 3
     assert done.stderr.startswith(f"notice: leadership was transferred. dqshell has reconnected to {target}")

@@ -67,8 +67,9 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
     ]
     assert list(state.rglob("*.json")) == []
 
-    drained = run(cluster, "drain", "--yes", node)
-    assert (drained.code, drained.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
+    drained = run(cluster, "drain", "-v", "--yes", node)
+    assert (drained.code, drained.stdout) == (0, Facts(f"{node} is drained", "can go down"))
+    assert drained.stderr == Facts(f"right now: {THREE}")
     assert roles(cluster) == ["spare" if number == leader else "voter" for number in (1, 2, 3, 4)]
     again = run(cluster, "drain", "--yes", node)
     assert (again.code, "make" in again.stderr) == (0, False), "nothing is left to be done"
@@ -79,9 +80,10 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
     assert (early.code, f"{node} is not back: cannot connect: connection refused" in early.first) == (124, True)
     starting = threading.Timer(0.5, cluster.start, (leader,))
     starting.start()
-    back = run(cluster, "undrain", "--yes", node)
+    back = run(cluster, "undrain", "-v", "--yes", node)
     starting.join()
-    assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n")
+    assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up, so it is back in service.\n")
+    assert back.stderr == Facts(f"right now: {THREE}")
     assert roles(cluster) == ["voter", "voter", "voter", "spare"]
     assert list(state.rglob("*.json")) == [], "what was put back is forgotten"
     assert run(cluster, "undrain", node).code == 0, "nothing is to be put back, and nothing to be asked"
@@ -93,8 +95,9 @@ def test_a_node_comes_back_although_its_substitute_has_died(fresh_cluster: Clust
     node = cluster.addresses[number - 1]
     assert run(cluster, "drain", "--yes", node).code == 0
     cluster.kill(4)
-    back = run(cluster, "undrain", "--yes", node)
-    assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n"), back
+    back = run(cluster, "undrain", "-v", "--yes", node)
+    assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up, so it is back in service.\n"), back
+    assert back.stderr == Facts(f"right now: {THREE}")
 
 
 def test_a_node_is_waited_for_also_where_it_is_what_the_quorum_lacks(fresh_cluster: ClusterFactory) -> None:
@@ -109,7 +112,7 @@ def test_a_node_is_waited_for_also_where_it_is_what_the_quorum_lacks(fresh_clust
     back = run(cluster, "undrain", "--wait", "60", node)
     starting.join()
     assert back.code == 0, back
-    assert back.stdout == f"{node} is a voter and has caught up; {TWO_OF_THREE}\n"
+    assert back.stdout == Facts(f"{node} is a voter and has caught up", f"But {cluster.addresses[other - 1]} does not")
 
 
 def test_a_node_that_is_removed_is_drained_no_more(fresh_cluster: ClusterFactory, state: Path) -> None:
@@ -117,7 +120,7 @@ def test_a_node_that_is_removed_is_drained_no_more(fresh_cluster: ClusterFactory
     node = cluster.addresses[3]
     assert run(cluster, "drain", node).code == 0
     refused = run(cluster, "plan", "drain", cluster.addresses[leader_of(cluster, [1, 2, 3]) % 3])
-    assert refused.stdout == Facts(node, "drained", "skipped")
+    assert refused.stdout == Facts("No other node can become a voter")
     assert run(cluster, "remove", "--yes", node).code == 0
     assert list(state.rglob("*.json")) == []
 
@@ -132,7 +135,10 @@ def test_what_somebody_changed_after_the_drain_stays_as_it_is(fresh_cluster: Clu
     shown = run(cluster, "plan", "drain", cluster.addresses[leader_of(cluster, [1, 2, 3]) - 1])
     assert f"make {substitute} a voter\n" in shown.stdout
     done = run(cluster, "undrain", node)
-    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n"), "nothing is to be asked"
+    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up, so it is back in service.\n"), (
+        "nothing is to be asked"
+    )
+    assert run(cluster, "health", "-q").stdout == Facts(THREE)
     assert done.stderr.splitlines() == [Facts(f"notice: {substitute} stays a stand-by"), Facts("has not restarted")]
     assert list(state.rglob("*.json")) == []
 
@@ -151,15 +157,17 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
     node = cluster.addresses[leader_of(cluster) % 3]
     done = run(cluster, "drain", "-v", "--yes", node)
-    assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down", THREE))
+    assert (done.code, done.stdout) == (0, Facts(f"{node} is drained", "can go down"))
+    assert done.stderr == Facts(f"right now: {THREE}")
     assert f"detail: while {node} is down: {TWO_OF_THREE}\n" in done.stderr
     assert done.stderr == Facts(f"No other node can become a voter in place of {node}")
     leader = cluster.addresses[leader_of(cluster) - 1]
     both = run(cluster, "drain", "--yes", leader)
     assert both.code == 7
     assert both.stderr == Facts(node, "drained", "quorum is lost")
-    back = run(cluster, "undrain", node)
-    assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n")
+    back = run(cluster, "undrain", "-v", node)
+    assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up, so it is back in service.\n")
+    assert back.stderr == Facts(f"right now: {THREE}")
     leading = leader_of(cluster)
     cluster.kill(leading % 3 + 1)
     refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])
@@ -196,12 +204,13 @@ def test_a_node_that_kept_its_vote_has_caught_up_when_undrain_says_so(fresh_clus
     try:
         cluster.start(number)
         before = acknowledged[0]
-        done = run(cluster, "undrain", "--yes", "--wait", "60", node)
+        done = run(cluster, "undrain", "-v", "--yes", "--wait", "60", node)
         held = rows_of(node)
     finally:
         stop.set()
         writer.join()
-    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n"), done
+    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up, so it is back in service.\n"), done
+    assert done.stderr == Facts(f"right now: {THREE}")
     assert held >= before >= 1500
 
 
@@ -224,7 +233,7 @@ def test_a_database_that_is_named_has_to_exist(cluster: Sandbox, database: str, 
     assert len(list(state.rglob("*.json"))) == 1, "it is drained still"
     assert run(cluster, database, "CREATE TABLE t (n)").code == 0
     done = run(cluster, "undrain", node, database)
-    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up; {THREE}\n")
+    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up.\n")
     assert run(cluster, database, f".undrain {node}").stdout == done.stdout
 
 
@@ -325,8 +334,8 @@ def test_rolling_reboots_from_two_machines_cost_no_vote(
         cluster.start(number)
     for number in (1, 2):
         monkeypatch.setenv("XDG_STATE_HOME", str(state / str(number)))
-        back = run(cluster, "undrain", "--yes", cluster.addresses[number - 1])
-        assert (back.code, THREE in back.stdout) == (0, True), back
+        back = run(cluster, "undrain", "-v", "--yes", cluster.addresses[number - 1])
+        assert (back.code, back.stderr) == (0, Facts(f"right now: {THREE}")), back
         assert ("stays a voter" in back.stderr) == (number == 1)
 
 
@@ -370,7 +379,7 @@ def test_a_rolling_reboot_loses_nothing_of_what_is_written_meanwhile(
             cluster.start(number)
             back = run(cluster, "undrain", "--yes", node, DATABASE)
             assert back.code == 0, back
-            assert back.stdout.startswith(f"{node} is a voter and has caught up; ")
+            assert back.stdout.startswith(f"{node} is a voter and has caught up")
     finally:
         stop.set()
         for writer in writers:
@@ -401,7 +410,7 @@ def test_undrain_gives_the_vote_back_also_where_an_older_drain_is_recorded(
     assert on("second", "undrain", "--yes", node).code == 0
     assert on("second", "drain", "--yes", node).code == 0, "the spare takes its vote"
     done = on("first", "undrain", "--yes", node)
-    assert (done.code, done.stdout.partition(";")[0]) == (0, f"{node} is a voter and has caught up")
+    assert (done.code, done.stdout.partition(",")[0]) == (0, f"{node} is a voter and has caught up")
 
 
 def test_a_node_that_was_drained_removed_and_added_counts_like_any_other(fresh_cluster: ClusterFactory) -> None:
@@ -414,5 +423,6 @@ def test_a_node_that_was_drained_removed_and_added_counts_like_any_other(fresh_c
     with Connection.connect(node.address) as connection:
         connection.weight(DRAINED_WEIGHT)  # by a remove of earlier versions
     assert run(cluster, "add", "--yes", "--role", "voter", "--id", str(node.id), node.address).code == 0
-    done = run(cluster, "drain", "--yes", other.address)
-    assert (done.code, done.stdout) == (0, Facts(f"{other.address} is drained", "can go down", THREE)), done
+    done = run(cluster, "drain", "-v", "--yes", other.address)
+    assert (done.code, done.stdout) == (0, Facts(f"{other.address} is drained", "can go down")), done
+    assert done.stderr == Facts(f"right now: {THREE}")

@@ -60,16 +60,18 @@ def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
     asked = run(cluster, "assign", node, "voter")
     assert asked.code == 7, "nobody is there to say yes"
 
-    done = run(cluster, "assign", "--yes", node, "voter")
-    assert (done.code, done.stdout) == (0, f"{node} is a voter; {FOUR}\n")
+    done = run(cluster, "assign", "-v", "--yes", node, "voter")
+    assert (done.code, done.stdout) == (0, f"{node} is a voter.\n")
+    assert done.stderr == Facts(f"right now: {FOUR}")
     again = run(cluster, "assign", node, "voter")
     assert (again.code, again.stdout, again.stderr) == (0, f"{node} is a voter already\n", "")
     again = run(cluster, "add", "--yes", node)
     assert (again.code, again.stdout) == (0, f"{node} is a voter already\n"), "nobody said that it shall be a spare"
 
     assert run(cluster, "transfer", "--yes", node).code == 0
-    removed = run(cluster, "remove", "--yes", node)
-    assert (removed.code, removed.stdout) == (0, Facts(f"{node} is no longer", "member", THREE))
+    removed = run(cluster, "remove", "-v", "--yes", node)
+    assert (removed.code, removed.stdout) == (0, Facts(f"{node} is no longer", "member"))
+    assert removed.stderr == Facts(f"right now: {THREE}")
     assert "move the leadership to " in removed.stderr
     assert node not in [cluster.addresses[leader_of(cluster, [1, 2, 3]) - 1]]
 
@@ -78,8 +80,9 @@ def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
 
     seen = run(cluster, "nodes")
     assert seen.stderr == Facts(f"notice: {node}", "was removed", "move its data aside")
-    back = run(cluster, "add", "--yes", node, "--role", "standby")
-    assert (back.code, back.stdout) == (0, f"{node} is a stand-by; {THREE}\n"), "the node itself knows its id"
+    back = run(cluster, "add", "-v", "--yes", node, "--role", "standby")
+    assert (back.code, back.stdout) == (0, f"{node} is a stand-by.\n"), "the node itself knows its id"
+    assert back.stderr == Facts(f"right now: {THREE}")
     assert roles(cluster)[node] == "stand-by"
     wait_until(lambda: run(cluster, "nodes").stderr == "", "a stand-by contradicts somebody")
 
@@ -89,8 +92,9 @@ def test_who_comes_back_may_know_members_that_are_gone_meanwhile(fresh_cluster: 
     back, gone = cluster.addresses[3:]
     assert run(cluster, "assign", "--yes", back, "voter").code == 0
     assert run(cluster, "remove", "--yes", back).code == run(cluster, "remove", "--yes", gone).code == 0
-    done = run(cluster, "add", "--yes", back, "--id", f"{cluster.nodes[3].id:x}")
-    assert (done.code, done.stdout) == (0, f"{back} is a spare; {THREE}\n")
+    done = run(cluster, "add", "-v", "--yes", back, "--id", f"{cluster.nodes[3].id:x}")
+    assert (done.code, done.stdout) == (0, f"{back} is a spare.\n")
+    assert done.stderr == Facts(f"right now: {THREE}")
 
 
 def test_an_id_is_taken_in_every_form_in_which_it_is_shown() -> None:
@@ -121,8 +125,9 @@ def test_what_would_lose_the_quorum_is_refused_and_force_is_not_yes(fresh_cluste
         0,
         Facts("notice: --force overrides a safety check", f"{dead} does not answer"),
     )
-    gone = run(cluster, "remove", "--yes", dead)
-    assert (gone.code, gone.stdout) == (0, Facts(f"{dead} is no longer", "member", THREE))
+    gone = run(cluster, "remove", "-v", "--yes", dead)
+    assert (gone.code, gone.stdout) == (0, Facts(f"{dead} is no longer", "member"))
+    assert gone.stderr == Facts(f"right now: {THREE}")
 
 
 @pytest.mark.slow
@@ -265,8 +270,9 @@ def test_the_stock_shell_s_commands_work_in_its_own_form(fresh_cluster: ClusterF
                 words = [STOCK_SHELL, "-s", ",".join(cluster.addresses), *shape, database, command]
                 stock = subprocess.run(words, capture_output=True, text=True, check=True, timeout=LIMIT).stdout
                 assert ours == stock, command
-    done = dqshell("-s", ",".join(cluster.addresses), "-y", database, f".remove {removed}", ".plan remove 127")
-    assert (done.code, done.stdout) == (1, Facts(f"{removed} is no longer", "member", TWO))
+    done = dqshell("-s", ",".join(cluster.addresses), "-y", "-v", database, f".remove {removed}", ".plan remove 127")
+    assert (done.code, done.stdout) == (1, Facts(f"{removed} is no longer", "member"))
+    assert done.stderr == Facts(f"right now: {TWO}")
     assert "'127' matches more than one" in done.stderr
     wait_until(lambda: len(roles(cluster)) == 3, "the removed node is shown, too")
 

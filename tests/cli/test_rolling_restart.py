@@ -129,7 +129,7 @@ def test_the_cluster_is_sound_afterwards(tmp_path: Path) -> None:
         site = Site(cluster, tmp_path)
         with Writer(cluster, "shop"):
             done = site.roll()
-        assert (done.code, done.stdout) == (0, Facts("restarted 3 nodes", "3 online")), done
+        assert (done.code, done.stdout) == (0, "Restarted 3 nodes.\n"), done
         check(cluster, "shop")
 
 
@@ -151,7 +151,7 @@ def test_a_dry_run_and_a_run_without_yes_change_nothing(cluster: Sandbox, databa
 def test_the_command_gets_its_node_by_the_environment(site: Site) -> None:
     node = site.follower
     done = site.roll(node, "--exec", f'cat; echo "<$NODE $NODE_HOST $NODE_NAME $OTHER>"; {site.command}', OTHER="kept")
-    assert (done.code, done.stdout, site.asked) == (0, Facts("restarted 1 node"), [node]), done
+    assert (done.code, done.stdout, site.asked) == (0, Facts("Restarted 1 node"), [node]), done
     assert f"<{node} 127.0.0.1 127.0.0.1 kept>" in done.stderr
 
 

@@ -131,7 +131,8 @@ def test_a_node_that_returns_with_an_empty_disk_is_replaced_as_advised(fresh_clu
     role = "standby" if spares else "voter"
     assert site.run("add", "--yes", node, "--id", str(site.cluster.nodes[number - 1].id), "--role", role).code == 0
     done = site.roll(node, "--no-proof")
-    assert (done.code, done.stdout, site.asked) == (0, Facts("3 voters, 3 online"), [node]), done
+    assert (done.code, done.stdout, site.asked) == (0, "Restarted 1 node.\n", [node]), done
+    assert site.run("health", "-q").stdout == Facts("3 voters, 3 online")
     assert site.run("health").code == 0
 
 

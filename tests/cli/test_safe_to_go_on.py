@@ -59,8 +59,8 @@ def test_the_leader_of_five_can_go_down_beside_one_full_disk_which_does_not_coun
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     shop = Shop(fresh_cluster(5, STEADY_LATENCY_MS))
     shop.fill_disk(shop.followers[0])
-    done = shop.run("drain", "--yes", "--database", "shop", shop.leader)
-    assert (done.code, done.stdout) == (0, Facts("can go down", "4 online")), done
+    done = shop.run("drain", "-v", "--yes", "--database", "shop", shop.leader)
+    assert (done.code, done.stdout, done.stderr) == (0, Facts("can go down"), Facts("now: 5 voters, 4 online")), done
     shop.kill(shop.leader)
     shop.write()
 

@@ -119,7 +119,7 @@ def test_each_machine_asks_before_its_reboot_and_all_are_upgraded(shop: Shop) ->
         host.as_root("chmod +x /usr/local/bin/shop-selftest")
     earlier = processes()
     database = {f"{word} shop": f"{word} {shop.database}" for word in ("backup", "--database")}
-    assert shop.leader().run(block("reboots", "before-upgrade.db", database)).out == Facts("restarted 3 nodes")
+    assert shop.leader().run(block("reboots", "before-upgrade.db", database)).out == Facts("Restarted 3 nodes")
     assert processes().isdisjoint(earlier)
     shop.check()
     assert_rebooted_once(shop.hosts, before)

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ...driver.routing.advice.absent import Presence
 from ...errors import Refused
 from ...shell_command import shell_command
 from ...system import clock
@@ -47,14 +46,11 @@ def check_once_marked(admin: ClusterAdmin, node: Member) -> None:
     check_the_others(admin, node)
     # Even a node that is down needs the marker: it may be back before its machine goes down, and be counted on.
     if still_present(admin.known_members(), node.id, node.address).marker is None:
-        advice = f"Start {node.address}, and try again. If the node does not start, drain it without --strict."
-        if node.presence is Presence.SILENT:  # it does not answer, but may be running: busy or frozen
-            advice = f"{node.how_to_get_back} Or drain it without --strict."
         cause = "" if node.answers else ", because the node does not answer"
         raise Refused(
             f"not done: dqshell could not mark {node.address} as drained{cause}. --strict requires the drain marker, "
             "which keeps other machines from rebooting at the same time",
-            advice=advice,
+            advice=f"{node.how_to_get_back} Or drain it without --strict.",
         )
     if not any(one.application_state and one.application_state.heartbeat for one in admin.view.nodes):
         return  # the application has no heartbeats to wait for
@@ -102,7 +98,7 @@ def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
         elif other.drained:
             yield f"{other.address} was {other.marker or 'drained on this machine, and not undrained'}"
         elif other.address in shutting_down:
-            yield about_shutting_down({other.address: shutting_down[other.address]})
+            yield about_shutting_down(other.address, shutting_down[other.address])
         elif state is not None and state.is_offline:
             yield f"the application counts {other.address} as offline"
         elif state is not None and state.absence:

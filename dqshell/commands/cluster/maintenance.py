@@ -25,7 +25,6 @@ The decisions depend on these attributes:
 from __future__ import annotations
 
 from collections.abc import Sequence
-from time import time
 
 import click
 
@@ -49,14 +48,11 @@ from ...cluster.status.quorum import Member, QuorumState
 from ...errors import ConfigurationError, Error, Refused
 from ...shell_command import shell_command
 from ...wire.messages import ROLE_NAMES, SPARE, VOTER
-from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.interactive_admin import InteractiveAdmin, database_option, member, no_proof_option, unsafe_option
 from ..framework.options import change_options
 from ..framework.parsing import Command, ValueKind
 from ..framework.result import CommandResult
-
-_OLD_RECORD_SECONDS = 86400.0  # seconds after which a record may belong to an earlier drain
 
 
 @click.command(cls=Command, changes=True)
@@ -132,12 +128,11 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
         return foreseen
     admin.approve(plan, _question(admin, plan, node), admin.summary(plan, None if node.answers else node))
     result = draining.drain(admin, plan, node, DrainMarker.new(), reboot_gate.check_once_marked if strict else None)
-    text = f"{node.address} is drained, {_verdict(result)}"
-    if admin.console.on_terminal:
-        admin.console.detail(f"right now: {result.quorum_state}")
-        text += f". When it is back, run:\n  {shell_command('dqshell', 'undrain', node.address)}"
-    else:
-        text += f"; right now: {result.quorum_state}"
+    admin.console.detail(f"right now: {result.quorum_state}")
+    text = (
+        f"{node.address} is drained, {_verdict(result)}. When it is back, run:\n"
+        f"  {shell_command('dqshell', 'undrain', node.address)}"
+    )
     steps = [*marking, *admin.taken]
     return _drain_result(admin, node, steps, members, result.members, text, is_proven=result.is_proven)
 
@@ -188,14 +183,11 @@ def _report_lost_tolerance(admin: InteractiveAdmin, plan: Plan, node: Member) ->
     has_substitute = any(isinstance(step, AssignStep) and step.role == VOTER for step in plan.steps)
     if node.role != VOTER or meanwhile.tolerates >= before.tolerates or has_substitute:
         return
-    text = f"No other node can become a voter in place of {node.address}"
-    skipped = [one.address for one in plan.before if one.role != VOTER and one.online and one.drained]
     application = admin.target.network.application
     if application is not None and any(one.role != VOTER and one.online for one in plan.before):
-        text = f"{node.address} keeps its vote until {application.title} gives it to another member"
-    elif skipped:
-        text += f" ({listed(skipped)}, which was drained, is skipped)"
-    admin.explain(f"{text}.")
+        admin.explain(f"{node.address} keeps its vote until {application.title} gives it to another member.")
+    else:
+        admin.explain(f"No other node can become a voter in place of {node.address}.")
 
 
 def _warn_of_offline_members(admin: InteractiveAdmin, node: Member) -> None:
@@ -274,11 +266,9 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     undraining.carry_out(admin, awaits_application=not undraining.is_early and not admin.force)
     if stopped is not None:
         give_up(stopped, undraining.is_early)
-    if undraining.record is not None:
-        _report_lost_vote(admin, undraining.record, undraining)
     planned = None if node.is_managed else undraining.plan.after  # an application is free to choose other roles
     text, caught_up = _result_of(admin, undraining)
-    if was_drained and admin.console.on_terminal:
+    if was_drained:
         text += ", so it is back in service"
     if undraining.may_lag and not caught_up and not roll_call.is_possible(members):
         admin.console.notice(not_checked([node.address], admin.policy.database))
@@ -335,22 +325,11 @@ def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
 
     It becomes a voter only if the number of voters is even. Otherwise one more would only make the quorum larger.
     """
-    voters = QuorumState(members).voters
-    commands = []
+    role = "voter" if QuorumState(members).voters % 2 == 0 else "standby"
+    commands = [shell_command("dqshell", "assign", node.address, role)]
     if node.marker is not None:
-        commands.append(shell_command("dqshell", "weight", node.address, "0"))
-    if voters % 2 == 0:
-        role = f"a voter, so the cluster tolerates one more failure than with its present {counted(voters, 'voter')}"
-        commands.append(shell_command("dqshell", "assign", node.address, "voter"))
-    else:
-        role = f"a stand-by, which is enough, because the cluster has {counted(voters, 'voter')} already"
-        if node.role == SPARE:
-            commands.append(shell_command("dqshell", "assign", node.address, "standby"))
-    if not commands:
-        return f"The node can stay {role}."
-    return (
-        f"To take the node back into service by hand, run `{'`, and then `'.join(commands)}`. The node is then {role}."
-    )
+        commands.insert(0, shell_command("dqshell", "weight", node.address, "0"))
+    return f"To take the node back into service by hand, run `{'`, and then `'.join(commands)}`."
 
 
 def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], record: DrainRecord | None) -> None:
@@ -373,12 +352,6 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain) -> None:
         _report_changed_roles(admin, undraining.record, undraining.plan)
     if undraining.plan.steps or admin.dry_run:
         admin.show_plan(undraining.plan)
-    # `may_lend_vote` is false if the application keeps its own copy of the roles, and would not notice a returned vote.
-    if undraining.plan.steps and not plans.may_lend_vote(undraining.node, undraining.members):
-        admin.tell(
-            "the application does not know of the roles that the drain has changed, so dqshell lets the "
-            "application choose the next voter"
-        )
     for address in undraining.unaware:  # voters whose application may not know that they vote
         admin.warn_of_unknown_vote(address)
     if undraining.may_lag and roll_call.is_possible(undraining.members):
@@ -394,30 +367,13 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain) -> None:
 
 
 def _report_changed_roles(admin: InteractiveAdmin, record: DrainRecord, plan: Plan) -> None:
-    """Name the members that do not get back the role which they had before the drain, and say why.
+    """Name the members that do not get back the role which they had before the drain.
 
-    There are two reasons. If a member's role is not one of its two recorded roles, somebody else has changed it since
-    the drain. Otherwise, the plan leaves the member a voter, because the cluster needs its vote.
+    Either somebody else has changed their role since the drain, or the cluster has come to need their vote.
     """
-    roles = record.to_restore(plan.before)
     for found in plan.after:
-        if found.id != record.id and found.role not in record.roles.get(found.id, (found.role,)):
+        before, _ = record.roles.get(found.id, (found.role, found.role))
+        if found.id != record.id and found.role != before:
             admin.console.notice(
-                f"{found.address} stays a {ROLE_NAMES[found.role]}, because its role was changed after the drain"
+                f"{found.address} stays a {ROLE_NAMES[found.role]}, because the cluster has changed since the drain"
             )
-        elif found.role != roles.get(found.id, found.role):
-            admin.console.notice(
-                f"{found.address} stays a voter, because the cluster has changed since the drain and needs that vote"
-            )
-
-
-def _report_lost_vote(admin: InteractiveAdmin, record: DrainRecord, undraining: Undrain) -> None:
-    """Tell the user if the node stays without a vote, but may have had one before a drain that `record` lacks."""
-    node, role = undraining.node, undraining.role
-    before = record.roles.get(node.id)  # older releases of dqshell did not record a role that stayed the same
-    # If the record is old, another machine may have drained the node since, and taken its vote.
-    if role != VOTER and not node.is_managed and (before is None or time() - record.when > _OLD_RECORD_SECONDS):
-        by_hand = _how_to_undrain_by_hand(node, undraining.plan.after)
-        admin.console.notice(
-            f"{node.address} stays a {ROLE_NAMES[role]}, but may have been a voter before it was drained. {by_hand}"
-        )

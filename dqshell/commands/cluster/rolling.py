@@ -27,7 +27,7 @@ from ...cluster.maintenance.rolling.planner import await_members
 from ...cluster.maintenance.rolling.report import NodeReport, NodeState
 from ...cluster.maintenance.rolling.run import RollingRestart
 from ...cluster.maintenance.rolling.state import only_run
-from ...cluster.planning.plan import Members, Plan, about_roll_call
+from ...cluster.planning.plan import Members, Plan
 from ...cluster.planning.summary import others_may_fail
 from ...cluster.readiness import roll_call
 from ...config.schema import SECONDS
@@ -152,8 +152,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
         admin.console.notice(not_checked(rolling.untested, admin.policy.database))
     if call.has_format:
         return _node_rows(admin, rolling, members, admin.members_afterwards())
-    text = _summary(rolling)
-    return admin.conclude(text.capitalize() if admin.console.on_terminal else text, members)
+    return admin.conclude(_summary(rolling), members)
 
 
 def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: Members) -> None:
@@ -233,8 +232,9 @@ def _show_schedule(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: b
     admin.explain(f"each node is drained, {restart}, and it is undrained when it is {back}")
     if application := admin.target.network.application:
         admin.explain(f"{application.title} chooses the voters itself, so the later steps may change")
-    for remark in _about_the_cost(rolling):
-        admin.explain(remark)
+    if admin.dry_run:  # a real run shows these lines with its question
+        for line in _about_the_cost(admin, rolling):
+            admin.tell(line)
     _show_the_limits(admin, rolling, no_proof)
 
 
@@ -247,19 +247,20 @@ def _short_schedule(admin: InteractiveAdmin, rolling: RollingRestart) -> list[st
     lines = [f"{who} restart {names}{', in this order' if len(schedule.drains) > 1 else ''}."]
     if left_out := [one.called for one in rolling.reports.values() if one.state is NodeState.LEFT_OUT]:
         lines.append(f"It leaves out {listed(left_out)}.")
+    return [*lines, *_about_the_cost(admin, rolling)]
+
+
+def _about_the_cost(admin: InteractiveAdmin, rolling: RollingRestart) -> Iterator[str]:
+    schedule = rolling.schedule
     if schedule.elections:
         leaders = [address for plan in schedule.drains.values() for address in plan.former_leaders]
-        effects = consequences(leaders, admin.target.network)
-        lines.append(f"The leadership moves {_times(schedule.elections)}. {effects}")
+        times = plural(schedule.elections, "once", f"{schedule.elections} times")
+        yield f"The leadership moves {times}. {consequences(leaders, admin.target.network)}"
     if any(plan.takes_vote_of(rolling.reports[address].node) for address, plan in schedule.drains.items()):
-        lines.append("A voter may be made a spare for its restart. It becomes a voter again afterwards.")
+        yield "A voter may be made a spare for its restart. It becomes a voter again afterwards."
     if roll_call.is_possible(admin.view.members()):
-        lines.append("dqshell checks that the nodes have caught up, by adding and removing a temporary spare.")
-    return [*lines, f"While a node is down, {others_may_fail(schedule.at_worst)}."]
-
-
-def _times(number: int) -> str:
-    return plural(number, "once", f"{number} times")
+        yield "dqshell checks that the nodes have caught up, by adding and removing a temporary spare."
+    yield f"While a node is down, {others_may_fail(schedule.at_worst)}."
 
 
 def _steps(rolling: RollingRestart, report: NodeReport) -> list[str]:
@@ -270,27 +271,14 @@ def _steps(rolling: RollingRestart, report: NodeReport) -> list[str]:
     return [str(step) for step in plan.steps]
 
 
-def _about_the_cost(rolling: RollingRestart) -> Iterator[str]:
-    at_worst = rolling.schedule.at_worst
-    if at_worst.online == at_worst.voters:
-        yield "no node is a voter during its own restart, so all voters stay online"
-    yield f"while a node is down: {at_worst}"
-    if elections := rolling.schedule.elections:
-        yield f"the leadership moves {_times(elections)}, which may roll back open transactions"
-
-
 def _show_the_limits(admin: InteractiveAdmin, rolling: RollingRestart, no_proof: bool) -> None:
-    """Say what the run checks, and whether it restarts the node of this machine."""
-    drains = rolling.schedule.drains
-    if roll_call.is_possible(admin.view.members()):
-        before = "" if no_proof else "the other voters before each restart, and "
-        admin.explain(about_roll_call(f"{before}each node after its restart"))
-        if no_proof:
-            admin.tell(
-                "the quorum checks are skipped, because you gave --no-proof. So it is not proven that the other "
-                "voters can commit while a node is down"
-            )
-    if rolling.planner.own in drains:
+    """Say if the run skips its checks, or restarts the node of this machine."""
+    if no_proof and roll_call.is_possible(admin.view.members()):
+        admin.tell(
+            "the quorum checks are skipped, because you gave --no-proof. So it is not proven that the other voters "
+            "can commit while a node is down"
+        )
+    if rolling.planner.own in rolling.schedule.drains:
         admin.tell(
             f"{rolling.planner.own} is on this machine. If this machine reboots, run the rolling restart here again "
             "to finish it"
@@ -332,7 +320,7 @@ def _node_rows(
 
 def _summary(rolling: RollingRestart) -> str:
     states = [report.state for report in rolling.reports.values()]
-    text = f"restarted {counted(states.count(NodeState.DONE), 'node')}"
+    text = f"Restarted {counted(states.count(NodeState.DONE), 'node')}"
     if NodeState.DONE_EARLIER in states:
         text += f", and {states.count(NodeState.DONE_EARLIER)} in an earlier run"
     if NodeState.LEFT_OUT in states:

@@ -108,8 +108,12 @@ def transfer(
     approval.begin_transfers()  # from here on, a change of the leader does not cancel the approval
     with under_approval(approval, target, console, admin.policy):
         leader, gap = moving.move(plan, target, console, anywhere=voter is None, policy=admin.policy)
+    if gap is not None:  # the milliseconds without a leader
+        console.detail(f"{plan.leader.address} -> {leader}, no leader for {gap:.0f} ms")
+        if gap >= _NOTICEABLE_GAP_MS:
+            console.notice(f"the cluster had no leader for {gap / 1000:.0f} s")
     moved = result(
-        _about_the_move(plan.leader.address, leader, gap, admin),
+        f"{leader} leads now, instead of {plan.leader.address}.",
         steps=[f"move the leadership to {leader}"],
         after=admin.members_afterwards(),
         leader=leader,
@@ -118,19 +122,6 @@ def transfer(
     call.show(moved.wrapped())  # shown now, because the prompt's session reconnects next, which may fail
     call.leadership_moved()
     return None
-
-
-def _about_the_move(former: str, leader: str, gap: float | None, admin: InteractiveAdmin) -> str:
-    """The text of the result. `gap` is the time without a leader in milliseconds, if it is known."""
-    if gap is None:
-        return f"{former} -> {leader}, the leadership has moved (dqshell could not measure how long that took)"
-    text = f"{former} -> {leader}, no leader for {gap:.0f} ms"
-    if not admin.console.on_terminal:
-        return text
-    if gap >= _NOTICEABLE_GAP_MS:
-        admin.console.notice(f"the cluster had no leader for {gap / 1000:.0f} s")
-    admin.console.detail(text)
-    return f"{leader} leads now, instead of {former}."
 
 
 def _from_present_leader(shown: TransferPlan, admin: InteractiveAdmin, is_named: bool, is_bound: bool) -> TransferPlan:

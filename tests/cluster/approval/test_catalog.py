@@ -238,6 +238,8 @@ def check_the_result(talk: Talk, at_answer: State, end: State) -> None:
         assert letter not in end.roles, talk
     for old, new in re.findall(r"<(\w)> -> <(\w)>", talk.said):
         assert (old, new) == (at_answer.leader, end.leader), talk
+    for new, old in re.findall(r"<(\w)> leads now, instead of <(\w)>", talk.said):
+        assert (old, new) == (at_answer.leader, end.leader), talk
     for letter in re.findall(r"<(\w)> leads already", talk.said):
         assert letter == end.leader, talk
     for voters, online in re.findall(r"(\d) voters, (\d) online", talk.said)[-1:]:

@@ -219,7 +219,7 @@ def test_roles_that_a_program_moves_do_not_stop_a_rolling_restart(simulated, mom
         simulated.assign("C", STANDBY)
 
     talk = answer_yes(simulated, "rolling-restart --yes --stable 0", on_text=once_after(moment, rebalance))
-    assert (talk.code, talk.said) == (0, Facts("restarted 5 nodes"))
+    assert (talk.code, talk.said) == (0, Facts("Restarted 5 nodes"))
 
 
 @pytest.mark.slow

@@ -54,7 +54,7 @@ def test_a_rolling_restart_costs_one_transfer(simulated, voters, standbys, optio
     with_members(simulated, voters, standbys)
     transfers = note_transfers(simulated)
     talk = answer_yes(simulated, f"rolling-restart --yes --stable 0 {option}")
-    assert (talk.code, talk.said, len(transfers)) == (0, Facts(f"restarted {voters + standbys} nodes"), 1)
+    assert (talk.code, talk.said, len(transfers)) == (0, Facts(f"Restarted {voters + standbys} nodes"), 1)
 
 
 def test_a_rolling_restart_that_is_interrupted_and_goes_on_costs_one_transfer(simulated):
