@@ -144,12 +144,10 @@ class Health:
         the same problem are named together, certificates only by their names, and minor warnings are left out.
         """
         drains = {warning.node: warning for warning in self._warnings if warning.fact is Fact.DRAINED}
-        lone_voters = [node.address for node in self._view.nodes if node.would_lead_alone]
         problems, warnings, hints = self._problems, self._warnings, [one.hint for one in self._hints]
         if in_short:
             problems, hints = self._with_short_mismatch()
-            problems = self._merged(problems, drains)
-            warnings = self._merged([warning for warning in warnings if not warning.is_minor], drains)
+            problems, warnings = self._shortened(problems, drains), self._shortened(warnings, drains)
         for problem in problems:
             if problem.fact in (Fact.CONFLICT, Fact.ABSENT):
                 # A drain that is shown here is taken out of `drains`, so it is not repeated as a warning.
@@ -161,7 +159,7 @@ class Health:
                 if not (in_short and self.state == NO_QUORUM):  # the summary "no quorum" says it already
                     yield "problem", problem.text
                 hints.insert(0, problem.hint)  # this hint comes after the lines about the nodes that are down
-            elif not on_terminal and problem.node in lone_voters:
+            elif not on_terminal and self._is_about_lone_voter(problem):
                 yield "problem", str(problem)  # as for an absent node, its removal has a line of its own
             else:
                 yield from _labelled("problem", problem, on_terminal)
@@ -181,8 +179,12 @@ class Health:
         later_hints = [one.hint for one in self._hints if one.fact is not Fact.NO_LEADER]
         return [cause, *others], [self.hint, *later_hints]
 
-    def _merged(self, findings: list[Finding], drained: Collection[str]) -> list[Finding]:
-        """Merge equal findings about several nodes, except for those about the `drained` nodes."""
+    def _is_about_lone_voter(self, finding: Finding) -> bool:
+        return any(node.would_lead_alone and node.address == finding.node for node in self._view.nodes)
+
+    def _shortened(self, findings: list[Finding], drained: Collection[str]) -> list[Finding]:
+        """Leave out minor findings, and merge equal ones about several nodes, unless these are `drained`."""
+        findings = [finding for finding in findings if not finding.is_minor]
         if len(findings) < 2:
             return findings
         from .same_problem import SameProblems  # a healthy cluster does without it
