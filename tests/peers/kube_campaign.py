@@ -154,10 +154,10 @@ class Trial:
             self.cluster.kubectl(*words)
 
     def _delete_pods(self, words: Sequence[str]) -> None:
-        """Wait by the uid. kubectl watches the name, and waits forever if a StatefulSet is quick to reuse it."""
+        """The advised command does not wait. Wait by the uid, because a StatefulSet is quick to reuse the name."""
         pods = of_kind(self.workload.read(), "Pod").values()
         uids = {pod["metadata"]["uid"] for pod in pods if pod["metadata"]["name"] in words}
-        self.cluster.kubectl(*words, "--wait=false")
+        self.cluster.kubectl(*words)
         wait_until_none(
             lambda: [name for name, one in self.workload.read().items() if one["metadata"]["uid"] in uids],
             "after the deletion",

@@ -82,4 +82,6 @@ def _deleting(draft: Draft, pods: list[ObjectState]) -> str:
             f"Delete the {plural(len(names), 'pod')} {listed(names)} only after the data of the "
             f"{plural(len(held), 'claim')} {listed(held)} are safe. A deletion now would erase the data"
         )
-    return f"After this command has finished, run:\n  {kubectl('delete', 'pod', *names, '-n', pods[0].key.namespace)}"
+    # kubectl waits until the name is gone, which it may never see if a StatefulSet is quick to use the name again.
+    delete = kubectl("delete", "pod", *names, "-n", pods[0].key.namespace, "--wait=false")
+    return f"After this command has finished, run:\n  {delete}"
