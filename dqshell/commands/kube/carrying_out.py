@@ -35,13 +35,12 @@ from ...tools.kube.writing.old_policies import policy_advice
 from ...tools.kube.writing.ownership import adoption
 from ...tools.kube.writing.statements import WriteResult, write
 from ...tools.kube.writing.steps import WriteAction, WriteStep
-from ...tools.kube.writing.undeletion import PartlyInSource
 from ...tools.kube.writing.volumes import RetainedVolume, named_volumes
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.result import CommandResult
 
-_MAX_SHOWN_PLAN_LINES = 40  # lines of a plan on a terminal; --dry-run shows all
+_MAX_NAMED_STEPS = 40  # in one message
 
 # The phrases for each action: in the plan, and afterwards.
 _PHRASES = {
@@ -61,10 +60,7 @@ def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> Comman
     """
     console = call.console
     is_dry = call.values["dry_run"]
-    try:
-        plan = plans.plan(make_draft(), may_erase=call.values["erase_volumes"])
-    except PartlyInSource as error:  # `_remainder` can get this error, too, but only after a part was written
-        raise PartlyInSource(f"nothing was undeleted: {error.message}", advice=error.advice) from None
+    plan = plans.plan(make_draft(), may_erase=call.values["erase_volumes"])
     console.progress("")
     check_reads(kine.session, console)
     _show(call, plan, is_dry)
@@ -109,17 +105,10 @@ def _in_words(steps: Iterable[WriteStep]) -> list[str]:
     return [_PHRASES[action][0].format(step.key) for step in steps for action in _actions(step)]
 
 
-def _show_steps(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
-    lines = _in_words(plan.steps)
-    if call.console.is_for_a_person and not is_dry and len(lines) > _MAX_SHOWN_PLAN_LINES:
-        lines[_MAX_SHOWN_PLAN_LINES:] = [f"and {len(lines) - _MAX_SHOWN_PLAN_LINES:,} more, which --dry-run shows"]
-    for line in lines:
-        call.tell(line)
-
-
 def _show(call: Call, plan: plans.WritePlan, is_dry: bool) -> None:
     console = call.console
-    _show_steps(call, plan, is_dry)
+    for line in _in_words(plan.steps):
+        call.tell(line)
     for warning in plan.warnings:
         console.warning(warning)
     for volume in plan.erased:
@@ -223,7 +212,8 @@ def _remainder(
     console = call.console
     with _after_the_controllers(console, written, "bringing back the objects that were already deleted"):
         plan = plans.remainder(first, make_draft())
-    _show_steps(call, plan, is_dry=False)
+    for line in _in_words(plan.steps):
+        call.tell(line)
     for warning in plan.warnings:
         if warning not in first.warnings:
             console.warning(warning)
@@ -284,4 +274,4 @@ def _check_complete(written: WriteResult, undone: Sequence[WriteStep]) -> None:
 
 
 def _keys(steps: Iterable[WriteStep]) -> str:
-    return listed([str(step.key) for step in steps], _MAX_SHOWN_PLAN_LINES)
+    return listed([str(step.key) for step in steps], _MAX_NAMED_STEPS)

@@ -85,13 +85,11 @@ def export(
         raise InterfaceError("name either an output directory for the manifests, or an etcd with --etcd")
     if dir is not None:
         with options.chosen_source(call) as source:
-            result = _to_manifests(call.console, source, dir, namespace)
-    else:
-        if namespace is not None:
-            raise InterfaceError("--etcd copies all keys, so it takes no namespace")
-        with closing(Etcd(etcd or "", etcd_ca, etcd_cert, etcd_key)) as target, options.chosen_source(call) as source:
-            result = _to_etcd(call.console, source, target)
-    return result
+            return _to_manifests(call.console, source, dir, namespace)
+    if namespace is not None:
+        raise InterfaceError("--etcd copies all keys, so it takes no namespace")
+    with closing(Etcd(etcd or "", etcd_ca, etcd_cert, etcd_key)) as target, options.chosen_source(call) as source:
+        return _to_etcd(call.console, source, target)
 
 
 def _result(
@@ -185,7 +183,7 @@ def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
     """Copy all keys, and say how to start Kubernetes on them. If the source is damaged, the exit code is 1.
 
     A revision is the number of a write. etcd numbers its writes anew, so clients that remember a higher revision would
-    miss changes. They must be restarted, unless etcd's revision is raised above the source's.
+    miss changes. They must be restarted.
     """
     revision = source.kine.revision()
     copied = etcd.copy(source.kine, console.progress)
@@ -199,8 +197,5 @@ def _to_etcd(console: Console, source: KineSource, etcd: Etcd) -> CommandResult:
         "Restart all kubelets, controllers and operators: revisions start again, so their watches would miss changes",
     ]
     steps = [NextStep(text) for text in texts]
-    if source.has_revisions:  # a backup of `microk8s dbctl` has none
-        restore = f"etcdutl snapshot restore FILE --bump-revision {revision + 1_000_000} --mark-compacted"
-        steps[-1] = NextStep(f"{texts[-1]}. Or, before step 2, save a snapshot of etcd, and run", restore)
     done = f"{etcd.url} has {counted(copied.keys, 'key')}, {copied.with_lifetime:,} of them with a TTL"
     return _result(console, done, etcd.url, copied.keys, steps, is_complete=not source.damage)

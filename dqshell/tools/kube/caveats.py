@@ -18,20 +18,17 @@ from enum import Enum
 
 from ...wording import listed
 from .catalog import LAST_APPLIED, StoredObject
-from .kubectl import kubectl
 from .protobuf import Object
 from .resources import BUILT_IN, MAX_NAMED_OBJECTS, ObjectKey
 from .values import dig, records
 
 _IPV4 = re.compile(r"(?<![\d.])\d{1,3}(?:\.\d{1,3}){3}(?![./]?\d)")  # but no range, as 10.0.0.0/8
-_DELETE = '{"spec":{"persistentVolumeReclaimPolicy":"Delete"}}'
 
 
 class _Caveat(Enum):
     """A kind of difference. In a message, its text is followed by the objects that it concerns."""
 
     KEPT_ADDRESS = "these Services keep their addresses"
-    NEW_ADDRESS = "these Services get new cluster addresses"
     BALANCED = "the addresses that a load balancer gave to these Services are not kept"
     HAS_OLD_ADDRESS = "some Services get new addresses, so update these objects, which still contain an old address"
     VOLUMES = (
@@ -112,11 +109,8 @@ class Caveats:
                 self._concerned[_Caveat.FINISHED].append(str(key))
 
     def _note_service(self, name: str, service: Object) -> None:
-        if address := address_of(service):
-            if keeps_address(service):
-                self._concerned[_Caveat.KEPT_ADDRESS].append(f"{name} ({address})")
-            else:
-                self._concerned[_Caveat.NEW_ADDRESS].append(name)
+        if (address := address_of(service)) and keeps_address(service):
+            self._concerned[_Caveat.KEPT_ADDRESS].append(f"{name} ({address})")
         for ingress in records(service, "status", "loadBalancer", "ingress"):
             outside = ingress.get("ip") or ingress.get("hostname")
             if outside and outside != dig(service, "spec", "loadBalancerIP"):
@@ -139,7 +133,4 @@ class Caveats:
                     ". So the new cluster needs the same Service CIDR. If one of these Services already exists there, "
                     "it must have the address shown here"
                 )
-            if caveat is _Caveat.RETAINED:
-                command = kubectl("patch", "pv", "NAME", "-p", _DELETE)
-                message += f". If you want Kubernetes to erase a volume when its claim is deleted, run:\n  {command}"
             yield caveat in _WARNINGS, message

@@ -22,11 +22,10 @@ from .kine import END, Kine, NewestRow
 from .protobuf import SIZED, Undecodable, encode_field, varint
 from .resources import BUILT_IN, ObjectKey, Resource, split
 from .soundness import Soundness
-from .values import ENCRYPTED, MAX_VALUE_BYTES, PROTOBUF, Encrypted, decode, dig, peek, too_large
+from .values import ENCRYPTED, MAX_VALUE_BYTES, PROTOBUF, Encrypted, decode, dig, too_large
 
 _BATCH_KEYS, _BATCH_BYTES = 250, 1_000_000  # old servers take 255 parameters
 _ROWS_PER_QUERY = 2_000  # rows in which one query looks for clear text
-_EVENTS_PER_SAMPLE = 100  # one in so many events is decoded, to count its field `reason`
 
 _PODS, _EVENTS = BUILT_IN["pods"].prefix, BUILT_IN["events"].prefix
 _POD_STATUS_TAG = 3 << 3 | SIZED  # the protobuf tag of a pod's field 3, which is its status
@@ -83,7 +82,6 @@ class ValueFindings:
     unknown: Counter[str] = field(default_factory=Counter)  # the same, for objects with parts that we cannot decode
     finished: Counter[str] = field(default_factory=Counter)  # numbers of pods that have ended, by namespace
     events: Counter[str] = field(default_factory=Counter)  # numbers of events, by namespace
-    reasons: Counter[str] = field(default_factory=Counter)  # of a sample of the events
     clear_text: dict[str, dict[str, bool]] = field(default_factory=dict)  # by resource; see `_clear_text`
 
 
@@ -140,14 +138,13 @@ class _Reader:
         self.values = ValueFindings()
         self.encrypted: dict[Resource, None] = {}  # an ordered set of the resources that have encrypted values
         self._soundness = Soundness()
-        self._events = 0  # the number of events so far
         self._phase_offsets: dict[int, int] = {}  # where the last pod of each length had its phase
 
     def check(self, name: str, value: bytes) -> None:
         values = self.values
         values.checked += 1
         if name.startswith(_EVENTS):
-            self._count_event(name, value)
+            values.events[name[len(_EVENTS) :].partition("/")[0]] += 1
         is_pod = name.startswith(_PODS)
         if self._soundness.is_sound(value):
             has_ended = is_pod and self._has_ended(value)
@@ -173,12 +170,6 @@ class _Reader:
         if not pod.startswith(_STORED_PHASES, offset):
             offset = self._phase_offsets[len(pod)] = _phase_offset(pod)
         return pod.startswith(_STORED_ENDS, offset)
-
-    def _count_event(self, name: str, value: bytes) -> None:
-        self.values.events[name[len(_EVENTS) :].partition("/")[0]] += 1
-        if self._events % _EVENTS_PER_SAMPLE == 0:
-            self.values.reasons[dig(peek(value), "reason", of=str)] += 1
-        self._events += 1
 
     def note(self, name: str, error: Undecodable) -> None:
         """Record a value that cannot be decoded, either as encrypted or as undecodable."""

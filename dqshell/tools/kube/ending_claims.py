@@ -64,15 +64,15 @@ class Rescue(NamedTuple):
 
 def ending_claims(query: Query) -> EndingClaims:
     """Find the claims that are being deleted. The volumes are read only if there is one. Raises Error."""
-    claims = dict(_objects(query, BUILT_IN["persistentvolumeclaims"]))
+    claims = dict(objects_of(query, BUILT_IN["persistentvolumeclaims"]))
     result = EndingClaims(unreadable=sum(not claim for claim in claims.values()))
     if not claims:
         return result
-    namespaces = {key.name for key, namespace in _objects(query, NAMESPACES) if is_being_deleted(namespace)}
+    namespaces = {key.name for key, namespace in objects_of(query, NAMESPACES) if is_being_deleted(namespace)}
     ending = {key: claim for key, claim in claims.items() if is_being_deleted(claim) or key.namespace in namespaces}
     if not ending:
         return result
-    volumes = {key.name: volume for key, volume in _objects(query, BUILT_IN["persistentvolumes"])}
+    volumes = {key.name: volume for key, volume in objects_of(query, BUILT_IN["persistentvolumes"])}
     for key, claim in ending.items():
         name = dig(claim, "spec", "volumeName", of=str)
         if name in volumes and _holds_lasting_data(claim, volumes[name]):
@@ -92,7 +92,7 @@ def _holds_lasting_data(claim: Object, volume: Object) -> bool:
     return dig(volume, "spec", "claimRef", "uid", of=str) in (dig(claim, "metadata", "uid"), "")
 
 
-def _objects(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Object]]:
+def objects_of(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Object]]:
     """Yield the objects of a resource; {} for one that cannot be decoded.
 
     Kubernetes' table `kine` has a row for each write, and the newest row of a key has its present value. The rows are

@@ -4,70 +4,89 @@ Before Kubernetes removes a namespace, it asks every API for objects in it. So i
 v1beta1.metrics.k8s.io does not answer, every deleted namespace stays Terminating. The namespace then has a condition
 that says that the discovery has failed, and counts as `undiscovered` here.
 
-Any other namespace counts as stuck once its deletion has taken ten minutes. verdict.py puts the result into words for
-`kube top`.
+Any other namespace counts as stuck once its deletion has taken ten minutes. `kube top` reports both kinds.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from itertools import islice
 
-from .kine import Kine
-from .protobuf import Object
-from .resources import BUILT_IN, NAMESPACES, Resource
-from .values import ValueDecoder, dig, is_being_deleted, records, seconds
+from ...shell_command import shell_command
+from ...wording import listed
+from .ending_claims import objects_of
+from .kine import Query
+from .kubectl import kubectl
+from .resources import BUILT_IN, NAMESPACES
+from .stall import Cause
+from .values import dig, is_being_deleted, records, seconds
 
 _STUCK_AFTER_SECONDS = 600  # pods and volumes take their time to end, and the server of an API to start
+_MAX_NAMES = 3  # in one finding; so many namespaces also get a finding of their own
 _API_SERVICES = BUILT_IN["apiregistration.k8s.io/apiservices"]
 _DISCOVERY = "NamespaceDeletionDiscoveryFailure"
 _GROUP_VERSION = re.compile(r"(?<![\w./:-])([a-z0-9-]+(?:\.[a-z0-9-]+)+)/(v\d+[a-z0-9]*)\b")
 
 
-@dataclass
-class StuckNamespaces:
-    """The namespaces that stay Terminating, by their cause."""
-
-    undiscovered: list[str] = field(default_factory=list)  # those that wait for an API that does not answer
-    others: dict[str, str] = field(default_factory=dict)  # the rest, each with what its conditions say, or ""
-    apis: list[str] = field(default_factory=list)  # the names of the APIServices that do not answer
-
-
-def find_stuck(kine: Kine, now: float) -> StuckNamespaces:
+def stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
     """Judge the namespaces as of a time, in seconds since 1970. Raises Error."""
-    stuck = StuckNamespaces()
-    named = []  # APIServices that do not answer, by their own conditions or those of a namespace
-    for name, namespace in _objects(kine, NAMESPACES):
+    undiscovered = []
+    others = {}  # the other stuck namespaces, each with what its conditions say, or ""
+    blamed = []  # the APIServices that the conditions of namespaces name
+    for key, namespace in objects_of(query, NAMESPACES):
         if not is_being_deleted(namespace):
             continue
         conditions = [one for one in records(namespace, "status", "conditions") if one.get("status") == "True"]
         messages = {dig(one, "type", of=str): dig(one, "message", of=str) for one in conditions}
         if _DISCOVERY in messages:
-            stuck.undiscovered.append(name)
-            named += [f"{version}.{group}" for group, version in _GROUP_VERSION.findall(messages[_DISCOVERY])]
+            undiscovered.append(key.name)
+            blamed += [f"{version}.{group}" for group, version in _GROUP_VERSION.findall(messages[_DISCOVERY])]
         elif _is_long_ago(namespace["metadata"]["deletionTimestamp"], now):
-            stuck.others[name] = "; ".join(message.rstrip(".") for message in messages.values() if message)
+            others[key.name] = "; ".join(message.rstrip(".") for message in messages.values() if message)
+    apis = _unavailable_apis(query, blamed, now, is_blocking=bool(undiscovered))
+    if undiscovered or apis:
+        yield _cause_for_apis(apis, undiscovered)
+    for name, reason in islice(others.items(), _MAX_NAMES):
+        yield Cause(
+            f"The namespace {name} stays Terminating. {reason or 'Its conditions give no reason'}.",
+            "An object with a finalizer waits for the controller that has set the finalizer, so check that this "
+            "controller runs. Do not remove the namespace by force, because kubectl could not change the objects "
+            "that are left in it. To list these objects:",
+            shell_command("dqshell", "kube", "get", "-n", name),
+        )
+    if len(others) > _MAX_NAMES:
+        yield Cause(f"These namespaces stay Terminating, too: {listed(list(others)[_MAX_NAMES:], 10)}.")
+
+
+def _unavailable_apis(query: Query, blamed: list[str], now: float, is_blocking: bool) -> list[str]:
+    """The APIServices that do not answer. A short outage counts only if it `is_blocking` a namespace."""
+    named = list(blamed)
     available = set()  # never advise deleting one of these: the namespace's message may be out of date
-    for name, service in _objects(kine, _API_SERVICES):
+    for key, service in objects_of(query, _API_SERVICES):
         for condition in records(service, "status", "conditions"):
             if condition.get("type") != "Available":
                 continue
             if condition.get("status") == "True":
-                available.add(name)
-            elif stuck.undiscovered or _is_long_ago(condition.get("lastTransitionTime"), now):
-                named.append(name)
-    stuck.apis = [name for name in dict.fromkeys(named) if name not in available]
-    return stuck
+                available.add(key.name)
+            elif is_blocking or _is_long_ago(condition.get("lastTransitionTime"), now):
+                named.append(key.name)
+    return [name for name in dict.fromkeys(named) if name not in available]
+
+
+def _cause_for_apis(apis: list[str], namespaces: list[str]) -> Cause:
+    """`apis` is empty if the `namespaces` blame only APIServices that answer by now, or name none."""
+    finding = "A deleted namespace stays Terminating until every API has answered."
+    if namespaces:
+        finding += f" These namespaces wait for an API that was unavailable: {listed(namespaces, _MAX_NAMES)}."
+    cure = "Do not remove a namespace by force. Repair the service behind the API."
+    if not apis:
+        return Cause(finding, f"{cure} To see which APIService is unavailable:", kubectl("get", "apiservices"))
+    finding = f"These APIServices are unavailable: {listed(apis, _MAX_NAMES)}. {finding}"
+    command = kubectl("delete", "apiservice", "--", *apis)
+    return Cause(finding, f"{cure} If that service is gone for good, delete its APIService:", command)
 
 
 def _is_long_ago(stamp: object, now: float) -> bool:
     time = seconds(stamp)
     return time is not None and now - time >= _STUCK_AFTER_SECONDS
-
-
-def _objects(kine: Kine, resource: Resource) -> Iterator[tuple[str, Object]]:
-    """Yield the name of each object of a resource without namespaces, and the object; {} if it cannot be decoded."""
-    decoder = ValueDecoder()
-    for head, value in kine.with_values(kine.heads(resource.prefix)):
-        yield head.name.removeprefix(resource.prefix), decoder.peek(value)

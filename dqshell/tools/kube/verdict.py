@@ -19,24 +19,22 @@ from dataclasses import dataclass
 from itertools import islice
 from time import time
 
-from ...driver.quirks.releases import CANNOT_SHRINK, Releases
 from ...shell_command import shell_command
-from ...wording import counted, listed, plural, readable_size
+from ...wording import counted, listed, readable_size
 from .current_values import ValueFindings
 from .ending_claims import ending_claims, rescues
 from .kine import Kine
 from .kubectl import kubectl
 from .resources import MAX_NAMED_OBJECTS, split
 from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
-from .stuck import StuckNamespaces, find_stuck
+from .stuck import stuck_namespaces
 from .usage import DELETIONS, UNNAMED, Usage
 
-MAX_SINGLE_FINDINGS = 3  # undecodable values, or namespaces, that get a finding each
+MAX_SINGLE_FINDINGS = 3  # undecodable values that get a finding each
 
 _BUSY_WRITES_PER_SECOND = 20.0  # writes a second; an idle control plane makes about one
 _LARGE_DATABASE_BYTES = 50_000_000  # each node holds the database in memory, and writes all of it with each snapshot
 _HOT_KEY_ROWS = 500
-_NOTABLE_GAP_ROWS = 1_000
 _NOTABLE_FINISHED_PODS = 2_000
 _NOTABLE_OBJECTS_PER_RESOURCE = 10_000
 
@@ -73,12 +71,12 @@ def judge(kine: Kine, usage: Usage, values: ValueFindings, is_running: bool) -> 
         *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
         *filter(None, stalls),
         *_damage(values),
-        *_stuck(find_stuck(kine, leases.time or time())),
+        *stuck_namespaces(kine.query, leases.time or time()),
         *_clear_text(values),
         *_too_many_objects(usage, values),
         *_compaction(usage),
         *_load(usage),
-        *_size(usage, kine.session.kind if is_running else None),
+        *_size(usage),
     ]
     return KubeVerdict(causes, *_scope(usage, values, leases))
 
@@ -116,44 +114,6 @@ def _damage(values: ValueFindings) -> Iterator[Cause]:
         )
     if len(values.undecodable) > MAX_SINGLE_FINDINGS:
         yield Cause(f"{len(values.undecodable):,} values cannot be decoded in all.")
-
-
-def _stuck(stuck: StuckNamespaces) -> Iterator[Cause]:
-    """The causes for namespaces that stay Terminating, and for APIServices that do not answer (`stuck.apis`).
-
-    `stuck.undiscovered` has the namespaces that wait for such an API. `stuck.others` has the rest, with their reasons.
-    """
-    if stuck.undiscovered or stuck.apis:
-        yield _unavailable_api(stuck)
-    for name, reason in islice(stuck.others.items(), MAX_SINGLE_FINDINGS):
-        yield Cause(
-            f"The namespace {name} stays Terminating. {reason or 'Its conditions give no reason'}.",
-            "An object with a finalizer waits for the controller that has set the finalizer, so check that this "
-            "controller runs. Do not remove the namespace by force, because kubectl could not change the objects "
-            "that are left in it. To list these objects:",
-            _kube("get", "-n", name),
-        )
-    if len(stuck.others) > MAX_SINGLE_FINDINGS:
-        yield Cause(f"These namespaces stay Terminating, too: {listed(list(stuck.others)[MAX_SINGLE_FINDINGS:], 10)}.")
-
-
-def _unavailable_api(stuck: StuckNamespaces) -> Cause:
-    apis, namespaces = stuck.apis, stuck.undiscovered
-    finding = "An APIService was unavailable when Kubernetes last tried it"
-    if apis:
-        names = listed(apis, MAX_SINGLE_FINDINGS)
-        finding = f"The {plural(len(apis), 'APIService')} {names} {plural(len(apis), 'is', 'are')} unavailable"
-    if namespaces:
-        names = listed(namespaces, MAX_SINGLE_FINDINGS)
-        finding += f", so the {plural(len(namespaces), 'namespace')} {names} cannot be deleted. "
-        finding += "Kubernetes must ask every API for objects before it removes a namespace."
-    else:
-        finding += ", so a namespace that is deleted would stay Terminating."
-    cure = "Do not remove a namespace by force. Repair the service behind the API."
-    if not apis:
-        return Cause(finding, f"{cure} To see which APIService is unavailable:", kubectl("get", "apiservices"))
-    command = kubectl("delete", "apiservice", "--", *apis)
-    return Cause(finding, f"{cure} If that service is gone for good, delete its APIService:", command)
 
 
 def _clear_text(values: ValueFindings) -> Iterator[Cause]:
@@ -194,10 +154,8 @@ def _too_many_objects(usage: Usage, values: ValueFindings) -> Iterator[Cause]:
         )
     if events.total() >= _NOTABLE_OBJECTS_PER_RESOURCE:
         words, place = _where(events)
-        [(reason, _)] = values.reasons.most_common(1)
-        mostly = f" The most frequent reason is {reason}." if reason else ""
         yield Cause(
-            f"There are {events.total():,} events, {place}. They slow down lists, and each costs two writes.{mostly}",
+            f"There are {events.total():,} events, {place}. They slow down lists, and each costs two writes.",
             "Fix what they report, or they come back. They expire after the API server's --event-ttl, which begins "
             "anew whenever k8s-dqlite starts. To delete them now:",
             kubectl("delete", "events", "--all", *words, "--wait=false"),
@@ -233,11 +191,6 @@ def _compaction(usage: Usage) -> Iterator[Cause]:
             "k8s-dqlite on the leader should compact every 5 minutes. Check that it runs on that node, and check "
             "kine-compact-interval in its tuning.yaml. To see a failure in its log, start it with --debug.",
         )
-    if usage.gap_rows >= _NOTABLE_GAP_ROWS:
-        yield Cause(
-            f"There are {counted(usage.gap_rows, 'gap row')}, with which old releases fill missing revisions.",
-            "They hold no data. MicroK8s 1.32 and later write none.",
-        )
 
 
 def _load(usage: Usage) -> Iterator[Cause]:
@@ -269,19 +222,8 @@ def _load(usage: Usage) -> Iterator[Cause]:
             )
 
 
-def _how_to_shrink(kind: Releases | None) -> str:
-    """The cure for free pages. `kind` is the range of releases that the leader may run, or None for a file."""
-    if kind is not None and kind.may(CANNOT_SHRINK):
-        return (
-            "VACUUM would remove the free pages, but dqshell refuses it on this server. It needs dqlite 1.18.2 or "
-            "later."
-        )
-    cure = "VACUUM removes the free pages, but blocks Kubernetes' writes while it runs. Stop the API servers first."
-    return cure if kind is not None else f"{cure} dqshell refuses it on releases before 1.18.2."
-
-
-def _size(usage: Usage, kind: Releases | None) -> Iterator[Cause]:
-    """The causes for many free pages and for a large table. `kind` is as for `_how_to_shrink`.
+def _size(usage: Usage) -> Iterator[Cause]:
+    """The causes for many free pages and for a large table.
 
     If the current values are less than a quarter of the table, the cure is compaction, not deleting objects.
     """
@@ -289,7 +231,8 @@ def _size(usage: Usage, kind: Releases | None) -> Iterator[Cause]:
         yield Cause(
             f"{readable_size(usage.free)} of {readable_size(usage.size)} are free pages. New rows use them, but "
             "until then each node holds them in memory and writes them with each snapshot.",
-            _how_to_shrink(kind),
+            "VACUUM removes the free pages, but needs dqlite 1.18.2 or later, and blocks Kubernetes' writes while it "
+            "runs. Stop the API servers first.",
         )
     if usage.total.bytes >= _LARGE_DATABASE_BYTES and usage.resources:
         name, space = max(usage.resources.items(), key=lambda item: item[1].bytes)

@@ -50,7 +50,6 @@ def test_addresses_that_people_rely_on_stay_and_the_others_are_named(file: File,
     manifests, told = exported(file, tmp_path)
     addresses = [(name, one["spec"].get("clusterIP")) for name, one in manifests.items() if "spec" in one]
     assert addresses == [("coredns", "192.0.2.10"), ("applied", "192.0.2.12"), ("chosen", "192.0.2.11"), ("web", None)]
-    assert Facts("new cluster addresses", "a/web") in told
     assert Facts("warning", "a/web", "192.0.2.1") in told
     assert Facts("warning", "shop/uses", "192.0.2.13") in told
     assert "shop/other" not in str(told)

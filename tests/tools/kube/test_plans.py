@@ -422,10 +422,7 @@ def test_only_workloads_without_pods_in_a_cancelled_namespace_are_written_anew()
     named_like_it = thing("ConfigMap", "shop/bank")
     table = table_with(terminating(SHOP), terminating(named_like_it), stuck, daemons("bank/stuck", 0), *others)
     rest = plans.remainder(table.plan(cancel=[SHOP, named_like_it], create=[bank]), table.draft())
-    assert ([(step.action, step.name) for step in rest.steps], len(rest.warnings)) == (
-        [(WriteAction.REPLACE, key_of(stuck))],
-        1,
-    )
+    assert [(step.action, step.name) for step in rest.steps] == [(WriteAction.REPLACE, key_of(stuck))]
 
 
 # Large plans, and a cluster that does not react.

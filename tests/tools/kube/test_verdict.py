@@ -66,7 +66,7 @@ def test_a_namespace_that_waits_for_an_api(file: File) -> None:
     file.put(lease(BEGUN + 510), *[_ending(name, NamespaceDeletionDiscoveryFailure=message) for name in "ab"])
     _put_api(file, "v1.apps", "True")
     [text] = _texts(file)
-    assert text == Facts("namespaces a and b", "v1beta1.metrics.k8s.io")
+    assert text == Facts("v1beta1.metrics.k8s.io", "namespaces wait", "a and b")
     assert text.endswith(" kubectl delete apiservice v1beta1.metrics.k8s.io")
     _put_api(file, "v1beta1.metrics.k8s.io", "True")
     assert _texts(file)[0].endswith(" kubectl get apiservices")
@@ -107,8 +107,8 @@ def test_many_events_or_other_objects(file: File, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(verdict, "_NOTABLE_OBJECTS_PER_RESOURCE", 6)
     for number in range(6):
         assert _is_quiet(file)
-        file.put(thing("Event", f"n{number}/e", reason="BackOff"), thing("ConfigMap", f"shop/m{number}"))
-    assert _texts(file) == [Facts("6 events", "BackOff", "kubectl delete events --all -A"), Facts("6 configmaps")]
+        file.put(thing("Event", f"n{number}/e"), thing("ConfigMap", f"shop/m{number}"))
+    assert _texts(file) == [Facts("6 events", "kubectl delete events --all -A"), Facts("6 configmaps")]
 
 
 def test_clear_text_after_encryption_was_switched_on(live: Running, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -88,7 +88,3 @@ def _wake_controllers(draft: Draft, namespace: str) -> None:
             is_stuck = dig(workload.object, *wanted) and not dig(workload.object, *running)
             if is_stuck and not workload.is_terminating:
                 draft.create(workload, workload)  # replaces the workload by itself
-                draft.warnings.append(
-                    "some workloads have lost all their pods during the deletion. dqshell recreates these workloads, "
-                    "so that Kubernetes starts their pods again. Nothing needs doing"
-                )
