@@ -179,14 +179,11 @@ class HeldFolder(Folder):
         return os.fstat(self._held[name]).st_mtime
 
 
-class _Part(io.RawIOBase):
-    """A range of bytes of an open file, as a file with a position of its own."""
+class VirtualFile(io.RawIOBase):
+    """A file that can only be read. A subclass sets `_size`, and supplies the bytes at `_position` in `readinto`."""
 
-    def __init__(self, descriptor: int, start: int, size: int) -> None:
-        self._descriptor = descriptor
-        self._start = start
-        self._size = size
-        self._position = 0
+    _size: int
+    _position = 0
 
     def readable(self) -> bool:
         return True
@@ -197,6 +194,15 @@ class _Part(io.RawIOBase):
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
         self._position = offset + (0, self._position, self._size)[whence]
         return self._position
+
+
+class _Part(VirtualFile):
+    """A range of bytes of an open file, as a file with a position of its own."""
+
+    def __init__(self, descriptor: int, start: int, size: int) -> None:
+        self._descriptor = descriptor
+        self._start = start
+        self._size = size
 
     def readinto(self, buffer: WriteableBuffer) -> int:
         room = memoryview(buffer)[: max(self._size - self._position, 0)]

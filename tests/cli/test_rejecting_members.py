@@ -110,7 +110,7 @@ def test_a_rejection_yields_to_force_and_only_warns_in_a_dry_run(recover_beside,
     rehearsed = recover_beside([peers["403"]], "--dry-run")
     assert (rehearsed.code, rehearsed.stderr) == (0, Facts("a real run would be refused", "rejects this machine"))
     refused = recover_beside([peers["403"]], "--yes")
-    assert refused.stderr == Facts("403 Forbidden", "removed", "no longer be trusted", "--force")
+    assert refused.stderr == Facts("403 Forbidden", "do not recover", "--force")
     assert not list(tmp_path.glob("*.before-*"))
     forced = recover_beside([peers["403"]], "--yes", "--force")
     assert (forced.code, forced.stderr) == (0, Facts("forced, although", "may still be in use", "rejects this machine"))

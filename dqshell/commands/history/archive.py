@@ -27,6 +27,7 @@ import click
 
 from ...applications import PLAIN, Application, by_name
 from ...config.schema import number
+from ...data_directory.damage import entries
 from ...errors import ConfigurationError, Error, InterfaceError
 from ...errors.facts import ExitCode
 from ...output.console import Console
@@ -35,7 +36,7 @@ from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline
-from ...tools.archive.accepted_gaps import accept, lacking
+from ...tools.archive.accepted_gaps import accept
 from ...tools.archive.checking import ArchiveProblems, check_archive
 from ...tools.archive.copying import CopyReport, copy_new
 from ...tools.archive.member import FlawedMember, LiveMember, MemberNotes, notes_on_flaws
@@ -44,7 +45,7 @@ from ...tools.archive.store import MOVE_IT, ArchiveStore, note_run
 from ...tools.archive.summary import ArchiveSummary, summarize_archive
 from ...tools.history.log import caveats_about
 from ...tools.history.reach import shown_time
-from ...tools.recovery.data_places import DataPlace, find_data
+from ...tools.recovery.data_places import find_data
 from ...tools.recovery.packed import PackedFolder, is_packed
 from ...tools.recovery.saved_member import SavedMember, UnusableMember, lacking_files, read_member
 from ...wording import counted, listed, readable_size
@@ -247,7 +248,10 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
             for lack in copied.lacks:
                 console.warning(lack)
         assert store.last
-        copied.is_left_behind = _warn_if_left_behind(console, place)
+        for caveat in caveats_about(place):  # there is one if the node gets no changes
+            copied.is_left_behind = True
+            console.warning(caveat)
+            console.tell("hint", "Keep an archive on the machine of a voter or a stand-by.", shown=True)
         if copied.is_stalled:  # keep the old time of the last run, so that monitoring raises an alert
             stack.callback(note_run, to, store.last_run)
         if why := why_too_seldom(place.files, every, store.last.entry, previous_last):
@@ -260,15 +264,6 @@ def _archive(call: Call, directory: str, to: str, keep: float | None, every: int
     if not copied.is_stalled:
         note_run(to)
     return copied
-
-
-def _warn_if_left_behind(console: Console, place: DataPlace) -> bool:
-    """Returns whether the node gets no changes. Raises Error."""
-    caveats = caveats_about(place)
-    for caveat in caveats:
-        console.warning(caveat)
-        console.tell("hint", "Keep an archive on the machine of a voter or a stand-by.", shown=True)
-    return bool(caveats)
 
 
 def _keep_member(console: Console, member: LiveMember, to: str, with_keys: bool) -> None:
@@ -312,7 +307,7 @@ def _accept_gaps(console: Console, to: str) -> None:
         )
     accept(to, overview.gaps)
     for gap in overview.gaps:
-        console.notice(f"accepted a gap in the archive: {lacking(gap)}")
+        console.notice(f"accepted a gap in the archive: it lacks {entries(*gap)}")
 
 
 def _advise_on_gaps(console: Console, to: str, overview: ArchiveSummary) -> None:
@@ -333,7 +328,7 @@ def _describe(console: Console, to: str, form: str | None, copied: CopyReport | 
     unaccepted = [gap for gap in overview.gaps if gap not in overview.accepted]
     for gap in unaccepted:
         if copied is None or copied.gap != gap[0]:  # if this run has found the gap, it has warned of it already
-            console.warning(f"the archive has a gap: {lacking(gap)}")
+            console.warning(f"the archive has a gap: it lacks {entries(*gap)}")
     _advise_on_gaps(console, to, overview)
     if form == "prometheus":
         for line in _metrics(to, overview):
@@ -358,17 +353,13 @@ def _summary_line(overview: ArchiveSummary) -> str:
     `until` are the times of the part's first and last entry.
     """
     part = overview.parts[-1]
+    span = "the current state cannot be restored until the node's next snapshot has been archived"
     if part.base:
         span = f"from {shown_time(part.since)} to {shown_time(part.until)}"
-    else:
-        span = "the current state cannot be restored until the node's next snapshot has been archived"
     if part.since - part.begun >= 1:
         span += f" (history since {shown_time(part.begun)})"
-    line = f"{span}, entry {part.last}" if part.base else f"{span}. The archive ends with entry {part.last}"
-    if overview.gaps:
-        line += f", after {counted(len(overview.gaps), 'gap')}"
-    size = readable_size(overview.size)
-    return f"{line}, {size}" if part.base else f"{line}. Its size is {size}"
+    gaps = f", after {counted(len(overview.gaps), 'gap')}" if overview.gaps else ""
+    return f"{span}, entry {part.last}{gaps}, {readable_size(overview.size)}"
 
 
 def _figures(overview: ArchiveSummary) -> list[tuple[str, str, float]]:

@@ -122,6 +122,7 @@ def _row(inspection: Inspection, reach: LogReach | None) -> dict[str, Cell]:
     if inspection.alone:
         first, last = inspection.alone
         only_here = f"{first}-{last}"
+    databases: list[Fields] = [{"name": name, "size": size} for name, size in sorted(inspection.databases.items())]
     return {
         "directory": inspection.place.shown,
         "newest": inspection.newest,
@@ -133,7 +134,7 @@ def _row(inspection: Inspection, reach: LogReach | None) -> dict[str, Cell]:
         "first_index": directory.first,
         "members": [member_fields(member.id, member.address, member.role) for member in inspection.members],
         "snapshots": [{key: getattr(snapshot, key) for key in _SNAPSHOT_KEYS} for snapshot in directory.snapshots],
-        "databases": [_object(name=name, size=size) for name, size in sorted(inspection.databases.items())],
+        "databases": databases,
         "damage": [_diagnosis_fields(diagnosis) for diagnosis in inspection.damage],
         "notes": [_diagnosis_fields(note) for note in inspection.notes],
         "only_here": only_here,
@@ -144,23 +145,19 @@ def _row(inspection: Inspection, reach: LogReach | None) -> dict[str, Cell]:
 
 def member_fields(id: int, address: str, role: int) -> Fields:
     # The id is a text, because readers of JSON round numbers of 64 bits.
-    return _object(id=str(id), address=address, role=ROLE_NAMES[role])
-
-
-def _object(**fields: str | int | None) -> Fields:
-    return fields
+    return {"id": str(id), "address": address, "role": ROLE_NAMES[role]}
 
 
 def _diagnosis_fields(diagnosis: Diagnosis) -> Fields:
     finding = diagnosis.finding
-    return _object(
-        file=finding.file,
-        byte=finding.at,
-        kind=finding.kind,
-        what=finding.what,
-        means=diagnosis.means,
-        advice=diagnosis.advice or None,
-    )
+    return {
+        "file": finding.file,
+        "byte": finding.at,
+        "kind": finding.kind,
+        "what": finding.what,
+        "means": diagnosis.means,
+        "advice": diagnosis.advice or None,
+    }
 
 
 def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
@@ -184,10 +181,7 @@ def _report(inspection: Inspection, reach: LogReach | None) -> Iterator[str]:
     yield from _labelled_text("past", str(reach or ""))
     for note in inspection.notes:
         yield ""
-        if note.finding.file:
-            yield f"  note: {note.finding.file}"
-        else:
-            yield "  note"
+        yield f"  note: {note.finding.file}" if note.finding.file else "  note"
         yield from _paragraph(f"{_sentence(note.finding.what)} {note.means} {note.remedy}", "    ")
         yield from (f"      {line}" for line in note.to_type)
     yield from _damage_and_losses(inspection)
@@ -320,8 +314,6 @@ def _describe_differences(inspections: Sequence[Inspection], newest: Inspection)
     sound = [inspection for inspection in inspections if not inspection.damage]
     if sound and any(inspection.newest and inspection.damage for inspection in inspections):
         yield f"newest without damage: {newest_of(sound).place.shown}"
-        if not any(inspection.newest for inspection in sound):
-            yield "The newest directory is damaged. Before you choose one, read about that damage above."
     yield from _own_parts(inspections, "the newest")
 
 

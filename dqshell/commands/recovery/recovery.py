@@ -31,6 +31,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -149,19 +150,18 @@ def recover(
             _end_dry_run(call, recovery, refusals)
             return
         recover_directory.check_replaceable(recovery.target.path)
-        if recovery.is_written:
-            _repeat_steps(call, recovery)
+        recovery.outdated_servers = outdated_servers(recovery, call.application, call.environment.variables)
+        if recovery.is_written:  # only say again what is left to do
+            call.show(_result(call, recovery, dry_run=False))
+            _explain_steps(console, recovery)
         else:
             _carry_out(call, recovery, force)
 
 
 def _end_dry_run(call: Call, recovery: Recovery, refusals: list[str]) -> None:
     """Say whether a real run would go ahead. `refusals`: the dangers that would stop it."""
-    if recover_directory.is_mount_point(os.path.realpath(recovery.target.path)):
-        refusals = [
-            *refusals,
-            f"{recovery.target.shown} is a mount point, which dqshell cannot replace (recover a copy instead)",
-        ]
+    if recover_directory.is_mount_point(recovery.target.path):
+        refusals.append(f"{recovery.target.shown} is a mount point, which dqshell cannot replace (recover a copy)")
     result = _result(call, recovery, dry_run=True)
     if refusals:
         call.console.caveat(f"a real run would be refused, because {'. Also, '.join(refusals)}")
@@ -208,26 +208,22 @@ def _state(members: Sequence[Any]) -> Row:
 
 
 def _show_plan(call: Call, recovery: Recovery, dry_run: bool) -> None:
-    """Show the lines of the plan in one of three ways:
+    """Show the lines of the plan.
 
-    on a terminal, without -f    the major lines go to stdout, and the others are shown only with -v
-    a dry run elsewhere, no -f   all lines go to stdout
-    in all other cases           all lines are messages; in a real run, losses, risks and doubts are caveats
+    Without -f, they go to stdout in a dry run, and if a person reads both streams. In a real run, that person gets the
+    minor lines only with -v. In all other cases, the lines are messages.
     """
     console = call.console
+    is_printed = not call.has_format and (dry_run or (console.on_terminal and console.shows_progress))
     for text, urgency in plan_lines(recovery):
-        line = on_one_line(text)
-        if console.on_terminal and console.shows_progress and not call.has_format:  # a person reads both streams
-            if dry_run or urgency is not Urgency.MINOR:
-                console.tell("notice", line, shown=False)  # for the log
-                console.paragraph(text)
-            else:
-                console.detail(line)
-        elif dry_run and not call.has_format:
-            console.paragraph(text if console.on_terminal else line)
-        else:
+        if not is_printed:
             tell = console.caveat if urgency is Urgency.CAVEAT and not dry_run else console.notice
-            tell(text if call.environment.stderr_is_terminal else line)
+            tell(text)
+        elif urgency is Urgency.MINOR and not dry_run:
+            console.detail(text)
+        else:
+            console.tell("notice", text, shown=False)  # for the log
+            console.paragraph(text)
 
 
 def _check_dangers(console: Console, recovery: Recovery, dry_run: bool, force: bool) -> list[str]:
@@ -278,28 +274,17 @@ def _read_settled(console: Console, place: DataPlace, dry_run: bool) -> NodeDire
         return home
     last = recover_directory.unreported(place.path)  # the last entry of a recovery that never printed its steps
     copies = recover_directory.copies_before(place.path)  # the old directories DIR.before-TIME
-    if last is None or not copies:
+    if last != str(home.directory.last.index) or not copies:  # there is none, or the log has grown since
         return home
-    interrupted = f"an earlier recovery of {place.shown} was interrupted after it had written the recovered data"
-    if last != str(home.directory.last.index):  # the log has grown since that recovery
-        console.notice(
-            f"{interrupted}. The node has run since then, so dqshell simply continues "
-            "from the node's present data and list of members"
-        )
-    elif dry_run:
-        console.notice(
-            f"{interrupted}. A real run first undoes that recovery, so its plan may differ from the plan below"
-        )
-    else:
-        console.notice(interrupted)
-        with unchanged([home]):
-            console.confirm("Undo the earlier recovery first")
-        undone = _put_old_back(console, home, copies[0])
-        console.notice(
-            f"the earlier recovery is undone; the directory that it wrote is kept as {_as_named(place.shown, undone)}"
-        )
-        return _read(console, DataPlace(place.path, place.shown))
-    return home
+    console.notice(f"an earlier recovery of {place.shown} was interrupted after it had written the recovered data")
+    if dry_run:
+        console.notice("a real run first undoes that recovery, so its plan may differ from the plan below")
+        return home
+    with unchanged([home]):
+        console.confirm("Undo the earlier recovery first")
+    undone = _as_named(place.shown, _put_old_back(console, home, copies[0]))
+    console.notice(f"the earlier recovery is undone; the directory that it wrote is kept as {undone}")
+    return _read(console, DataPlace(place.path, place.shown))
 
 
 def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
@@ -316,7 +301,6 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
         recovery.answers = _ask_all(call, recovery)
     if not force and (dangers := recovery.dangers):
         raise Refused(f"not done: a node was started in the meantime: {dangers[0]}", advice=_remedy(recovery))
-    recovery.outdated_servers = outdated_servers(recovery, call.application, call.environment.variables)
     console.progress("writing and verifying the new directory")
     before = carry_out(recovery)
     if not recovery.is_drill:
@@ -330,13 +314,6 @@ def _carry_out(call: Call, recovery: Recovery, force: bool) -> None:
     recover_directory.mark_as_reported(recovery.target.path)
 
 
-def _repeat_steps(call: Call, recovery: Recovery) -> None:
-    """Say again what is left to do after a recovery that is already written."""
-    recovery.outdated_servers = outdated_servers(recovery, call.application, call.environment.variables)
-    call.show(_result(call, recovery, dry_run=False))
-    _explain_steps(call.console, recovery)
-
-
 def _explain_steps(console: Console, recovery: Recovery) -> None:
     """Add notices about the next steps that were just printed.
 
@@ -345,11 +322,6 @@ def _explain_steps(console: Console, recovery: Recovery) -> None:
     """
     shown, machine = recovery.target.shown, recovery.machine
     places_files = machine is not None and machine.saved is not None and not recovery.is_drill
-    if machine and places_files:
-        console.notice(
-            f"the commands above move all files that they replace to {machine.folder_for_replaced(shown)}. If a "
-            "command fails or is interrupted, run it again"
-        )
     if recovery.application is not PLAIN and not recovery.is_drill:
         first = recovery.for_the_application.named(recovery.kept[0])
         console.notice(f"run the commands above on the machine of {first}, unless a step names another machine")
@@ -446,9 +418,6 @@ def _nothing_to_undo(directory: str) -> InterfaceError:
             f"an earlier run was interrupted while it renamed {directory}",
             advice="A dry run cannot repair the directory. Run the command again without --dry-run.",
         )
-    if undone := recover_directory.copies_undone(directory):
-        recovered = _as_named(directory, undone[0])
-        return InterfaceError(f"the recovery of {directory} is already undone; the recovered directory is {recovered}")
     return InterfaceError(
         f"there is no recovery of {directory} to undo. A recovery keeps the old data as "
         f"{os.path.realpath(directory)}.before-TIME, but no directory with such a name was found"
@@ -483,13 +452,9 @@ def _as_named(directory: str, path: str) -> str:
 
 def _warn_shell(console: Console, old: str) -> None:
     """Warn that a shell whose current directory was replaced is still in the old one."""
-    try:
+    with suppress(OSError):
         if os.path.samefile(os.curdir, old):
-            console.notice(
-                "your shell is still in the old directory, which has been renamed; use cd to enter the new directory"
-            )
-    except OSError:
-        pass
+            console.notice("your shell is still in the old directory, which was renamed; use cd to enter the new one")
 
 
 def _remedy(recovery: Recovery) -> str:
@@ -513,36 +478,23 @@ def _remedy(recovery: Recovery) -> str:
             "give the copy an unused address with --move. To recover anyway, first stop the nodes on all machines."
         )
     if recovery.objection and not recovery.splits_the_cluster:
-        return _how_to_find_out(recovery.answers)
+        return (
+            f"To see whether the cluster works, {run_health_on(recovery.answers.unusable)}. If it works, do not "
+            "recover. If it does not work, stop the nodes on all machines, and run this command again. --force "
+            "recovers anyway, but could split the cluster in two."
+        )
     if recovery.running and recovery.is_drill:
         return f"If {recovery.target.shown} is a copy that no node uses, add --force."
     if recovery.running:
         risk = "--force recovers anyway, but a node that runs during a recovery may lose or damage data."
-        if stop := recovery.application.service(recovery.target.path).stop_advice("To stop a node, run on its machine"):
-            return f"Stop all nodes first. {risk} {stop}"
-        return f"Stop all nodes first. {risk}"
+        stop = recovery.application.service(recovery.target.path).stop_advice("To stop a node, run on its machine")
+        return f"Stop all nodes first. {risk} {stop}".rstrip()
     if recovery.moved and (instead := recovery.application.move_objection(recovery.source.tables)[1]):
         return instead
     if recovery.source.directory.damage:
         inspect = shell_command("dqshell", "inspect", recovery.source.shown)
         return f"--force recovers despite the damage. First see whether the damage has a better remedy:\n  {inspect}"
     return "--force recovers anyway."
-
-
-def _how_to_find_out(answers: MemberAnswers) -> str:
-    """The advice if members are running that cannot be asked."""
-    cause, certificates = "", "If the nodes need certificates, check that -C names a cluster with the right ones. "
-    if answers.rejecting:
-        certificates = ""
-        cause = (
-            ": this member may have been removed, for example by an earlier recovery, or its certificate may no longer "
-            "be trusted"
-        )
-    return (
-        f"To see whether the cluster works, {run_health_on(answers.unusable)}. If it works, do not recover{cause}. If "
-        f"it does not work, stop the nodes on all machines, and run this command again. {certificates}--force "
-        "recovers anyway, but could split the cluster in two."
-    )
 
 
 def _check_application(homes: Sequence[NodeDirectory], cluster: str | None, force: bool) -> None:

@@ -12,17 +12,11 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 
-from ...data_directory.damage import entries
 from ...system.atomic_file import AtomicFile, explained
 
 Gap = tuple[int, int]  # its first and its last entry
 
 _FILE = "accepted-gaps"  # a line like 812-990 for each
-
-
-def lacking(gap: Gap) -> str:
-    """Say in words which entries an archive lacks."""
-    return f"it lacks {entries(*gap)}"
 
 
 def accepted_among(path: str, gaps: Iterable[Gap]) -> list[Gap]:

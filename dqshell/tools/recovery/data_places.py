@@ -173,8 +173,7 @@ class _TarContents:
         except (tarfile.TarError, EOFError, zlib.error, LZMAError) as error:
             if isinstance(error, tarfile.ReadError) and not tarfile.is_tarfile(path):
                 raise Error(
-                    f"cannot read {path} as a node's data: it is "
-                    f"{'not a tar file or directory' if os.path.getsize(path) else 'empty'}",
+                    f"cannot read {path} as a node's data: it is not a tar file or directory",
                     advice="Name a node's data directory, an archive, or a tar file that contains either.",
                 ) from None
             raise Error(

@@ -160,7 +160,6 @@ class Diagnostician:
         else:  # recover would refuse
             goal = "save the data that is still readable"
             command = shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", self._shown)
-        last_resort = f"{goal}.{condition} The command is:" if condition else f"{goal}:"
         if self._is_needed and self._knows_the_voters:
             remedy = (
                 "Do not start this node, and keep its data. The other nodes cannot repair this node, because they "
@@ -171,7 +170,7 @@ class Diagnostician:
             remedy = (
                 "Do not start this node, and keep its data. Start the other nodes, if there are any. Once they have a "
                 f"leader, remove this node from the cluster, move its data aside, and add it as a new node{release}. "
-                f"Only if no other node can become the leader, {last_resort}"
+                f"Use the command below only if no other node can become the leader.{condition} To {goal}:"
             )
         return Diagnosis(finding, means or self._prediction, remedy, [command], is_loss=True)
 
@@ -353,9 +352,6 @@ class Diagnostician:
         """
         missing = entries(finding.first, finding.last).capitalize()
         means = f"{self._prediction} {missing} and any later entries are missing."
-        with self._directory.files.source(finding.file) as source:
-            if source.size >= OPEN_SEGMENT_BYTES:  # only a batch that outgrows the allocated space is cut off here
-                means += " Such damage is typical of a kill or a power cut during a large commit."
         condition = "Otherwise,"
         if self._would_lead_alone:
             condition = (

@@ -94,10 +94,7 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     elif left_behind and not is_complete:
         lost.append(
             f"perhaps lost: all changes after entry {used.last.index}. Many changes may be missing, because "
-            f"{left_behind}"
-        )
-        lost.append(
-            "before you recover, look for much newer data on a voter or a stand-by, or in a backup or an archive"
+            f"{left_behind}. Before you recover, look for newer data on a voter, or in a backup or an archive"
         )
         lost += _how_to_find_out(source, used, ids)
     elif not lost or len(voters & ids) < majority(len(voters)):

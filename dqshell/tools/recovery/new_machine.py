@@ -121,24 +121,13 @@ class NewMachine:
                     files[name] = replace(files.get(name, SavedFile(b"")), content=path.read_bytes())
         return replace(self.saved, files=files).encode()
 
-    def folder_for_replaced(self, shown: str) -> str:
-        """The folder to which the steps move the existing files that the recovered ones replace.
-
-        `shown` is the path of the recovered directory, as the user has given it.
-        """
-        return placing.folder_for_replaced(shown, *self._places(shown))
-
-    def _places(self, shown: str) -> tuple[str, str]:
-        """The application's folder and its data directory. If `root` is not known, `shown` stands in for it."""
-        root = self.root or os.path.abspath(shown)
-        return root, os.path.normpath(os.path.join(root, self.application.files.data))
-
     def steps(self, shown: str) -> Iterator[NextStep]:
         """What puts the recovered directory, which the user calls `shown`, and the member's files in their places."""
         assert self.saved
         title = self.application.title
-        root, place = self._places(shown)
-        replaced = self.folder_for_replaced(shown)
+        root = self.root or os.path.abspath(shown)  # if the application's folder is not known, `shown` stands in for it
+        place = os.path.normpath(os.path.join(root, self.application.files.data))
+        replaced = placing.folder_for_replaced(shown, root, place)
         is_in_place = os.path.realpath(place) == os.path.realpath(shown)
         if self.application is not PLAIN or not is_in_place:
             stop = self.application.service(place).stop

@@ -23,10 +23,11 @@ import lzma
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from io import SEEK_END, BufferedReader, BytesIO, RawIOBase
+from io import SEEK_END, BufferedReader, BytesIO
 from typing import Any, BinaryIO
 from zlib import crc32
 
+from ...data_directory.files import VirtualFile
 from ...system.atomic_file import scratch_file, scratch_space
 from ...system.interrupts import raise_if_interrupted
 
@@ -178,7 +179,7 @@ def _decompress_parts(file: BinaryIO) -> Iterator[bytes]:
             part = b""
 
 
-class _Unpacking(RawIOBase):
+class _Unpacking(VirtualFile):
     """The content of a packed file, which is unpacked part by part as far as it is read.
 
     Each part is compared with its checksum in the header, and is then appended to `content`.
@@ -188,25 +189,15 @@ class _Unpacking(RawIOBase):
         self._head = head
         self._parts = _decompress_parts(file)
         self._content = content  # empty at first
-        self._position = 0  # of the reader
+        self._size = head.size
         self._end = 0  # of what is unpacked and checked
 
     def close(self) -> None:
         self._content.close()
         super().close()
 
-    def readable(self) -> bool:
-        return True
-
-    def seekable(self) -> bool:
-        return True
-
-    def seek(self, offset: int, whence: int = 0) -> int:
-        self._position = offset + (0, self._position, self._head.size)[whence]
-        return self._position
-
     def readinto(self, buffer: Any) -> int:
-        while self._end < min(self._position + len(buffer), self._head.size):
+        while self._end < min(self._position + len(buffer), self._size):
             part = next(self._parts, b"")
             if not part or crc32(part) != self._head.parts[self._end // _CHECKSUM_PART_BYTES]:
                 raise OSError("the file is damaged: a checksum is wrong")

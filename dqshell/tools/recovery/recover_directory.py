@@ -49,6 +49,7 @@ from .placing import COPIED, REPLACED, copy_data, folder_for_replaced
 _log = logging.getLogger(__name__)
 
 UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
+_MARKER_FILES = (UNFINISHED, UNREPORTED, UNDOING, COPIED)  # they describe one directory, so a new one gets no copies
 NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
 ASIDE = ".aside"
 COPY = ".copy-"  # of a mount point; the user makes it
@@ -293,11 +294,6 @@ def copies_replaced(directory: str) -> list[str]:
     return [os.path.join(path, "data") for path in _directories_beside(directory, COPY, REPLACED)]
 
 
-def copies_undone(directory: str) -> list[str]:
-    """The recovered versions of a directory that were undone, the latest first."""
-    return _directories_beside(directory, UNDONE)
-
-
 def is_put_aside(name: str) -> bool:
     """Whether a recovery has given the directory this name."""
     return any(infix in name for infix in (NEW, BEFORE, UNDONE)) or name.endswith(REPLACED)
@@ -359,7 +355,7 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
     # New files get the owner and mode of one that the node wrote, so that it can use them after a recovery as root.
     model = os.path.join(directory, first) if first else None
     for name in names:
-        if name not in data and name not in texts and not name.startswith((UNFINISHED, UNREPORTED, UNDOING, COPIED)):
+        if name not in data and name not in texts and not name.startswith(_MARKER_FILES):
             copy_all(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
         if isinstance(text, bytes):

@@ -26,7 +26,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from functools import partial
 from shlex import quote
 
 from ...applications import PLAIN
@@ -87,9 +86,8 @@ def _before_the_start(recovery: Recovery) -> Iterator[NextStep]:
     if (running := [*answers.answering, *answers.listening]) and not recovery.is_apart:
         undo = shell_command("dqshell", "recover", "--undo", target.shown)
         yield NextStep(
-            f"Check on the {plural(len(running), 'machine', 'machines')} of {listed(running)} whether the cluster "
-            f"still works. If the cluster works, run `{undo}` on this machine, and skip the other steps. Otherwise, "
-            f"stop the nodes on {plural(len(running), 'the machine', 'the machines')} that you have checked"
+            f"Check on each machine of {listed(running)} whether the cluster still works. If the cluster works, run "
+            f"`{undo}` on this machine, and skip the other steps. Otherwise, stop the node on each of those machines"
         )
     if recovery.is_apart and application is not PLAIN:
         yield NextStep(
@@ -142,23 +140,20 @@ def _starting(recovery: Recovery, service: Service) -> Iterator[NextStep]:
     named = recovered.named
     # The next steps need this node, so the command waits until it is ready. But if the node may fail to start, a
     # command that does not wait is used, because the wait would then take ten minutes.
-    command = service.start if recovery.abort_risks or recovery.lacks else service.with_quorum().start
-    start = partial(NextStep, f"Start {named(first)}", command)
+    may_fail = recovery.abort_risks or recovery.lacks
+    command = service.start if may_fail else service.with_quorum().start
+    after = "It leads within seconds."
+    if may_fail or (recovery.machine and not recovery.machine.application.files.is_tested):
+        after = "The start may fail, so check the application's log for errors."
+    for why in recovery.abort_risks:
+        yield NextStep(f"Before you start the node, note that it may abort, because {why}")
+    yield NextStep(f"Start {named(first)}", command, after)
     if recovery.abort_risks:
-        for why in recovery.abort_risks:
-            yield NextStep(f"Before you start the node, note that it may abort, because {why}")
-        yield start()
         yield NextStep(
             "If the node aborts, keep the data of all nodes. Back up the data that is still readable, so that you can "
             "restore it into a new cluster",
             shell_command("dqshell", "backup", "DATABASE", "FILE", "--directory", target.shown),
         )
-    elif recovery.lacks:
-        yield start(after=f"The node works only with its former {listed(recovery.lacks, 6)}.")
-    elif recovery.machine and not recovery.machine.application.files.is_tested:
-        yield start(after="The application may need files that the archive does not have, so check its log for errors.")
-    else:
-        yield start(after="It leads within seconds.")
     if not others:
         return
     if recovery.moved and target.owner.kind == APP:
@@ -199,20 +194,14 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
         old = {member.id: member.address for member in recovery.before}
         exposed = [old[member.id] for member in recovery.kept if member.address in old.values()]
         numbers = range(1, len(exposed) + 1) if len(exposed) > 1 else [""]
-        moves = " ".join(
-            f"--move {quote(f'{address}=NEW_ADDRESS{number}')}"
-            for address, number in zip(exposed, numbers, strict=False)
-        )
+        moves = [f"{address}=NEW_ADDRESS{number}" for address, number in zip(exposed, numbers, strict=False)]
+        options = " ".join(f"--move {quote(move)}" for move in moves)
         # Applications dial the port of their own settings, so no new member could join at another one.
         is_plain = recovery.application is PLAIN and recovery.source.by_tables is PLAIN
         new = "new address or port" if is_plain else "new IP address, same port"
-        they = plural(len(lost), "it", "them")
         step = step._replace(
-            after=(
-                f"If you cannot reach {plural(len(lost), 'that machine', 'those machines')}, use "
-                f"{plural(len(exposed), 'an address', 'addresses')} unknown to {they}: run `{undo}`, and recover again "
-                f"with `{moves}` ({new})."
-            )
+            after=f"If you cannot reach {machines}, use addresses that no lost node knows: run `{undo}`, and recover "
+            f"again with `{options}` ({new})."
         )
     yield step
 

@@ -49,11 +49,7 @@ def two_clusters(inspection: Inspection, service: Service, view: View, ask: Ask 
         if keys([own]) <= keys(leader.members):
             return _beside_a_leader(own.address, members, leader, service)
         if not keys(members).isdisjoint(keys(leader.members)):
-            found = ", which dqshell found in that node's files," if leader.address in unasked else ""
-            text = (
-                f"{own.address} is not a member any more: {leader.address}{found} answers, and leads a cluster "
-                f"without {own.address}"
-            )
+            text = f"{own.address} is not a member any more of the cluster that {leader.address} leads"
             step = (
                 "Do not start any former member with its old data. Move the old data aside, and let the node join as a "
                 "new member."

@@ -106,7 +106,11 @@ def test_an_archive_writes_nowhere_else(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("content", "cause"),
-    [(b"", "it is empty"), (b"some text\n", "it is not a tar file"), (b"\x1f\x8b\x08\0broken", "cannot (read|unpack)")],
+    [
+        (b"", "it is not a tar file"),
+        (b"some text\n", "it is not a tar file"),
+        (b"\x1f\x8b\x08\0broken", "cannot (read|unpack)"),
+    ],
 )
 def test_a_file_that_is_no_tar_file_is_called_so(tmp_path, content, cause):
     (tmp_path / "file").write_bytes(content)

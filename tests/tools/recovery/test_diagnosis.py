@@ -86,7 +86,7 @@ def test_damage_that_hides_the_other_voters_makes_a_recovery_the_last_resort(fre
     [segment] = Path(cluster.nodes[0].home).glob("0000000000000002-*")
     flip(segment, 60)
     said = " ".join(within("inspect", str(segment.parent)).stdout.split())
-    assert said == Facts("Once they have a leader", "remove this node", "Only if", "dqshell recover")
+    assert said == Facts("Once they have a leader", "remove this node", "only if no other node", "dqshell recover")
     assert "no majority" not in said
 
 
@@ -136,7 +136,7 @@ def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fr
         cluster.start(1)
 
     done = within("inspect", str(home))
-    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "a kill", "in the data directory"))
+    assert (done.code, " ".join(done.stdout.split())) == (1, Facts("does not start", "in the data directory"))
     [command] = re.findall("truncate .*", done.stdout)
     subprocess.run(command, shell=True, cwd=home, check=True)
     assert " ".join(within("inspect", str(home)).stdout.split()) == Facts("just start the node", "with truncate")

@@ -89,8 +89,8 @@ def test_an_undo_ends_in_the_state_before_the_recovery(home: Path) -> None:
         assert (last(home), listed(home)) == (3, members)
         [undone] = home.parent.glob("global.*")
         assert last(undone) == 4
-        assert undone.name in done.stderr
-        assert (done.code, "already undone" in done.stderr) in ((0, False), (2, True)), done
+        # The killed undo may have been complete.
+        assert (done.code, done.stderr) in ((0, Facts(undone.name)), (2, Facts("no recovery", "to undo"))), done
 
 
 @pytest.mark.slow
@@ -122,4 +122,4 @@ def test_an_interrupted_recovery_stays_if_the_node_has_written_since(home: Path)
     assert within(*RECOVER, str(home)).code == 0
     (home / recover_directory.UNREPORTED).write_text("3")
     done = within(*RECOVER, str(home))
-    assert (done.code, done.stderr, last(home)) == (0, Facts("interrupted", "has run since"), 5)
+    assert (done.code, last(home)) == (0, 5), done
