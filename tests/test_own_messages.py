@@ -44,8 +44,6 @@ commands/recovery/recovery.py:_possible_losses
 driver/routing/advice/next_steps.py:choose
 driver/routing/from_settings.py:application_of
 errors/base.py:_beginning_with
-monitoring/local_causes.py:with_local_causes
-monitoring/watch.py:lines
 output/messages.py:_show_wait
 output/report.py:_about_the_nodes
 repl/background.py:_announce_once
