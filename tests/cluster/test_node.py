@@ -45,8 +45,8 @@ def test_a_blank_node_at_a_member_s_address_is_no_voter(
             assert done.code == 7
             assert done.stderr == Facts(f"hint: Remove {address} from the cluster first.")
         assert within("-s", servers, "remove", "--yes", address).code == 0
-        done = within("-s", servers, "add", "--yes", "--id", "4242", "--role", "voter", address)
-        assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done
+        done = within("-s", servers, "add", "-v", "--yes", "--id", "4242", "--role", "voter", address)
+        assert (done.code, "right now: 3 voters, 3 online" in done.stderr) == (0, True), done
 
 
 def test_a_member_that_is_a_cluster_of_its_own_is_no_voter_of_this_one(
@@ -108,8 +108,8 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
         assert (early.code, early.stderr) == (2, Facts(f"dqshell remove {node.address}"))
         assert within("-s", servers, "remove", "--yes", node.address).code == 0
         assert within("-s", servers, "health").stdout == advice
-        done = within("-s", servers, "add", "--yes", "--role", "voter", "--id", str(node.id), new)
-        assert (done.code, "3 voters, 3 online" in done.stdout) == (0, True), done
+        done = within("-s", servers, "add", "-v", "--yes", "--role", "voter", "--id", str(node.id), new)
+        assert (done.code, "right now: 3 voters, 3 online" in done.stderr) == (0, True), done
 
 
 def test_add_finds_the_id_of_a_member_with_a_new_address(
@@ -125,8 +125,8 @@ def test_add_finds_the_id_of_a_member_with_a_new_address(
         early = within(*add)
         assert (early.code, early.stderr) == (2, Facts(f"(id {node.id})", f"dqshell remove {node.address}"))
         assert within("-s", servers, "remove", "--yes", node.address).code == 0
-        done = within(*add)
-        assert (done.code, done.stdout) == (0, Facts("3 voters, 3 online")), done
+        done = within(*add, "-v")
+        assert (done.code, done.stderr) == (0, Facts("right now: 3 voters, 3 online")), done
         assert done.stderr == Facts("suggests that it is the former member", node.address, f"{node.id:x}")
 
 
@@ -136,7 +136,7 @@ def test_add_finds_the_id_of_a_member_with_a_new_address(
         ([], "the node is new"),
         ([7, 8], "does not show which"),
         ([1, 2], "does not show which"),
-        ([1, 7, 8], "(id 7) or n8.invalid:9001 (id 8)"),
+        ([1, 7, 8], "does not show which"),
     ],
 )
 def test_add_asks_for_an_id_that_it_cannot_tell(listed: list[int], why: str) -> None:
