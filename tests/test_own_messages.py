@@ -46,7 +46,6 @@ driver/routing/from_settings.py:application_of
 errors/base.py:_beginning_with
 output/messages.py:_show_wait
 output/report.py:_about_the_nodes
-repl/background.py:_announce_once
 sandbox/starting.py:_did_not_start
 tools/history/log.py:check_snapshots
 tools/history/undo/__init__.py:undo

@@ -139,7 +139,7 @@ def test_a_variable_of_psql_is_neither_run_nor_created(run, database):
 def test_a_database_may_be_named_like_a_variable(run, database):
     name = re.sub(r"\W", "_", database) + "=1"
     assert run("sql", "-v", name, "CREATE TABLE x (a)").code == 0
-    assert run("-v", name, "SELECT count(*) FROM x").stdout == "0\n"
+    assert run(name, "SELECT count(*) FROM x").stdout == "0\n"
 
 
 def test_letters_that_mean_something_else_in_psql_are_explained():

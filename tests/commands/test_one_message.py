@@ -94,10 +94,18 @@ def test_a_statement_that_is_cut_off_gets_one_error(
     ]
 
 
-def test_lost_temporary_tables_are_in_the_line_about_the_next_connection(script: Shell) -> None:
+def test_a_lost_temporary_table_is_named_only_by_the_error_of_the_next_statement(script: Shell) -> None:
     script.run("CREATE TEMP TABLE mine (a);")
     script.interpreter.session.reconnect("the cable was cut")
-    assert messages(script) == [Facts("the cable was cut", "reconnected", "CREATE TEMP TABLE mine")]
+    script.run("SELECT 1;")
+    notice, error = messages(script)
+    assert (notice, "mine" in notice) == (Facts("the cable was cut", "reconnected"), False)
+    assert error == Facts("error", "CREATE TEMP TABLE mine", "was not run")
+
+
+def test_reconnect_names_the_temporary_tables_that_it_gives_up(script: Shell) -> None:
+    script.run("CREATE TEMP TABLE mine (a);\n.reconnect\nSELECT 1;")
+    assert messages(script) == [Facts("reconnected"), Facts("lost", "CREATE TEMP TABLE mine")]
 
 
 def test_exactly_once_names_the_cause_with_the_outcome(script: Shell, proxies: dict[str, Proxy]) -> None:

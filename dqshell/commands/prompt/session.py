@@ -167,6 +167,8 @@ def _reconnect(shell: Shell) -> None:
     if shell.session.transaction.is_open:
         shell.console.confirm("Reconnecting rolls back the open transaction")
     shell.session.reconnect("the connection was closed by .reconnect")
+    if lost := shell.session.temporary.lost:
+        shell.console.caveat(f"these temporary objects were lost with the last connection: {lost}")
     # The user has asked for this, so later statements must not fail over the lost temporary objects and counters.
     shell.session.temporary.forget()
     shell.session.counters.forget()

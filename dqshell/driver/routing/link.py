@@ -36,7 +36,6 @@ from ...errors.facts import Contact
 from ...sqltext.statement import Statement
 from ...system import clock
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
-from ...wording import joined
 from ..node.advice import how_to_restart
 from ..node.connection import Connection
 from ..node.crashes import died_in_routine, may_ask_another, suspecting
@@ -177,12 +176,12 @@ class Link:
             self.voters.close()
         self.voters = self.vote = None
 
-    def get(self, then: str = "", is_for_reading: bool = False, losses: str = "") -> Connection:
+    def get(self, then: str = "", is_for_reading: bool = False) -> Connection:
         """Return the connection. If there is none, find the leader. Raises NoLeader, Refused.
 
         After a reconnection, one notice tells who leads now, and why the last connection ended, unless that was told.
-        `then` is appended to it, and says what happens next. `losses` names what was lost with the last connection,
-        and is shown even without such a notice. `is_for_reading`: ask the voters at once to confirm the leader.
+        `then` is appended to it, and says what happens next. `is_for_reading`: ask the voters at once to confirm the
+        leader.
         """
         if self.connection is not None:
             return self.connection
@@ -195,9 +194,8 @@ class Link:
         self.found_no_leader = False
         self.address = connection.address
         _log.info("connected to the leader %s after %.3f s", self.address, clock.monotonic() - begun)
-        if notice := joined(self._reconnection(then), losses):
-            tell = self.listener.caveat if losses else self.listener.notice
-            tell(notice)
+        if notice := self._reconnection(then):
+            self.listener.notice(notice)
         return connection
 
     def _reconnection(self, then: str) -> str:

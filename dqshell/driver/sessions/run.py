@@ -187,6 +187,7 @@ class Run:
         if state.load.must_wait and statement.lasts and not state.transaction.is_open:
             state.load.wait()
             state.check()
+            state.temporary.check(statement)  # the connection may have ended during the pause
             connection = state.ready(then)
         if state.link.strangers and statement.writes:  # named servers that are not among the members
             state.link.check_strangers()

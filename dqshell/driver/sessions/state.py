@@ -167,12 +167,7 @@ class State:
         """
         if self.link.connection is not None:
             return self.link.connection
-        losses = (
-            f"temporary objects or attached databases were lost with the last connection: {self.temporary.lost}"
-            if self.temporary.lost and not self.temporary.is_loss_reported
-            else ""
-        )
-        connection = self.link.get(then, is_for_reading, losses)
+        connection = self.link.get(then, is_for_reading)
         self.declared.connected(connection, has_database=not self.link.is_bare)
         self.commits.connected(connection)
         self.load.connected()

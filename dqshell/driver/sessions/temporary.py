@@ -34,7 +34,6 @@ class TemporaryObjects:
     def __init__(self) -> None:
         self._made: list[str] = []
         self._lost: list[str] = []
-        self.is_loss_reported = False  # by the error of a statement
 
     @property
     def are_there(self) -> bool:
@@ -70,7 +69,6 @@ class TemporaryObjects:
         """The connection ended."""
         if self._made:
             _log.info("%d temporary objects or attached databases ended with the connection", len(self._made))
-            self.is_loss_reported = False
         self._lost += [sql for sql in self._made if sql not in self._lost]
         self._made = []
 
@@ -91,7 +89,6 @@ class TemporaryObjects:
         """Raise NotApplied while objects are lost, unless the statement creates the next one of them, or controls a
         transaction."""
         if self._lost and not statement.control and _words(statement) != self._lost[0]:
-            self.is_loss_reported = True
             raise NotApplied(
                 f"temporary objects or attached databases (made by `{self.lost}`) were lost with their connection, so "
                 "this statement was not run",
