@@ -56,7 +56,7 @@ def test_a_converted_error_keeps_the_facts_and_takes_the_meaning_of_its_class():
     error = full_error()
     other = error.converted(errors.NotApplied)
     assert (facts(other), other.outcome, other.exit_code) == (facts(error), Outcome.NOT_APPLIED, 4)
-    assert (other.advice, error.converted(errors.NotApplied, "new").advice) == (errors.NotApplied.advice, "new")
+    assert (other.advice, error.converted(errors.NotApplied, "new").advice) == (errors.NotApplied.default_advice, "new")
 
 
 @pytest.mark.parametrize(
@@ -132,7 +132,6 @@ def test_a_caution_stays_in_front_of_all_later_advice():
 
 
 def test_without_a_caution_or_new_advice_the_advice_is_left_as_it_is():
-    assert Error("why").amended(advice=None).advice is None
     assert Error("why", advice="own").amended(caution="careful").amended(detail="more").advice == "own"
 
 

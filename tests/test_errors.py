@@ -234,7 +234,7 @@ def test_exit_code_four_is_said_where_leadership_or_the_connection_was_lost(name
 
 @pytest.mark.parametrize("name", [name for name in CLASSES if CLASSES[name].outcome is UNKNOWN])
 def test_nobody_is_advised_to_repeat_what_may_have_been_applied(name: str) -> None:
-    advice = CLASSES[name].advice
+    advice = CLASSES[name]("why").advice
     assert advice
     assert "safe to run" not in advice
 
@@ -257,7 +257,7 @@ def test_an_error_carries_its_facts_and_its_own_advice() -> None:
         "a.invalid:1",
         "INSERT",
     )
-    assert (error.advice, errors.Busy("locked").advice) == ("Wait.", errors.Busy.advice)
+    assert (error.advice, errors.Busy("locked").advice) == ("Wait.", errors.Busy("").advice)
 
 
 def test_no_leader_has_a_line_for_every_node() -> None:

@@ -45,7 +45,6 @@ driver/routing/advice/next_steps.py:choose
 driver/routing/from_settings.py:application_of
 errors/base.py:_beginning_with
 output/messages.py:_show_wait
-output/report.py:_about_the_nodes
 sandbox/starting.py:_did_not_start
 tools/history/log.py:check_snapshots
 tools/history/undo/__init__.py:undo

@@ -13,7 +13,6 @@ applied". Code decides by the facts, and never by that text. facts.py defines th
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING, TypedDict, TypeVar
 
 from .code_names import sqlite_name
@@ -41,23 +40,6 @@ if TYPE_CHECKING:
 
 
 _AnyError = TypeVar("_AnyError", bound="Error")
-
-
-class LateAdvice(str):
-    """The advice of a class, if it names a command. `write` is called anew each time that the attribute is read.
-
-    So the command has the user's options, which are not known yet when the class is made.
-    """
-
-    _write: Callable[[], str]
-
-    def __new__(cls, write: Callable[[], str]) -> LateAdvice:
-        advice = super().__new__(cls, write())
-        advice._write = write
-        return advice
-
-    def __get__(self, error: Error | None, kind: type[Error]) -> str:
-        return self._write()
 
 
 def _beginning_with(caution: str, text: str) -> str:
@@ -101,13 +83,13 @@ class Error(Exception):
     stays = False
     asks_for_rollback = False
     mismatch: Mismatch | None = None
-    advice = ""
     caution = ""
     meaning = ""
     context = ""
     details: tuple[str, ...] = ()
     effects: tuple[Effect, ...] = ()
     partial: Partial | None = None
+    _own_advice: str | None = None
 
     def __init__(
         self,
@@ -124,7 +106,7 @@ class Error(Exception):
         self.node = node
         self.statement = statement
         if advice is not None:
-            self.advice, self.asks_for_rollback = advice, False
+            self._own_advice, self.asks_for_rollback = advice, False
 
     def __str__(self) -> str:
         return self.message
@@ -149,9 +131,10 @@ class Error(Exception):
         if "advice" in replaced:
             replaced.setdefault("asks_for_rollback", False)
             replaced.setdefault("mismatch", None)
+        advice = replaced.pop("advice", None)
         vars(copy).update(vars(self), **replaced)
-        if self.caution and "advice" in replaced and "caution" not in replaced:
-            copy.advice = _beginning_with(self.caution, copy.advice)
+        if advice is not None:
+            copy._own_advice = advice if "caution" in replaced else _beginning_with(self.caution, advice)
         copy.args = self.args
         copy.__cause__ = self.__cause__
         copy.context = ": ".join(part for part in (context, self.context) if part)
@@ -169,9 +152,18 @@ class Error(Exception):
             other.contact = Contact.NODE_GONE
         other.details = self.details
         if self.caution:
-            other.advice, other.caution = _beginning_with(self.caution, other.advice), self.caution
+            other._own_advice, other.caution = _beginning_with(self.caution, other.advice), self.caution
         other.__traceback__ = self.__traceback__
         return other.amended(*self.effects, context=self.context, partial=self.partial)
+
+    @property
+    def advice(self) -> str:
+        return self.default_advice if self._own_advice is None else self._own_advice
+
+    @property
+    def default_advice(self) -> str:
+        """The advice of the class. If it names a command, it is a property, so that it gets the user's options."""
+        return ""
 
     @property
     def survives(self) -> bool:
@@ -196,7 +188,7 @@ class Error(Exception):
     @property
     def has_own_advice(self) -> bool:
         """Whether this error was given its own advice, which replaces the default advice of its class."""
-        return "advice" in vars(self)
+        return self._own_advice is not None
 
     @property
     def advice_after_caution(self) -> str:

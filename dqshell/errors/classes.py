@@ -1,7 +1,7 @@
 """Define the classes of errors, and the advice that belongs to each. The package's docstring shows their tree.
 
 The class tells a script or a program what became of the statement. It inherits the defaults of `Error` (base.py), and
-overrides the `outcome`, the `exit_code`, the `advice`, or what is left of the `contact`. The main branches are:
+overrides the `outcome`, the `exit_code`, the `default_advice`, or what is left of the `contact`. The branches are:
 
     InterfaceError   the request was not even sent                             exit code 2; 7 if it was Refused
     Unavailable      no node or no leader could be reached                     exit code 3
@@ -13,10 +13,10 @@ Names such as ProgrammingError are those of PEP 249. Users see the docstrings of
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from ..shell_command import shell_command, writer
-from .base import Error, LateAdvice
+from .base import Error
 from .facts import NOTHING_CHANGED, Contact, Effect, ExitCode, Outcome, Partial
 from .short_form import NodeAnswer
 
@@ -50,10 +50,17 @@ class Refused(InterfaceError):
     exit_code = ExitCode.REFUSED
 
 
+def how_to_send_anyway() -> str:
+    """The end of the advice for EndangersServer."""
+    return f"To send it anyway, use `{shell_command('dqshell', 'sql', '--unsafe')}`."
+
+
 class EndangersServer(Refused):
     """This is known to crash or block the server that runs it."""
 
-    advice: str = LateAdvice(lambda: f"To send it anyway, use `{shell_command('dqshell', 'sql', '--unsafe')}`.")
+    @property
+    def default_advice(self) -> str:
+        return how_to_send_anyway()
 
 
 class SandboxError(InterfaceError):
@@ -132,21 +139,21 @@ def how_to_wait() -> str:
 class Busy(OperationalError):
     """Another connection holds the write lock. A server waits for the lock only if its application has set that up."""
 
-    advice: str = LateAdvice(
-        lambda: (
+    @property
+    def default_advice(self) -> str:
+        return (
             f"{how_to_wait()} If the transaction never ends, because its client is gone, end it in one of two ways:\n"
             "- With one voter, or on dqlite 1.18.2, do not transfer, but restart the leader.\n"
             f"- Otherwise, a transfer ends it. {NOT_WHILE_IT_RUNS}. When no such statement runs, use "
             f"`{shell_command('dqshell', 'transfer', '--unsafe')}`. From dqlite 1.18.3 on, restart the former leader "
             "afterwards."
         )
-    )
 
 
 class BusySnapshot(Busy):
     """The transaction cannot write, because another connection has written since the transaction began to read."""
 
-    advice = (
+    default_advice = (
         "Another connection has written since this transaction began to read. "
         "Run ROLLBACK, and begin again with BEGIN IMMEDIATE."
     )
@@ -155,7 +162,7 @@ class BusySnapshot(Busy):
 class MembershipChanging(Busy):
     """The cluster changes its membership one step at a time, and another step is under way."""
 
-    advice = "Wait until the other change is done, then try again."
+    default_advice = "Wait until the other change is done, then try again."
 
 
 class Interrupted(OperationalError):
@@ -178,7 +185,9 @@ def interrupted(loss: str, *, node: str | None = None, statement: str | None = N
     `loss` is not empty if a transaction ended with the interrupt. `runs` says that the server is still working on the
     statement.
     """
-    error = Interrupted("interrupted", node=node, statement=statement, advice=TransactionLost.advice if loss else None)
+    error = Interrupted(
+        "interrupted", node=node, statement=statement, advice=TransactionLost.default_advice if loss else None
+    )
     if runs:
         error = error.amended(Effect.MAY_STILL_RUN)
     return error.amended(Effect.TRANSACTION_LOST, asks_for_rollback=True) if loss else error
@@ -223,7 +232,7 @@ class LeaderElsewhere(OperationalError):
     without a leader; 0 if that was not seen.
     """
 
-    advice = "Try again, preferably at a time with fewer writes."
+    default_advice = "Try again, preferably at a time with fewer writes."
 
     def __init__(self, message: str, leader: str, gap: float) -> None:
         super().__init__(message)
@@ -256,14 +265,14 @@ class NotApplied(OperationalError):
 
     exit_code = ExitCode.NOT_APPLIED
     contact = Contact.CLOSED
-    advice = "It is safe to run it again."
+    default_advice = "It is safe to run it again."
 
 
 class NotLeader(NotApplied):
     """The node has refused the request, because it is not the leader. Nothing was run."""
 
     meaning = "the node does not lead the cluster any more"
-    advice = "The node did not carry out the request. It is safe to repeat the request."
+    default_advice = "The node did not carry out the request. It is safe to repeat the request."
 
 
 class LeadershipMoving(NotApplied):
@@ -285,7 +294,7 @@ class NotSent(NotApplied):
 class ReadCutOff(NotApplied):
     """A read was under way when the connection was lost: nothing was changed, and the result is incomplete."""
 
-    advice = (
+    default_advice = (
         "The statement was not retried, because it may be what stopped the node. Read the node's log. Run the "
         "statement again only if it did not crash the node."
     )
@@ -294,23 +303,22 @@ class ReadCutOff(NotApplied):
 class Outdated(NotApplied):
     """The rows may be out of date: no majority confirmed that the node which answered was the leader."""
 
-    advice: str = LateAdvice(
-        lambda: (
+    @property
+    def default_advice(self) -> str:  # type: ignore[override]
+        return (
             "Do not rely on these results. Run the query again in a few seconds. If this error repeats, run "
             f"`{shell_command('dqshell', 'health')}`."
         )
-    )
 
 
 class TransactionLost(NotApplied):
     """The open transaction died with its connection: none of its statements was applied."""
 
-    advice = "Run ROLLBACK, then begin the transaction again."
+    default_advice = "Run ROLLBACK, then begin the transaction again."
     asks_for_rollback = True
 
 
 def how_to_find_out(
-    command: Callable[..., str],
     may_arrive: bool,
     database: str = "DATABASE",
     node: str | None = None,
@@ -318,7 +326,7 @@ def how_to_find_out(
     transfer_may_block: bool = False,
     despite_lock: Sequence[str] = (),
 ) -> str:
-    """The advice after an unknown outcome; docs/guides/scripts.md explains each step. `command` is `shell_command`.
+    """The advice after an unknown outcome; docs/guides/scripts.md explains each step.
 
     The last step is always a test write, which makes the outcome final. The flags decide which steps come before it:
 
@@ -333,7 +341,7 @@ def how_to_find_out(
     """
     may_come = "dqshell did not retry the change. It may have been applied, or may still take effect later."
     lead = "dqshell did not retry the change. To make its outcome final, run a test write:"
-    steps = [command("dqshell", "health", "--write", "--", database)]
+    steps = [shell_command("dqshell", "health", "--write", "--", database)]
     if may_arrive and by_restart:
         lead = f"{may_come} To make the outcome final, restart {node or 'the leader'}, and then run a test write:"
     elif may_arrive and node and transfer_may_block:
@@ -344,24 +352,17 @@ def how_to_find_out(
             f"If the statement never ends, restart {node}, which may need `kill -9`. When the test write has "
             "succeeded, make sure that the request cannot arrive late:"
         )
-        steps.insert(0, command("dqshell", "transfer", "--away-from", node))
+        steps.insert(0, shell_command("dqshell", "transfer", "--away-from", node))
     elif may_arrive and node:
         lead = f"{may_come} To make the outcome final, move the leadership, and then run a test write:"
-        steps.insert(0, command("dqshell", "transfer", *despite_lock, "--away-from", node))
+        steps.insert(0, shell_command("dqshell", "transfer", *despite_lock, "--away-from", node))
     elif may_arrive:  # nothing is known about the node, not even its release
         lead = (
             f"{may_come} With one voter, or on dqlite 1.18.2, restart the leader in place of the transfer below. "
             f"{NOT_WHILE_IT_RUNS}. To make the outcome final, run:"
         )
-        steps.insert(0, command("dqshell", "transfer", "--unsafe"))
+        steps.insert(0, shell_command("dqshell", "transfer", "--unsafe"))
     return "\n  ".join([lead, *steps]) + "\nOnce that test write has succeeded, look for your change with a SELECT."
-
-
-class _HowToFindOut(LateAdvice):
-    """The advice after an unknown outcome, which has one more step if the request `may_still_arrive`."""
-
-    def __get__(self, error: Error | None, kind: type[Error]) -> str:
-        return how_to_find_out(shell_command, (error or kind("")).may_still_arrive)
 
 
 class OutcomeUnknown(OperationalError):
@@ -370,7 +371,10 @@ class OutcomeUnknown(OperationalError):
     outcome = Outcome.UNKNOWN
     exit_code = ExitCode.UNKNOWN
     contact = Contact.CLOSED
-    advice: str = _HowToFindOut(lambda: how_to_find_out(shell_command, may_arrive=False))
+
+    @property
+    def default_advice(self) -> str:
+        return how_to_find_out(self.may_still_arrive)
 
 
 class LeadershipLost(OutcomeUnknown):
@@ -433,7 +437,7 @@ class AdministrationFailed(OutcomeUnknown):
     """A change of the cluster failed. Only the list of members tells how far it went."""
 
     contact = Contact.KEPT
-    advice = "Check the cluster's nodes before you try again."
+    default_advice = "Check the cluster's nodes before you try again."
 
 
 class RemoteProtocolError(OutcomeUnknown):

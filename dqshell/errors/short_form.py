@@ -11,14 +11,9 @@ An error has them as `Error.mismatch` and `NoLeader.answers`, which are not part
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ..wording import plural
-
-if TYPE_CHECKING:
-    from .base import Error
-
-_AnyError = TypeVar("_AnyError", bound="Error")
 
 
 class NodeAnswer(NamedTuple):
@@ -60,7 +55,3 @@ class Mismatch(NamedTuple):
         else:
             subject = "both nodes" if count == 2 else f"all {count} nodes"
         return f"{subject} {plural(count, *self.verbs)} {self.rest}"
-
-
-def with_mismatch(error: _AnyError, mismatch: Mismatch | None) -> _AnyError:
-    return error.amended(mismatch=mismatch)

@@ -207,7 +207,8 @@ class SessionKeeper:
             session.check()
             if session.transaction.is_lost and not was_lost:
                 self._announce(
-                    f"notice: {session.take_cause()}; {session.transaction.loss}\nhint: {TransactionLost.advice}"
+                    f"notice: {session.take_cause()}; {session.transaction.loss}\n"
+                    f"hint: {TransactionLost.default_advice}"
                 )
             if view.leader is None:
                 self._report_no_leader(session, view)

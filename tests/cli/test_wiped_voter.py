@@ -54,8 +54,7 @@ def test_a_recovery_works_once_the_named_nodes_are_stopped(fresh_cluster: Cluste
     advice = Facts("last changes may be lost", f"stop {empty}", f"stop {first}", f"recover --keep {first}")
     assert run(cluster, "health", "--wait", "0").stdout == advice
     compared = run(cluster, "compare", "db", "--wait", "0").stderr
-    assert compared == advice
-    assert compared == Facts("2 of 3 voters not online")
+    assert compared == Facts("2 of 3 voters not online", "dqshell health")
     for number in (1, 2, 3):
         cluster.stop(number)
     assert within("recover", "--keep", first, f"{cluster.directory}/node1", "--yes").code == 0

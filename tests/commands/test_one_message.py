@@ -14,7 +14,7 @@ from dqshell.errors.classes import ConnectionLost, NoLeader, how_to_find_out
 from dqshell.repl.background import SessionKeeper
 from dqshell.repl.console import PromptConsole
 from dqshell.repl.writer import PromptWriter
-from dqshell.shell_command import shell_command, using
+from dqshell.shell_command import using
 from tests.driver.nodes import leader_of, wait_until
 from tests.driver.proxy import Cut, Proxy, through
 from tests.facts import Facts
@@ -160,6 +160,6 @@ def test_the_prompt_gives_the_steps_after_an_unknown_outcome_as_dot_commands() -
     output = console(kind=PromptConsole)
     output.environment.choices.opened = "my db"
     with Session(["n1.invalid:1"], "my db") as session, using(PromptWriter(Interpreter(session, output))):
-        advice = how_to_find_out(shell_command, may_arrive=True, database="my db", node="n1.invalid:1")
+        advice = how_to_find_out(may_arrive=True, database="my db", node="n1.invalid:1")
     output.error(ConnectionLost(CAUSE, statement="COMMIT", advice=advice))
     assert "\n  .transfer --away-from n1.invalid:1\n  .health --write\n" in said(output.environment.stderr)

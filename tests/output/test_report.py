@@ -28,19 +28,19 @@ def searched(message: str, statement: str, report: list[str]) -> NoLeader:
         ),
         (
             Busy("database is locked", code=5, statement="INSERT"),
-            ["error: database is locked (code 5); not applied", f"hint: {Busy.advice}"],
+            ["error: database is locked (code 5); not applied", f"hint: {Busy('').advice}"],
         ),
         (
             NotLeader("gone", code=10250, node="n1.invalid:1", statement="INSERT\n  INTO t VALUES (1)"),
             [
                 "error: gone (code 10250, node n1.invalid:1); not applied",
                 "  INSERT INTO t VALUES (1)",
-                f"hint: {NotLeader.advice}",
+                f"hint: {NotLeader.default_advice}",
             ],
         ),
         (
             ConnectionLost("reset", node="n1.invalid:1", statement="COMMIT"),
-            ["error: reset (node n1.invalid:1); outcome UNKNOWN", "  COMMIT", f"hint: {ConnectionLost.advice}"],
+            ["error: reset (node n1.invalid:1); outcome UNKNOWN", "  COMMIT", f"hint: {ConnectionLost('').advice}"],
         ),
         (
             TransactionLost("lost", statement="COMMIT", advice="Begin again."),
@@ -97,7 +97,7 @@ def test_a_program_gets_the_same_keys_always() -> None:
         "statement": 3,
         "sql": "INSERT INTO t VALUES ('\u00e9')",
         "resume_from": 2,
-        "advice": NotLeader.advice,
+        "advice": NotLeader.default_advice,
         "report": [],
         "may_still_arrive": False,
     }

@@ -231,5 +231,5 @@ def _did_not_arrive(plan: TransferPlan, view: View, wait: float, refusal: Outcom
     return AdministrationFailed(
         f"{old} {did_not} transfer the leadership: {refusal.message}",
         node=old,
-        advice=f"{likely_causes(wanted)} {AdministrationFailed.advice}",
+        advice=f"{likely_causes(wanted)} {AdministrationFailed.default_advice}",
     )

@@ -82,7 +82,7 @@ def _rows(exit_codes: Iterable[int], server_codes: Iterable[int]) -> Iterator[tu
             yield code, "dqshell", None, None, ALL_EXIT_CODES[code], None, code, None
     for code in filter(name_of, server_codes):
         for kind, condition in meanings_of(code).items():
-            effects = kind.outcome.value, int(kind.exit_code), kind.advice or None
+            effects = kind.outcome.value, int(kind.exit_code), kind("").advice or None
             yield code, "server", name_of(code), condition or None, _summary(kind), *effects
 
 
@@ -101,6 +101,6 @@ def _explanations(code: int) -> Iterator[tuple[str, str]]:
             yield "  ", "In this case, the code does not have its usual meaning."
         yield "  ", (getdoc(kind) or "").replace("\n\n", "\n")
         yield "  ", f"statement: {kind.outcome.value}; exit code {int(kind.exit_code)}; class {kind.__name__}"
-        if kind.advice:
-            yield "  ", f"what to do: {kind.advice}"
+        if advice := kind("").advice:
+            yield "  ", f"what to do: {advice}"
         yield "", ""

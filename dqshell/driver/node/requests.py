@@ -21,7 +21,6 @@ from ...errors.classes import (
     RemoteProtocolError,
 )
 from ...errors.server_codes import from_failure
-from ...errors.short_form import with_mismatch
 from ...temporary_spare import without_temporary_spare
 from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
@@ -193,7 +192,7 @@ class Requests(Exchange):
                 raise
             message = error.message if was_heard else f"handshake: {error.message}"
             unreachable = NodeUnreachable(message, code=error.code, node=self.address, advice=advice)
-            raise with_mismatch(unreachable, mismatch) from error
+            raise unreachable.amended(mismatch=mismatch) from error
 
     def _check(
         self, expected: type[messages.AnyResponse], frame: Frame, kind: str, statement: str | None

@@ -15,7 +15,7 @@ import logging
 from itertools import islice
 from typing import NamedTuple
 
-from ...errors.classes import EndangersServer
+from ...errors.classes import EndangersServer, how_to_send_anyway
 from ...shell_command import exact_command, shell_command
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
@@ -173,7 +173,7 @@ def _check_pragma(name: str, argument: str | None, kind: Releases) -> None:
 
 def _refusal(reason: str, advice: str) -> EndangersServer:
     _log.info("%s", reason)  # it quotes nothing from the statement
-    return EndangersServer(reason, advice=f"{advice} {EndangersServer.advice}")
+    return EndangersServer(reason, advice=f"{advice} {how_to_send_anyway()}")
 
 
 def changes_schema_table(statement: Statement) -> bool:

@@ -15,7 +15,7 @@ import logging
 import re
 from collections.abc import Callable
 
-from ...errors.classes import DataError, EndangersServer, ProgrammingError
+from ...errors.classes import DataError, EndangersServer, ProgrammingError, how_to_send_anyway
 from ...sqltext.quoting import unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens, tokens
@@ -35,7 +35,7 @@ _MAX_CACHED_VALUES = 10_000
 
 def _advice() -> str:
     fitting = "A BOOLEAN column takes 1, 0 or NULL. A date or time column takes text, an integer or NULL."
-    return f"{fitting} {EndangersServer.advice}"
+    return f"{fitting} {how_to_send_anyway()}"
 
 
 class Fitted(dict["Value", "Value"]):

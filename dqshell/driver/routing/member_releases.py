@@ -15,7 +15,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from ...errors.classes import EndangersServer
+from ...errors.classes import EndangersServer, how_to_send_anyway
 from ...sqltext.statement import Statement
 from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed
@@ -118,7 +118,7 @@ def check_members(
         _log.info("%s", reason)
         raise EndangersServer(
             reason,
-            advice=f"Run the statement when all members are up, and have been upgraded. {EndangersServer.advice}",
+            advice=f"Run the statement when all members are up, and have been upgraded. {how_to_send_anyway()}",
         )
     for address in unchecked:
         listener.notice(

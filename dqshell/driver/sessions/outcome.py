@@ -86,7 +86,7 @@ def _read_without_answer(error: OutcomeUnknown) -> DatabaseError:
         return error.converted(OperationalError)  # nothing was cut off, and a read leaves no outcome in doubt
     # The usual advice of ReadCutOff warns that the statement may have crashed the node. Here the cause is known.
     if isinstance(error, (LeadershipLost, ConnectionDropped)):
-        return error.converted(ReadCutOff, NotApplied.advice)
+        return error.converted(ReadCutOff, NotApplied.default_advice)
     if isinstance(error, NoAnswer):
         return error.converted(
             ReadCutOff, "Run the statement again, unless it is so slow that it may have blocked the node."

@@ -333,7 +333,7 @@ class Run:
             self._note_end(params)
         except DatabaseError as error:
             if rows is not state.rows:  # another statement was run in the meantime, and discarded these rows
-                raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql, advice=NotApplied.advice) from None
+                raise ReadCutOff(GIVEN_UP, node=error.node, statement=sql, advice=NotApplied.default_advice) from None
             state.rows = None  # the result has ended, so nothing is left to discard
             _log.info("the result is incomplete after %s; not retrying, because rows were returned", error.for_log)
             self._note_failure(error, connection, params)

@@ -39,7 +39,6 @@ from ...errors import (
 from ...errors.bugs import unforeseen
 from ...errors.classes import ANSWERS_NOTHING, how_to_find_out, interrupted
 from ...errors.facts import Effect
-from ...shell_command import shell_command
 from ...sqltext.statement import ROLLBACK
 from ..node.connection import Connection
 from ..quirks import partial_effects
@@ -133,9 +132,7 @@ class Settlement:
         # A transfer can block a node that is still running the statement. That is no concern for a COMMIT, which is
         # short. And a COMMIT that was lost leaves the lock held, so no test write would succeed without a transfer.
         transfer_may_block = not self._sender.statement.control and link.kind.may(WAITS_FOR_STATEMENTS)
-        return how_to_find_out(
-            shell_command, may_arrive, link.database, node, by_restart, transfer_may_block, despite_lock(link.kind)
-        )
+        return how_to_find_out(may_arrive, link.database, node, by_restart, transfer_may_block, despite_lock(link.kind))
 
     def _after_busy(self, verdict: Busy) -> Busy:
         """Add advice on how to get the write lock, and the cause if it is known. Subclasses have their own advice."""

@@ -25,7 +25,7 @@ from contextlib import closing, contextmanager, suppress
 from select import POLLIN, POLLOUT
 
 from ...errors.classes import ConfigurationError, NodeUnreachable
-from ...errors.short_form import Mismatch, with_mismatch
+from ...errors.short_form import Mismatch
 from ...system import clock, small_files
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
@@ -435,7 +435,7 @@ class Client:
 def _mismatched(address: str, problem: str, mismatch: Mismatch, *details: str) -> NodeUnreachable:
     """The error for a node that does not fit our settings. Its advice has a line for each detail, and the remedy."""
     error = NodeUnreachable(f"TLS: {problem}", node=address, advice="\n".join([*details, mismatch.advice]))
-    return with_mismatch(error, mismatch)
+    return error.amended(mismatch=mismatch)
 
 
 def _check_clocks() -> str:

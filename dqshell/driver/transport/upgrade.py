@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NoReturn
 
 from ...errors.classes import NoAnswer, NodeUnreachable, reason_of
-from ...errors.short_form import Mismatch, with_mismatch
+from ...errors.short_form import Mismatch
 from ...system import clock
 from .certificate import visible
 from .dial import Answered, OtherProgram, Rejected
@@ -127,7 +127,7 @@ def _refuse(status: int, reason: str, body: str, address: str, checked_host: str
     elif status == 403:
         advice = _BY_OWN_ADDRESS.format(host=checked_host) if checked_host else _ADVICE[status]
         mismatch = Mismatch(("rejects", "reject"), f"this machine ({problem})", advice)
-        raise with_mismatch(NodeUnreachable(problem, node=address, advice=advice), mismatch) from Rejected()
+        raise NodeUnreachable(problem, node=address, advice=advice).amended(mismatch=mismatch) from Rejected()
     else:
         advice = _ADVICE.get(status, "")
     raise NodeUnreachable(problem, node=address, advice=advice) from Answered()

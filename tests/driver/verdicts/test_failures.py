@@ -156,7 +156,7 @@ def test_a_read_that_may_harm_the_next_leader_is_given_up_and_is_never_unknown(
     sim.fail(SELECT, *faults)
     error = failure(session, SELECT)
     assert (type(error), error.outcome, error.exit_code) == (expected, Outcome.NOT_APPLIED, code)
-    assert (error.advice == ReadCutOff.advice, sim.count(SELECT)) == (may_have_crashed, len(faults))
+    assert (error.advice == ReadCutOff.default_advice, sim.count(SELECT)) == (may_have_crashed, len(faults))
 
 
 def test_after_the_wait_a_read_is_run_again_only_if_the_network_has_lost_it(sim):
@@ -169,7 +169,7 @@ def test_after_the_wait_a_read_is_run_again_only_if_the_network_has_lost_it(sim)
     assert session.run(SELECT).fetchall() == []
     sim.fail(SELECT, LEADERSHIP_LOST.but(deposes=False, then=late))
     error = failure(session, SELECT)
-    assert (type(error), error.advice) == (ReadCutOff, errors.NotApplied.advice)
+    assert (type(error), error.advice) == (ReadCutOff, errors.NotApplied.default_advice)
 
 
 def test_a_begin_is_run_again_even_after_a_crash(sim):
@@ -203,7 +203,7 @@ def test_a_failure_of_the_cluster_inside_a_transaction_loses_all_of_it(sim, name
     assert (type(error), error.outcome, error.exit_code) == (errors.TransactionLost, Outcome.NOT_APPLIED, 4)
     caution = f"{ANSWERS_NOTHING}\n" if name == "stuck" else ""
     assert error.effects == (*goes_on(name), Effect.TRANSACTION_LOST)
-    assert error.advice == caution + errors.TransactionLost.advice
+    assert error.advice == caution + errors.TransactionLost.default_advice
     assert (session.transaction.is_lost, sim.count(sql), sim.rows) == (True, 1, [])
 
 

@@ -5,7 +5,7 @@ from tests.mutants.area import Area
 AREAS = {
     "outcomes": Area(
         sources={
-            "dqshell/errors/base.py": "* -LateAdvice.*",
+            "dqshell/errors/base.py": "*",
             "dqshell/driver/sessions/outcome.py": "*",
             "dqshell/driver/sessions/settling.py": "*",
             "dqshell/driver/sessions/run.py": "*",

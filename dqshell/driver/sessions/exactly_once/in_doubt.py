@@ -75,9 +75,7 @@ class Doubts:
             link = self._link
             by_restart = needs_restart(link.members, link.kind)
             node = (link.address or link.before) if by_restart else None  # `before`: of the last closed connection
-            by_hand = how_to_find_out(
-                shell_command, may_arrive=True, database=self._database, node=node, by_restart=by_restart
-            )
+            by_hand = how_to_find_out(may_arrive=True, database=self._database, node=node, by_restart=by_restart)
             return (
                 f"{by_hand} If this session goes on, dqshell finds out the outcome by itself as soon as there is "
                 "a leader."
