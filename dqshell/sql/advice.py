@@ -144,9 +144,9 @@ def _column_names(session: Session, sql: str) -> list[str]:
 def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     """The advice if enforced foreign keys are the cause, as in a dump in which a table precedes its parent.
 
-    Either a row refers to a table that does not exist yet, or a foreign key fails. A dump wraps its statements in one
-    transaction, and an export to .sql consists of INSERTs, so both count as signs of a dump. `ask_aside` runs a query,
-    and returns no rows if that fails.
+    There are three cases: a row refers to a table that does not exist yet; a foreign key fails in a dump; or one fails
+    in another script, where the table may refer to itself. A dump wraps its statements in one transaction, so a script
+    with an open transaction is taken for a dump. `ask_aside` runs a query, and returns no rows if that fails.
     """
     if not in_script or error.context:  # the context is a line of an imported file, which is no dump
         return ""
@@ -154,10 +154,25 @@ def _foreign_key_advice(error: Error, session: Session, in_script: bool) -> str:
     is_missing = isinstance(error, ProgrammingError) and parent != error.reason
     if is_missing and (children := ask_aside(session, _CHILDREN, [parent])):
         return f"{children[0][0]} refers to {parent}, which does not exist yet. {_ENFORCED}"
-    if not (isinstance(error, (IntegrityError, ProgrammingError)) and error.reason.lower().startswith("foreign key")):
+    is_dump = session.transaction.is_open and isinstance(error, (IntegrityError, ProgrammingError))
+    if is_dump and error.reason.lower().startswith("foreign key"):
+        return _ENFORCED
+    if isinstance(error, IntegrityError) and error.reason.startswith("FOREIGN KEY"):
+        return _order_advice(Statement(error.statement or ""), session)
+    return ""
+
+
+def _order_advice(statement: Statement, session: Session) -> str:
+    """The advice for an INSERT whose parent may come later in the script, as in an export to .sql."""
+    if statement.verb != "INSERT" or statement.target is None:
         return ""
-    may_be_dump = session.transaction.is_open or Statement(error.statement or "").verb == "INSERT"
-    return _ENFORCED if may_be_dump else ""
+    table = statement.target.name
+    if not any(fold(str(child)) == fold(table) for (child,) in ask_aside(session, _CHILDREN, [table])):
+        return ""
+    return (
+        f"The table {table!r} refers to itself, so the parent row may come later in the script. To load the script "
+        "without checking foreign keys, put this line at its top:\n  PRAGMA foreign_keys=OFF;"
+    )
 
 
 def for_a_script(error: Error, how_to_go_on: str) -> Error:

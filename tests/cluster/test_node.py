@@ -101,13 +101,18 @@ def test_a_voter_with_a_new_address_is_removed_and_added(
     cluster.stop(moved)
     servers = ",".join([*cluster.addresses, new])
     with lone_node(node.id, new, Path(node.home), launcher):
-        add = f"dqshell add {new} -s {servers}"
-        advice = Facts(f"warning: {new}", "is not in the cluster's list", "If you are sure", "new address", add)
-        assert within("-s", servers, "health").stdout == advice
-        early = within("-s", servers, "add", "--yes", new)
-        assert (early.code, early.stderr) == (2, Facts(f"dqshell remove {node.address}"))
-        assert within("-s", servers, "remove", "--yes", node.address).code == 0
-        assert within("-s", servers, "health").stdout == advice
+        told = within("-s", servers, "health").stdout
+        old = node.address
+        remove, add = (
+            f"dqshell remove {old} -s {servers}",
+            f"dqshell add {new} --id {node.id} --role voter -s {servers}",
+        )
+        assert told == Facts(f"warning: {new}", "is not in the cluster's list", f"{remove}\n  {add}")
+        assert within("-s", servers, "remove", "--yes", old).code == 0
+        told = within("-s", servers, "health").stdout
+        assert told == Facts(
+            f"{old}, started with a new address", f"{node.id:x}", "If you are sure", f"new address: {add}"
+        )
         done = within("-s", servers, "add", "-v", "--yes", "--role", "voter", "--id", str(node.id), new)
         assert (done.code, "right now: 3 voters, 3 online" in done.stderr) == (0, True), done
 

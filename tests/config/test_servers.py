@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.config.servers import read
-from dqshell.driver.routing.from_settings import usable
 from dqshell.errors import ConfigurationError
 from dqshell.errors.facts import ExitCode
 from tests.facts import Facts
@@ -126,8 +125,18 @@ def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> 
     assert failure("file://").message.startswith("cannot read ")
 
 
-@pytest.mark.parametrize("separator", [";", " ", "|", "\n"])
-def test_only_commas_separate_servers(separator: str) -> None:
-    with pytest.raises(ConfigurationError):
-        usable(read(f"a.invalid:1{separator}b.invalid:2"))
+@pytest.mark.parametrize(
+    "text",
+    [
+        "a.invalid:1;b.invalid:2",
+        "a.invalid:1 b.invalid:2",
+        "a.invalid:1|b.invalid:2",
+        "a.invalid:1\nb.invalid:2",
+        "a.invalid:1, b.invalid:2 ;c.invalid:3",
+    ],
+)
+def test_only_commas_separate_servers(text: str) -> None:
+    with pytest.raises(ConfigurationError, match="only commas separate servers") as caught:
+        read(text)
+    assert str(caught.value.advice).startswith("Did you mean a.invalid:1,b.invalid:2")
     assert read("a.invalid:1, unix:/a b;c").addresses == ["a.invalid:1", "unix:/a b;c"]

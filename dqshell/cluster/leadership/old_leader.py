@@ -30,7 +30,7 @@ from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, how_to_mend, set_mark
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, Releases, is_harmed_by_transfers, needs_lock_for_handover
 from ...errors.classes import DatabaseError, NotLeader, Refused, Unavailable
-from ...shell_command import shell_command
+from ...shell_command import shell_command, writer
 from ...wire import messages
 from ...wording import listed
 from ..planning.known_databases import databases_to_lock, known_databases
@@ -59,7 +59,12 @@ class Hindrance(NamedTuple):
     def refusal(self, leader: str, is_optional: bool) -> TransferWithheld:
         advice = self.remedy
         if not is_optional:
-            advice += f"\nTo hand over anyway, add --unsafe. You must then restart {leader}."
+            way = "add --unsafe"
+            if "unsafe" not in writer().choices.options:
+                way = f"run `{shell_command('dqshell', 'transfer', '--unsafe')}`"
+            advice += f"\nTo hand over anyway, {way}. You must then restart {leader}."
+        elif writer().choices.options.get("unsafe"):
+            advice += " --unsafe does not apply to the elections of a check."
         return TransferWithheld(
             f"dqshell does not move the leadership, because {self.reason}. A handover during a write can damage the "
             f"data on {leader}",
@@ -105,17 +110,21 @@ class Protection:
 
 def no_database(policy: Policy) -> Hindrance:
     """A configured database may be missed while a member is down, unless a command names it (see `has_database`)."""
-    how_to_name = (
-        "Name your application's database in DQSHELL_DATABASE, with --database if the command has that option, or at "
-        "the prompt with `.use DATABASE`. A database that is still empty does not count."
-    )
-    if not policy.database:
-        return Hindrance("it knows no database whose write lock it could take", how_to_name)
-    search = shell_command("dqshell", "health", "--", policy.database)
-    return Hindrance(
-        f"it has not found the database {policy.database!r}, whose write lock it needs",
-        f"{how_to_name} If the name is right, let dqshell look for it with `{search}`.",
-    )
+    choices, name = writer().choices, policy.database
+    reason = "it knows no database whose write lock it could take"
+    if name:
+        reason = f"it has not found the database {name!r}, whose write lock it needs"
+    if choices.command == "sql":  # a dot-command
+        remedy = "Open your application's database first, with `.use DATABASE`."
+    elif "database" in choices.options:
+        remedy = "Name your application's database with --database. A database that is still empty does not count."
+    elif name:
+        remedy = (
+            f"If that name is right, let dqshell look for it with `{shell_command('dqshell', 'health', '--', name)}`."
+        )
+    else:
+        remedy = "Name your application's database in the variable DQSHELL_DATABASE."
+    return Hindrance(reason, remedy)
 
 
 @contextmanager

@@ -118,10 +118,13 @@ def _how_to_list_anew(node: Node, old: str, view: View) -> str:
         recover = application.recover_command("") or remote_command("dqshell", *words)
         return f"Stop it, run `{recover}` on its machine, and start it again"
     remove = shell_command("dqshell", "remove", old)
-    # The node gets its former role back, unless an application assigns the roles.
-    with_role = [] if node.role is None or view.application is not None else ["--role", role_name(node.role)]
-    add = shell_command("dqshell", "add", node.address, "--id", hex(node.id or 0), *with_role)
-    return f"Run `{remove}`, then `{add}`"
+    return f"Run `{remove}`, then `{_add_command(node, hex(node.id or 0), node.role, view)}`"
+
+
+def _add_command(node: Node, id: str, role: int | None, view: View) -> str:
+    """The node gets its former role back, unless an application assigns the roles."""
+    with_role = [] if role is None or view.application is not None else ["--role", role_name(role)]
+    return shell_command("dqshell", "add", node.address, "--id", id, *with_role)
 
 
 def _why_it_is_no_member(node: Node, authority: Node, view: View) -> Finding | None:
@@ -163,17 +166,23 @@ def possible_former_selves(node: Node, view: View) -> list[ServerInfo]:
 
 
 def _is_not_listed(node: Node, view: View) -> Finding | None:
-    """The finding for a node that has this cluster's data, but whose address is not even in its own list.
-
-    `add` works out which member the node was, and says so if that member must be removed first.
-    """
-    if not possible_former_selves(node, view):
+    """The finding for a node that has this cluster's data, but whose address is not even in its own list."""
+    missing = possible_former_selves(node, view)
+    if not missing:
         return None
-    add = shell_command("dqshell", "add", node.address)
+    text = "has data of this cluster, but its address is not in the cluster's list of members"
+    if len(missing) > 1:
+        return about(node, text)
+    [old] = missing
+    steps = _add_command(node, str(old.id), old.role, view)
+    if any(member.id == old.id for member in view.members()):
+        steps = f"{shell_command('dqshell', 'remove', old.address)}\n  {steps}"
     return about(
         node,
-        "has data of this cluster, but its address is not in the cluster's list of members",
-        f"If you are sure that it is a member that was started with a new address, add it under that address:\n  {add}",
+        text,
+        f"It may be the member {old.address}, started with a new address. That member's id is {id_text(old.id)}, which "
+        f"info.yaml writes as {old.id}. If you are sure that it is the same node, register it under the new "
+        f"address:\n  {steps}",
         Fact.WRONGLY_LISTED,
     )
 

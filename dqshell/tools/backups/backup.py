@@ -365,7 +365,7 @@ def compare_with_manifest(path: str, progress: ReportProgress) -> Manifest:
         raise Error(
             f"{path} is not the original backup: its size or its sha256 differs from the one in its manifest",
             advice="The file was changed or damaged, so use another backup. If you have changed the file yourself, "
-            f"for example with VACUUM, first move its manifest aside:\n  {forget}",
+            f"for example with VACUUM, first move its manifest aside:\n  {forget}\n{how_to_save_rows(path)}",
         )
     if manifest.lacks:
         raise Error(

@@ -27,6 +27,7 @@ from ...render.settings import Settings
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
+from ...sqltext.tokens import tokens
 from ...system.atomic_file import AtomicFile, explained
 from ...system.environment import OutputStream
 from ...system.interrupts import raise_if_interrupted
@@ -79,7 +80,8 @@ class TableExport:
         table = TargetTable(session, name)
         columns = table.ordinary_columns()
         if columns is None:
-            raise InterfaceError(f"there is no table {table.shown}")
+            advice = "A query needs --query before it." if next(tokens(name), "") in ("SELECT", "WITH") else None
+            raise InterfaceError(f"there is no table {table.shown}", advice=advice)
         self._session = session
         self._console = console
         self._settings = settings

@@ -230,7 +230,7 @@ def test_nothing_refers_to_an_owned_workload_until_the_collector_has_seen_it(col
     written = [(row[1], "ownerReferences" in decode(row[7]).object["metadata"]) for row in collected.rows()[begun:]]
     assert written == [(key_of(TOM), False), (key_of(DB), True), (key_of(DATA), False), (key_of(DATA), True)]
     assert stored(collected, DATA)["metadata"] == ITS_CLAIM["metadata"]
-    assert (done.stdout, done.stderr) == (Facts("created 3 objects"), "")
+    assert (done.stdout, done.stderr.splitlines()) == (Facts("created 3 objects"), [Facts("history", "shop/db")])
 
 
 def test_an_interrupt_names_the_objects_that_lack_their_owners(collected, monkeypatch):

@@ -25,8 +25,9 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 
+from ....wording import listed
 from ..kine import Kine
-from ..resources import DEFINITIONS
+from ..resources import DEFINITIONS, MAX_NAMED_OBJECTS
 from .declared import REVISIONS
 from .draft import Draft
 from .editing import OWNERS, with_field_of
@@ -37,14 +38,22 @@ from .steps import CREATING, WriteAction, WriteStep
 def defer_owners(draft: Draft) -> None:
     """Drop or mark the steps whose references to their owners would come too early."""
     fragile = {step.references.uid: step for step in draft.steps.values() if _is_fragile(draft, step)}
+    without_history = set()
     for name, step in list(draft.steps.items()):
         owners = [fragile[uid] for uid in step.references.owner_uids if uid in fragile]
         if not owners or step.action in (WriteAction.DELETE, WriteAction.CANCEL):
             continue
         if step.key.path in REVISIONS and owners[0].key.resource.group == "apps":
             del draft.steps[name]
+            without_history.add(str(owners[0].key))
         else:
             draft.steps[name] = replace(step, defers_owners=True)
+    if without_history:
+        draft.warnings.append(
+            "dqshell does not bring back the rollout history (the old revisions) of "
+            f"{listed(sorted(without_history), MAX_NAMED_OBJECTS)}, because that history could make Kubernetes "
+            "delete the workload again. Kubernetes creates the current revision by itself"
+        )
 
 
 def _is_fragile(draft: Draft, step: WriteStep) -> bool:
