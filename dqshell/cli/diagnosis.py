@@ -2,6 +2,9 @@
 
 The log shows the steps of dqshell, from Python's `logging`. The trace is a file of the messages that are exchanged with
 the nodes. reporter.py enters these two context managers for the duration of a command.
+
+The level `debug` is for a step of the ordinary work, and `info` for an event that explains a delay or a failure, or
+that changes the cluster. A trace shows a server's text only if sqltext/masking.py lists it.
 """
 
 from __future__ import annotations
