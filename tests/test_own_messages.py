@@ -31,28 +31,14 @@ OF_OTHERS = re.compile(r"no such |syntax error|unrecognized token|not an error|r
 STRING_METHODS = "startswith endswith partition rpartition split removeprefix removesuffix replace find index".split()
 REGEX_FUNCTIONS = "search match fullmatch findall finditer sub".split()
 
-# These functions still read our messages. Add none.
-KNOWN = """
-cluster/maintenance/rolling/unfinished.py:_how_to_continue
-cluster/membership/member_change.py:_note_failure
-commands/framework/call.py:_may_create
-commands/framework/call.py:known_databases
-commands/framework/help.py:_option_row
-commands/framework/help.py:_write_paragraphs
-commands/recovery/outdated_servers.py:outdated_servers
-commands/recovery/recovery.py:_possible_losses
-driver/routing/advice/next_steps.py:choose
-driver/routing/from_settings.py:application_of
-errors/base.py:_beginning_with
-output/messages.py:_show_wait
-sandbox/starting.py:_did_not_start
-tools/history/log.py:check_snapshots
-tools/history/undo/__init__.py:undo
-tools/history/undo/rehearsal.py:without_uncertain
-tools/kube/kubectl.py:kubectl
-tools/recovery/losses.py:_newer_files
-tools/recovery/recovery.py:_obstacles
-""".split()
+# These functions look like readers, but draw no conclusion from a message.
+EXEMPT = {
+    "cluster/membership/member_change.py:_note_failure",  # the text is the server's
+    "commands/framework/help.py:_option_row",  # it lays out the help
+    "commands/framework/help.py:_write_paragraphs",
+    "driver/routing/advice/next_steps.py:choose",  # it only leaves out a repetition
+    "errors/base.py:_beginning_with",
+}
 
 
 def readings(node: ast.AST) -> Iterator[tuple[ast.expr, ast.expr]]:
@@ -138,9 +124,9 @@ def readers(files: Mapping[str, str]) -> set[str]:
     }
 
 
-def test_no_further_code_reads_our_own_messages() -> None:
+def test_no_code_reads_our_own_messages() -> None:
     files = {path.relative_to(PACKAGE).as_posix(): path.read_text("utf-8") for path in PACKAGE.rglob("*.py")}
-    assert sorted(readers(files).difference(KNOWN)) == []
+    assert readers(files) == EXEMPT
 
 
 @pytest.mark.parametrize(

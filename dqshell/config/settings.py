@@ -55,6 +55,7 @@ class ChosenSettings:
         self._keys = keys
         self._values: dict[str, tuple[Setting, Callable[[], str]]] = {}  # values, and where they come from
         self._configured: set[str] = set()  # the keys that the file or the profile sets
+        self._of_profile: set[str] = set()  # the keys whose value is that of an application's profile
         self._trust: set[str] = set()  # the keys of _TRUST in the first source that has any
 
     def add(
@@ -90,6 +91,12 @@ class ChosenSettings:
             if is_lasting and values[key]:
                 self._configured.add(key)
 
+    def add_profile(self, values: Mapping[str, Setting]) -> None:
+        """Add the settings that an application's profile has found on this machine."""
+        earlier = set(self._values)
+        self.add(values, lambda _: f"profile {self.name}", is_lasting=True)
+        self._of_profile = self._values.keys() - earlier
+
     def __getitem__(self, key: str) -> Setting | None:
         if key in self._values:
             value, _ = self._values[key]
@@ -99,6 +106,9 @@ class ChosenSettings:
     def is_given(self, key: str) -> bool:
         """Whether any source has a value for it."""
         return key in self._values
+
+    def is_of_profile(self, key: str) -> bool:
+        return key in self._of_profile
 
     def origin(self, key: str) -> str:
         """A description of where the value comes from; "" if there is none."""
@@ -325,8 +335,7 @@ def _add_named(
             chosen.add({"read_only": True}, lambda _: of_machine, is_lasting=True)
     profile = next((profile for profile in profiles if profile.name == name), None)
     if profile is not None:
-        settings = _of_profile(profile, variables, has_servers=chosen["servers"] is not None)
-        chosen.add(settings, lambda _: f"profile {name}", is_lasting=True)
+        chosen.add_profile(_of_profile(profile, variables, has_servers=chosen["servers"] is not None))
     elif unreadable is not None and not (files and (chosen["servers"] or chosen["via"])):
         raise unreadable.amended(context=f"cannot look up the cluster {name!r}")
     elif not files:

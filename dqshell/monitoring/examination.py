@@ -113,8 +113,8 @@ class Examination:
         self.health = Health(view, listed, max_latency, leaderless, gathered=findings, names=names, failed=failed)
         # Checks that could not be made, and tests that the user has not asked for.
         self._not_possible = [*findings.unchecked, *_voters_not_tested(view, proof)]
-        self._not_requested = list(_tests_not_requested(view, gathered.scope, proof))
-        self.unchecked = [on_one_line(text) for text in self._not_possible + self._not_requested]
+        self.not_requested = list(_tests_not_requested(view, gathered.scope, proof))
+        self.unchecked = [on_one_line(text) for text in self._not_possible + self.not_requested]
 
     def remarks(self, *, on_terminal: bool = False, in_short: bool = False) -> Iterator[tuple[str, str]]:
         """The lines below the summary, each with its label: the problems, hints and warnings, and what was not checked.
@@ -126,7 +126,7 @@ class Examination:
         for text in self._not_possible:
             yield "not checked", text if on_terminal else on_one_line(text)
         if not (in_short and self.health.problems):
-            yield from (("not checked", text) for text in self._not_requested)
+            yield from (("not checked", text) for text in self.not_requested)
 
     def line(self, may_wrap: bool) -> str:
         """The verdict in one line. If there is no problem, it also names the first check that could not be made."""

@@ -44,7 +44,7 @@ def add_certificate_faults(
     # If the setting `pin` exists, it names the cluster's shared certificate, and `cert` names this member's own.
     # Without `pin`, `cert` is the shared certificate, and the member has none of its own.
     shared_key, own_key = ("cert", "") if chosen["pin"] is None else ("pin", "cert")
-    paths = {key: chosen.text(key) for key in ("cert", "pin") if chosen.origin(key) == f"profile {application.name}"}
+    paths = {key: chosen.text(key) for key in ("cert", "pin") if chosen.is_of_profile(key)}
     try:
         if shared := paths.get(shared_key):
             _check_shared(findings, view, shared, application.address_here())

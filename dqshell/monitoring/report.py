@@ -153,7 +153,12 @@ class Report:
 
     def _health(self) -> Lines:
         yield f"**{_escaped(self._examination.health.summary)}**"
-        remarks = list(self._examination.remarks(in_short=True))
+        examination = self._examination
+        remarks = [
+            remark for remark in examination.remarks(in_short=True) if remark[1] not in examination.not_requested
+        ]
+        if examination.not_requested:
+            remarks.append(("not checked", "what only `dqshell health --prove --write` can test"))
         if remarks:
             yield ""
         for label, text in remarks:

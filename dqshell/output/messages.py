@@ -206,7 +206,7 @@ class MessageConsole(Listener):
         if message:
             room = self.environment.width - 1 - len(way_out)
             if len(message) > room:  # the way out matters more than the details
-                message = shortened(message.partition(": ")[0], max(room, _MIN_WAIT_COLUMNS))
+                message = shortened(message, max(room, _MIN_WAIT_COLUMNS))
             self._show_status(message + way_out, "waiting")
         elif self._status == "waiting":  # a line of progress stays
             self._show_status("", "waiting")

@@ -258,7 +258,7 @@ def main(arguments: list[str]) -> int:
     try:
         run(int(node_id), address, directory, int(latency_ms), int(failure_domain), pair)
     except NodeError as error:
-        print(f"error: {error}", flush=True)
+        print(error, flush=True)
         return error.code
     return 0
 

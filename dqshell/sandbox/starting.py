@@ -98,5 +98,5 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
         return PortTaken(int(node.address.rpartition(":")[2]))
     reason = f"its process ended with code {code}"
     if lines := output.strip().splitlines():
-        reason = lines[-1].removeprefix("error: ")
+        reason = lines[-1]
     return SandboxError(f"node {node.number} did not start: {reason}")

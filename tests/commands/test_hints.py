@@ -46,10 +46,8 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("tools.history.selection.uncertain_time", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given
-    ("monitoring.examination._NOT_PROVEN", "--prove"),  # only `report` shows these, too, and names `health`
-    ("monitoring.examination._NOT_WRITTEN", "--write"),
-    ("monitoring.examination._OPTIONAL_TESTS", "--prove"),  # only `health` shows these
-    ("monitoring.examination._OPTIONAL_TESTS", "--write"),
+    ("monitoring.examination._tests_not_requested", "--prove"),  # only `health` shows these
+    ("monitoring.examination._tests_not_requested", "--write"),
     ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
     ("cluster.maintenance.catch_up_check.not_checked", "--write"),  # likewise
     ("cluster.leadership.old_leader.Hindrance.refusal", "--unsafe"),  # they look at the options of the command

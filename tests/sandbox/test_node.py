@@ -42,7 +42,7 @@ def test_a_node_is_ready_and_stops_when_asked(
 def test_a_directory_that_is_missing_is_named(tmp_path: Path, free_port: int, launcher: list[str]) -> None:
     code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path / "none", 0, 0)
     assert code == 1
-    assert said == f"error: {tmp_path}/none cannot be used: No such file or directory\n"
+    assert said == f"{tmp_path}/none cannot be used: No such file or directory\n"
 
 
 @pytest.mark.skipif(os.geteuid() == 0, reason="root may write anywhere")
@@ -50,4 +50,4 @@ def test_a_directory_that_is_not_writable_is_named(tmp_path: Path, free_port: in
     tmp_path.chmod(0o500)
     code, said = run(launcher, 1, f"127.0.0.1:{free_port}", tmp_path, 0, 0)
     assert code == 1
-    assert said == f"error: {tmp_path} is not writable\n"
+    assert said == f"{tmp_path} is not writable\n"

@@ -394,7 +394,7 @@ class Call:
         """
         usual = [self.database] if self.database else []
         is_meant = is_asked_for and self.chosen.origin("database") != "--database"
-        doubted = [] if is_asked_for or self.chosen.origin("database").startswith("profile ") else usual
+        doubted = [] if is_asked_for or self.chosen.is_of_profile("database") else usual
         must_not_create = self.chosen["create"] is False or self.values.get("dry_run")
         vouched = usual if is_meant and not must_not_create else []
         return Databases(settings.databases(), usual=usual, vouched=vouched, doubted=doubted)
@@ -438,8 +438,7 @@ class Call:
 
         A profile's setting applies only to the profile's own database.
         """
-        is_of_profile = self.chosen.origin("create").startswith("profile ")
-        if self.chosen["create"] is None or (is_of_profile and database != self.database):
+        if self.chosen["create"] is None or (self.chosen.is_of_profile("create") and database != self.database):
             return None
         return self.chosen.flag("create")
 

@@ -24,7 +24,7 @@ def outdated_servers(recovery: Recovery, name: str | None, variables: Mapping[st
     places = []
     for chosen in _settings(variables):
         text, origin = chosen.text("servers") or "", chosen.origin("servers")
-        if text.startswith("file://") or origin.startswith("profile "):  # the application keeps these up to date
+        if text.startswith("file://") or chosen.is_of_profile("servers"):  # the application updates these
             continue
         # Only the host names of the selected cluster are looked up, because that may take long in an outage.
         is_same = is_same_endpoint if chosen.name == name else eq

@@ -79,7 +79,7 @@ def application_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Appl
     application = applications.by_name(chosen.name)
     if application is None:
         return applications.by_transport(transport)
-    if chosen.origin("servers").startswith("profile "):
+    if chosen.is_of_profile("servers"):
         return application.here(variables)
     return application
 

@@ -44,9 +44,7 @@ _HEAD_START_SECONDS = 0.005  # for the node that is asked first: it often leads,
 _FIRST_PAUSE_SECONDS = 0.02
 _MAX_VOTER_PAUSE_SECONDS = 0.05  # failover should take hardly longer than the election
 _MAX_PAUSE_SECONDS = 1.0  # for the other nodes. If one of them comes to lead, the voters name it
-_SILENCE_SECONDS = (
-    1.0  # for the named servers, before the remembered members are asked. A machine that is off is silent
-)
+_SILENCE_SECONDS = 1.0  # for the named servers, before the remembered members are asked. A dead machine is silent
 _UNSHOWN_WAIT_SECONDS = 0.5
 
 

@@ -23,7 +23,7 @@ def kubectl(*words: str) -> str:
     """
     choices = writer().choices
     chosen = choices.settings
-    if chosen is not None and chosen.origin("servers").startswith("profile ") and not choices.connected:
+    if chosen is not None and chosen.is_of_profile("servers") and not choices.connected:
         application = applications.by_name(chosen.name)
         if isinstance(application, Kubernetes):
             return tool_command(application.tool, "kubectl", *words)

@@ -50,9 +50,9 @@ def await_members(admin: ClusterAdmin, absent: Collection[str] = ()) -> list[Mem
     if any(not one.answers and one.address in not_awaited for one in members):
         _, members = admin.members()
     deadline = Deadline(_FIRST_DATA_WAIT_SECONDS)
-    while any(one.presence is Presence.REPLACED and one.address in addresses for one in members) and deadline.pause(
-        0.1
-    ):
+    while any(one.presence is Presence.REPLACED and one.address in addresses for one in members):
+        if not deadline.pause(0.1):
+            break
         _, members = admin.members()
     return await_restarted(admin, absent)
 

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from time import time
 
 from ....driver.routing.advice.finding import Fact, Finding
-from ....shell_command import shell_command
+from ....shell_command import shell_command, writer
 from ....wording import ago
 from ...planning import drain_records
 from ...status.quorum import DRAINED_WEIGHT, Member
@@ -66,7 +66,7 @@ def _how_to_continue(state: RunState, in_turn: str) -> Finding:
         if state.has_ready:
             text += " That run also had a command that checks for readiness, which you must add again."
     command = shell_command("dqshell", "rolling-restart", *words, *state.named)
-    if state.has_agent and command.startswith("sudo "):
+    if state.has_agent and writer().sudo:
         command = _SUDO_WITH_AGENT + command.removeprefix("sudo")
     return Finding(
         text, f"To continue the rolling restart on this machine, run:\n  {command}", in_turn, Fact.IN_MAINTENANCE
