@@ -158,6 +158,7 @@ class Error(Exception):
 
     @property
     def advice(self) -> str:
+        """What to do next, in words for people; "" if there is no advice."""
         return self.default_advice if self._own_advice is None else self._own_advice
 
     @property

@@ -154,12 +154,8 @@ class Report:
     def _health(self) -> Lines:
         yield f"**{_escaped(self._examination.health.summary)}**"
         examination = self._examination
-        remarks = [
-            remark for remark in examination.remarks(in_short=True) if remark[1] not in examination.not_requested
-        ]
-        if examination.not_requested:
-            remarks.append(("not checked", "what only `dqshell health --prove --write` can test"))
-        if remarks:
+        remarks = [one for one in examination.remarks(in_short=True) if one[1] not in examination.not_requested]
+        if remarks or examination.not_requested:
             yield ""
         for label, text in remarks:
             text = _OPTIONS_OF_A_RESTART.sub(
@@ -167,6 +163,8 @@ class Report:
             )
             # This is no table, and an escaped `|` would spoil a command.
             yield f"- {label}: {_escaped(' '.join(text.split()))}".replace("\\|", "|")
+        if examination.not_requested:  # `report` lacks these options
+            yield "- not checked: what only `dqshell health --prove --write` can test"
 
     def _nodes(self) -> Lines:
         nodes = self._view.nodes  # first, because it may fail

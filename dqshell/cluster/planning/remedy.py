@@ -10,6 +10,8 @@ loses when it restarts. `plan.leaves` is the id of the member that goes down aft
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ...driver import VOTER
 from ...driver.routing.advice.absent import Presence
 from ...shell_command import shell_command
@@ -51,6 +53,11 @@ def repair_of_voters(plan: Plan) -> str:
         )
     if replaced := those_that_are(Presence.REPLACED):
         return f"Remove {replaced} from the cluster first."
+    return _end_of_maintenance(voters)
+
+
+def _end_of_maintenance(voters: Sequence[Member]) -> str:
+    """The advice for voters that all answer, but may be drained, or need a restart."""
     if restarted := [one.address for one in voters if one.drained and one.marker is None]:
         return f"Undrain {listed(restarted)} first."
     if marked := [one.address for one in voters if one.drained]:

@@ -30,7 +30,7 @@ from ...system import clock
 from ..node.connection import Connection
 from ..quirks.releases import DIES_OF_READERS
 from ..routing.reply import DATA_VERSION
-from .other_writers import Danger, OtherWriters
+from .other_writers import CrashRisk, OtherWriters
 from .state import State
 from .transaction import BEGIN_AGAIN, Lock
 
@@ -129,9 +129,9 @@ class IdleTransaction:
         if not transaction.only_reads and others.wrote_after < self._ran:
             return ""  # its last statement may have taken the write lock
         pause = clock.monotonic() - self._ran
-        if others.danger is Danger.CERTAIN and pause >= _MIN_PAUSE_SECONDS:
+        if others.danger is CrashRisk.CERTAIN and pause >= _MIN_PAUSE_SECONDS:
             return "other clients wrote so much that the open transaction could crash the node"
-        if others.danger is Danger.POSSIBLE and pause >= USUAL_IDLE_SECONDS:
+        if others.danger is CrashRisk.POSSIBLE and pause >= USUAL_IDLE_SECONDS:
             return f"it was idle for {pause:.0f} s while other clients may have written enough to crash the node"
         return ""
 

@@ -50,7 +50,7 @@ _SERIES_LOOKS, _SERIES_PAGES = 3, 2500
 _SERIES_GAP_SECONDS = 9.5
 
 
-class Danger(IntEnum):
+class CrashRisk(IntEnum):
     """Whether others have written so much that an open read endangers the node."""
 
     NONE = 0
@@ -75,7 +75,7 @@ class OtherWriters:
     """
 
     def __init__(self) -> None:
-        self.danger = Danger.NONE
+        self.danger = CrashRisk.NONE
         self.wrote_after = 0.0
         self._last_look: tuple[float, int, int] | None = None  # the arguments of the last call of `see`
         self._growth = 0  # pages by which the database has grown, without subtracting any that were freed
@@ -107,13 +107,13 @@ class OtherWriters:
         self._commits += 1
         is_series = self._series >= _SERIES_LOOKS and self._series * pages >= _SERIES_PAGES
         if self._growth >= _MAX_GROWTH_PAGES:
-            self.danger = Danger.CERTAIN
+            self.danger = CrashRisk.CERTAIN
         elif is_series or self._commits >= _STEADY_WRITING_LOOKS or self._growth >= _STEADY_WRITING_PAGES:
-            self.danger = Danger.POSSIBLE
+            self.danger = CrashRisk.POSSIBLE
 
     def lose_sight(self) -> None:
         """The second connection has failed, so others may write any amount unseen."""
-        self.danger = max(self.danger, Danger.POSSIBLE)
+        self.danger = max(self.danger, CrashRisk.POSSIBLE)
 
 
 class _Watches:

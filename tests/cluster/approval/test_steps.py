@@ -233,7 +233,7 @@ def test_a_rolling_restart_goes_on_only_with_the_members_that_it_began_with(simu
 
 @pytest.mark.parametrize("line", ["remove D", "add F --id ID", "drain A"])
 def test_a_rebuild_stops_a_command_that_has_yes_and_force(simulated, line):
-    talk = answer_yes(simulated, f"{line} --yes --force", on_text=once_after("after: ", simulated.rebuild))
+    talk = answer_yes(simulated, f"{line} --yes --force", on_text=once_after("3 voters", simulated.rebuild))
     state = simulated.state()
     assert (talk.code, talk.said) == (7, Facts("rebuilt", "<B> was replaced by another node"))
     assert (state.leader, state.drained, list(state.roles)) == ("A", set(), list("ABCDE"))
