@@ -204,6 +204,11 @@ def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> No
 
 
 def verify_file(console: Console, path: str) -> CommandResult:
+    if path == "-":
+        raise InterfaceError(
+            "--verify cannot read standard input, because it compares a backup with the manifest beside it",
+            advice="Name the file of a backup.",
+        )
     with explained("read", path, sudo=True):  # otherwise, the error would be about its manifest
         os.stat(path)
     if os.path.isdir(path):
