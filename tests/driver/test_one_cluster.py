@@ -41,6 +41,7 @@ def test_with_servers_of_two_clusters_nothing_is_read_written_or_copied(
         [database, "CREATE TABLE t (x)"],
         [database, "SELECT 1"],
         [database, ".dump"],
+        ["leader"],
         ["size", database],
         ["compare", database],
         ["backup", database, copy],

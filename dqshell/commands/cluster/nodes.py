@@ -11,6 +11,7 @@ import click
 from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
 from ...cluster.status.node import Node, View
 from ...config.schema import MILLISECONDS, number
+from ...driver.routing.named_servers import check_servers, unlisted
 from ...errors import ConfigurationError, Error, InterfaceError, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import ExitCode
@@ -142,6 +143,9 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
                 raise
             console.detail(error.message)
             return error.exit_code
+    if view.leader is not None and len(target.cluster.servers) > 1:
+        address, members = view.leader.address, view.leader.members
+        check_servers(unlisted(target.cluster, address, members), address, members, target.network)
     if expected is not None:
         if _whole_member(view, expected).is_leader:
             return ExitCode.OK
