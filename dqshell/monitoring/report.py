@@ -154,17 +154,17 @@ class Report:
     def _health(self) -> Lines:
         yield f"**{_escaped(self._examination.health.summary)}**"
         examination = self._examination
-        remarks = [one for one in examination.remarks(in_short=True) if one[1] not in examination.not_requested]
-        if remarks or examination.not_requested:
+        remarks = list(examination.remarks(in_short=bool(examination.health.problems)))
+        if remarks:
             yield ""
         for label, text in remarks:
+            if text in examination.not_requested:
+                label = f"{label}, because that needs an option of `health`"
             text = _OPTIONS_OF_A_RESTART.sub(
                 " ... (the options are left out of this report; `health` shows the whole command)", text
             )
             # This is no table, and an escaped `|` would spoil a command.
             yield f"- {label}: {_escaped(' '.join(text.split()))}".replace("\\|", "|")
-        if examination.not_requested:  # `report` lacks these options
-            yield "- not checked: what only `dqshell health --prove --write` can test"
 
     def _nodes(self) -> Lines:
         nodes = self._view.nodes  # first, because it may fail

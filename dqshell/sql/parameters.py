@@ -146,7 +146,9 @@ def _no_value(missing: Sequence[str], sql: str) -> NoValue:
     if first[0] == "?" or not first[1:].isdecimal():
         first = first.lstrip(_SIGNS)
     option = f"--param '{first}=VALUE'" if first[0] == "$" else f"--param {first}=VALUE"
-    advice = f"Use `{option}`, or `.parameter set`. If {missing[0]} is a part of a text, put that text in quotes."
+    advice = f"Use `{option}`, or `.parameter set`."
+    if first[0] == ":" or missing[0][0] == "@":  # as in 12:30 or ada@example.com
+        advice = f"If {missing[0]} is a part of a text, put that text in quotes. Otherwise, use `{option}`."
     return NoValue(_without_value(missing), statement=sql, advice=advice)
 
 

@@ -114,9 +114,9 @@ def test_all_five_agree(machine, kind):
     summary, *remarks = next(section["lines"] for section in sections if section["section"] == "Health")
     assert summary.startswith(f"**{found['state']}:")
     labels = {"problems": "problem", "warnings": "warning", "unchecked": "not checked"}
-    if optional := [text for text in found["unchecked"] if text.endswith(("(--prove)", "(--write)"))]:
-        found["unchecked"] = [text for text in found["unchecked"] if text not in optional]
-        assert remarks.pop() == Facts("not checked", "dqshell health --prove --write")
+    if found["problems"]:  # as on a terminal, the tests that need an option are then left out
+        found["unchecked"] = [text for text in found["unchecked"] if not text.endswith(("(--prove)", "(--write)"))]
+    remarks = [line.replace(", because that needs an option of `health`", "") for line in remarks]
     expected = [f"- {labels[key]}: {markdown_cell(' '.join(text.split()))}" for key in labels for text in found[key]]
     expected = [line.replace("\\|", "|") for line in expected]  # a command with `||` must stay as it is
     assert [line for line in remarks if not line.startswith("- hint:")] == expected

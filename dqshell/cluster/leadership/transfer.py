@@ -43,6 +43,7 @@ from .transfer_guards import is_stuck, must_not_lead_again, release_of
 
 _log = logging.getLogger(__name__)
 
+_NAME_ANOTHER = "Name another voter, or name no node to let dqshell choose."
 _MAX_ATTEMPTS = 5
 # Seconds that a new leader may keep all writers waiting, even with a --wait that is meant for a reboot.
 _MAX_LOCKED_SECONDS = 15.0
@@ -103,7 +104,8 @@ def _best(view: View, policy: Policy) -> Node:
             raise _needs_restart(node)
     if len(view.voters) == 1:
         raise Refused("there is no other voter, so the leadership cannot move", advice="Add another voter first.")
-    raise Refused("no other voter follows the leader, so the leadership cannot move", advice=_see_health())
+    advice = f"To see what is wrong with the voters, run `{shell_command('dqshell', 'health')}`."
+    raise Refused("no other voter follows the leader, so the leadership cannot move", advice=advice)
 
 
 def _check_that_it_can_lead(node: Node, view: View) -> None:
@@ -114,18 +116,13 @@ def _check_that_it_can_lead(node: Node, view: View) -> None:
     """
     if node not in view.voters:
         role = f"a {node.role_name}" if node.role_name else "not a member"
-        advice = "Name one of the present voters, or name no node to let dqshell choose."
-        raise Refused(f"{node.address} is {role}, and only a voter can lead", advice=advice)
+        raise Refused(f"{node.address} is {role}, and only a voter can lead", advice=_NAME_ANOTHER)
     if node.is_replaced or node in view.cut_off:
-        raise Refused(f"{node.address} cannot lead: {node.said}", advice=_see_health())
+        raise Refused(f"{node.address} cannot lead: {node.said}", advice=_NAME_ANOTHER)
     if not node.is_online:
-        raise Refused(f"{node.address} {node.absence} ({node.error}), so it cannot lead", advice=_see_health())
+        raise Refused(f"{node.address} {node.absence} ({node.error}), so it cannot lead", advice=_NAME_ANOTHER)
     if node.restart_reason and not node.is_leader:
         raise _needs_restart(node)
-
-
-def _see_health() -> str:
-    return f"To see what is wrong with the voters, run `{shell_command('dqshell', 'health')}`."
 
 
 def _needs_restart(node: Node) -> Refused:

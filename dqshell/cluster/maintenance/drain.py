@@ -23,7 +23,7 @@ from ...errors import Error, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import NOTHING_CHANGED
 from ...shell_command import shell_command
-from ...wording import ago
+from ...wording import ago, listed
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning.approval import ApprovalLapsed, NotDone
@@ -200,21 +200,23 @@ def perhaps_shutting_down(members: Members) -> dict[str, float]:
     return found
 
 
-def about_shutting_down(address: str, seconds: float) -> str:
-    """A sentence about one node of `perhaps_shutting_down`."""
-    return f"{address} was undrained {ago(seconds)}, without having restarted, so it may still be shutting down"
+def about_shutting_down(nodes: Mapping[str, float]) -> str:
+    """One sentence about these nodes of `perhaps_shutting_down`."""
+    names, when = listed(list(nodes)), ago(min(nodes.values()))
+    if len(nodes) == 1:
+        return f"{names} was undrained {when}, without having restarted, so it may still be shutting down"
+    return f"{names} were undrained without having restarted, the last one {when}, so they may still be shutting down"
 
 
 def check_certain(plan: Plan, doubts: Mapping[str, float]) -> None:
     """Raise NotDone if the quorum without the drained node depends on voters that are `perhaps_shutting_down`."""
     voters = [one.address for one in plan.meanwhile if one.role == VOTER and one.online]
-    uncertain = [address for address in voters if address in doubts]
+    uncertain = {address: doubts[address] for address in voters if address in doubts}
     if len(uncertain) > max(QuorumState(plan.meanwhile).tolerates, 0):
         leaving = next(one.address for one in plan.before if one.id == plan.leaves)
         commands = "".join(f"\n  {shell_command('dqshell', 'undrain', address)}" for address in uncertain)
-        reasons = ", and ".join(about_shutting_down(address, doubts[address]) for address in uncertain)
         raise NotDone(
-            f"without {leaving}, the quorum may be lost, because {reasons}",
+            f"without {leaving}, the quorum may be lost, because {about_shutting_down(uncertain)}",
             advice="dqshell cannot tell whether a machine is about to restart. When you know that none is, say so with "
             f"another `undrain`, and then try again:{commands}",
         )

@@ -98,7 +98,7 @@ def _objections(admin: ClusterAdmin, node: Member) -> Iterator[str]:
         elif other.drained:
             yield f"{other.address} was {other.marker or 'drained on this machine, and not undrained'}"
         elif other.address in shutting_down:
-            yield about_shutting_down(other.address, shutting_down[other.address])
+            yield about_shutting_down({other.address: shutting_down[other.address]})
         elif state is not None and state.is_offline:
             yield f"the application counts {other.address} as offline"
         elif state is not None and state.absence:

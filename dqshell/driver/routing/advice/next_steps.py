@@ -78,7 +78,8 @@ def advice_without_leader(outage: Outage, lead: str = "") -> str:
     if conflicts := outage.conflicts():
         advice = str(conflicts[0])
         return f"{advice[0].upper()}{advice[1:]}"
-    return str(Finding(lead, _first_step(outage)))
+    step = Finding("", _first_step(outage)).hint
+    return f"{lead}. {step}".rstrip() if lead else step
 
 
 def _first_step(outage: Outage) -> str:
