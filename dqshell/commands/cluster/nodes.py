@@ -10,6 +10,7 @@ import click
 
 from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
 from ...cluster.status.node import Node, View
+from ...cluster.status.target import Target
 from ...config.schema import MILLISECONDS, number
 from ...driver.routing.named_servers import check_servers, unlisted
 from ...errors import ConfigurationError, Error, InterfaceError, NoLeader, Refused
@@ -143,9 +144,7 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
                 raise
             console.detail(error.message)
             return error.exit_code
-    if view.leader is not None and len(target.cluster.servers) > 1:
-        address, members = view.leader.address, view.leader.members
-        check_servers(unlisted(target.cluster, address, members), address, members, target.network)
+    _refuse_two_clusters(view, target)
     if expected is not None:
         if _whole_member(view, expected).is_leader:
             return ExitCode.OK
@@ -162,6 +161,13 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     if not view.leader_is_confirmed:
         console.notice(unconfirmed(view.leader))
     return _leader_result(view.leader.address, view.leader.id, view.leader_is_confirmed, shows_id=id)
+
+
+def _refuse_two_clusters(view: View, target: Target) -> None:
+    """Raise Refused if a named server belongs to another cluster, whose leader could as well have answered first."""
+    if view.leader is not None and len(target.cluster.servers) > 1:
+        address, members = view.leader.address, view.leader.members
+        check_servers(unlisted(target.cluster, address, members), address, members, target.network)
 
 
 def _whole_member(view: View, wanted: str) -> Node:

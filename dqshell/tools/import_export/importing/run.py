@@ -40,7 +40,7 @@ from .text import encoding_advice
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _MAX_LISTED_COLUMNS = 12
-_IMPORT_WITH = "use the import subcommand with"  # .import lacks these options
+_USE_IMPORT = "use the import subcommand with"  # .import lacks these options
 _DUPLICATE = "UNIQUE constraint failed"
 _GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference cycles, which rows do not have
 
@@ -219,9 +219,7 @@ class Import:
             return _way_for(cause)
         is_duplicate = isinstance(cause, Error) and cause.reason.startswith(_DUPLICATE)
         if is_duplicate and not (self._conflicts or self._table.is_view):
-            return (
-                f"To update or keep rows that exist, {_IMPORT_WITH} `--on-conflict update` or `--on-conflict ignore`."
-            )
+            return f"To update or keep rows that exist, {_USE_IMPORT} `--on-conflict update` or `--on-conflict ignore`."
         return ""
 
     def _without_table(self, error: Error) -> Error:
@@ -245,8 +243,8 @@ def _way_for(error: NoNumber) -> str:
     kinds = [kind for kind, style in styles.items() if style.plain(error.text)]
     options = " or ".join(f"`{shell_command('--types', f'{error.column.name}={kind}')}`" for kind in kinds or ["text"])
     if kinds:
-        return f"To read it as a number, {_IMPORT_WITH} {options}."
-    return f"To store such texts as they are, {_IMPORT_WITH} {options}. If the text stands for NULL, give it to --null."
+        return f"To read it as a number, {_USE_IMPORT} {options}."
+    return f"To store such texts as they are, {_USE_IMPORT} {options}. If the text stands for NULL, give it to --null."
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:
