@@ -80,7 +80,7 @@ class Undrain:
     role           the node's role afterwards
     marker         the drain marker that the node still has, or None
     is_early       the node has not restarted since it was drained
-    unaware        the addresses of voters that have got their vote from the drain, and keep it.
+    unaware        the addresses of voters that have got their vote from the drain, and cannot safely give it back.
                    Their application may not know that they vote
     has_caught_up  the node leads, or the plan makes it a voter, or it has passed the check. Otherwise that is unknown
     """
@@ -105,14 +105,36 @@ class Undrain:
         elif not node.is_managed:
             roles.update(roles_before or {})
         # The former roles can simply be restored, unless the application would miss that a vote has come back. That is
-        # so for LXD with more than two members. `drain` lends no vote there, but a third member may have joined since.
-        if not plans.may_lend_vote(node, members):
-            self.unaware = [one.address for one in members if one.role == VOTER and roles.get(one.id, VOTER) != VOTER]
-            roles = {}
-        self.plan = plans.undrain(self.members, self.node, roles)
+        # so for LXD with more than two members, for example. There, dqshell only demotes, and promotes nobody.
+        if plans.may_lend_vote(node, members):
+            self.plan = plans.undrain(self.members, self.node, roles)
+        else:
+            self.plan = self._take_votes_back(roles)
         self.role = next(member.role for member in self.plan.after if member.id == node.id)
         # A promotion proves that the node has caught up, because the leader confirms it only then.
         self.has_caught_up = node.leads or (self.role == VOTER and node.role != VOTER)
+
+    def _take_votes_back(self, roles: Mapping[int, int]) -> plans.Plan:
+        """The plan that only demotes the members to which the drain has given a vote.
+
+        It is for clusters in which a vote may not be lent (see plan.may_lend_vote). `drain` changes no roles there, so
+        the plan is empty unless an earlier version of dqshell has made the drain.
+
+        The application on a member that got a vote does not know of it. So that member gets its former role back, or is
+        added to `unaware` if that would be dangerous. The drained node is not promoted, because its application would
+        not learn of the vote either. The application is left to choose the next voter.
+        """
+        plan = plans.Plan(self.members, [])
+        for id, role in roles.items():
+            member = next(one for one in plan.after if one.id == id)
+            if member.role != VOTER or role == VOTER:
+                continue
+            demotion = plans.assign(plan.after, member, role)
+            if demotion.dangers:
+                self.unaware.append(member.address)
+            else:
+                plan = plans.Plan(self.members, [*plan.steps, *demotion.steps])
+        return plan
 
     @property
     def while_marked(self) -> plans.Plan:

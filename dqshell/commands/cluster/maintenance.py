@@ -352,6 +352,12 @@ def _show_undrain(admin: InteractiveAdmin, undraining: Undrain) -> None:
         _report_changed_roles(admin, undraining.record, undraining.plan)
     if undraining.plan.steps or admin.dry_run:
         admin.show_plan(undraining.plan)
+    # `may_lend_vote` is false if the application keeps its own copy of the roles, and would not notice a returned vote.
+    if undraining.plan.steps and not plans.may_lend_vote(undraining.node, undraining.members):
+        admin.tell(
+            "the application does not know of the roles that the drain has changed, so dqshell lets the "
+            "application choose the next voter"
+        )
     for address in undraining.unaware:  # voters whose application may not know that they vote
         admin.warn_of_unknown_vote(address)
     if undraining.may_lag and roll_call.is_possible(undraining.members):

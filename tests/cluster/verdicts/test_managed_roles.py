@@ -51,7 +51,7 @@ def test_a_drain_steps_in_only_where_the_cluster_would_stop(before, with_copy, w
         ("vvvb", "vvvb", "bvvv", False, "bvvv", []),
         ("vvvb", "vvvb", "bvvv", True, "bvvv", []),
         ("vvvb", "svvv", "bvvv", False, "vvvb", []),
-        ("vvvb", "svvv", "bvvv", True, "bvvv", ["n3"]),
+        ("vvvb", "svvv", "bvvv", True, "bvvb", []),
         ("vvvb", "svvv", "bvVv", True, "bvvv", ["n3"]),
         ("vb", "sv", "sv", True, "vb", []),
     ],
