@@ -79,8 +79,8 @@ def _show_table(console: Console, view: View) -> None:
     rows = _rows_for_a_person(view)
     columns = _fitting_columns(rows, console.environment.width)
     console.show(columns, [[row[column] for column in columns] for row in rows], red=_NEEDS_ATTENTION)
-    for line in _explanations(view):
-        console.paragraph(line)
+    for text in [*_needed_restarts(view), *_explanations(view)]:
+        console.paragraph(text)
     if "release" not in columns:
         for line in _about_releases(view):
             console.paragraph(line)
@@ -93,6 +93,8 @@ def _show_in_a_pipe(console: Console, view: View) -> None:
     for row in _rows_for_a_person(view):
         words = ["_".join(str(row[field] or "").split()) for field in _FIELDS_IN_A_PIPE]
         console.line("\t".join(word or "-" for word in words))
+    for restart in _needed_restarts(view):
+        console.caveat(restart)
     for line in _explanations(view):
         console.notice(line)
 
@@ -217,11 +219,14 @@ def _explanations(view: View) -> Iterator[str]:
         if node.address in drained and not node.is_drained:
             health = shell_command("dqshell", "health")
             yield f"{node.address}: drained on this machine, and not undrained yet. For the next step, run `{health}`"
-        if node.restart_reason:
-            yield f"{node.address}: must be restarted: {node.restart_reason}"
     silence = briefly_about(view.absent(node for node in view.nodes if node.role is not None), view)
     if view.leader is not None and silence:  # without a leader, the error says it
         yield silence
+
+
+def _needed_restarts(view: View) -> list[str]:
+    marked = [node for node in view.nodes if node.is_online and node.restart_reason]
+    return [f"{node.address}: must be restarted: {node.restart_reason}" for node in marked]
 
 
 def _about_releases(view: View) -> Iterator[str]:
