@@ -20,6 +20,7 @@ from functools import partial
 from ...driver import Connection
 from ...driver.quirks.write_lock import when_unlocked
 from ...errors import Error, ProgrammingError
+from ...shell_command import shell_command
 from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.target import target_of
@@ -93,6 +94,13 @@ def not_made(error: Error, sql: str, path: str, database: str) -> Error:
         f"The content of {database} is unchanged. Drop or change this {target.kind} in a copy of the file, and "
         "restore that copy."
     )
+    if Definition(sql).is_virtual:
+        dump = shell_command("sqlite3", "--", path, ".dump")
+        load = shell_command("dqshell", "sql", "--", database)
+        advice = (
+            f"The following command loads all data, but the server will not be able to use that table:\n  {dump} | "
+            f"{load}"
+        )
     name = sql[target.begin : target.end]
     if name.isidentifier():  # any other name already has its quotes
         name = repr(name)
