@@ -111,7 +111,7 @@ def test_a_text_with_a_nul_is_whole_or_an_error(servers: str, database: str, tmp
         assert done.code == 0, done
         return done.stdout, done.stderr
 
-    assert written("-f", "json") == ('[{"b c":null},\n{"b c":"x\\u0000y"}]\n', Facts("import", "NUL", "b c", ".sql"))
+    assert written("-f", "json") == ('[{"b c":null},\n{"b c":"x\\u0000y"}]\n', Facts("import", "refuse", "b c", ".sql"))
     assert written("-f", "insert t") == ("INSERT INTO t VALUES(NULL);\nINSERT INTO t VALUES('x'||char(0)||'y');\n", "")
     path = tmp_path / "n"
     path.write_text("before")

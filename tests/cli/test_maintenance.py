@@ -233,8 +233,8 @@ def test_a_database_that_is_named_has_to_exist(cluster: Sandbox, database: str, 
     assert len(list(state.rglob("*.json"))) == 1, "it is drained still"
     assert run(cluster, database, "CREATE TABLE t (n)").code == 0
     done = run(cluster, "undrain", node, database)
-    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up.\n")
-    assert run(cluster, database, f".undrain {node}").stdout == done.stdout
+    assert (done.code, done.stdout) == (0, f"{node} is a voter and has caught up, so it is back in service.\n")
+    assert run(cluster, database, f".undrain {node}").stdout == f"{node} is a voter and has caught up.\n"
 
 
 def test_without_a_record_undrain_says_what_it_can(fresh_cluster: ClusterFactory) -> None:

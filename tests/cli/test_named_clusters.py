@@ -86,10 +86,8 @@ def test_a_cluster_yaml_that_disagrees_with_the_cluster_is_noticed(
     done = within("-s", f"file://{store}", database, "SELECT 1; SELECT 2")
     assert (done.code, done.stdout) == (0, "1\n2\n")
     assert done.stderr.splitlines() == [
-        Facts(
-            "notice", f"node {entries[2][0]:x} is at {NOBODY}", f"the cluster lists that node at {cluster.addresses[2]}"
-        ),
-        Facts("notice", "node 9 at gone.invalid:1, which is not a member"),
+        Facts("notice", f"node {entries[2][0]:x} at {NOBODY}", "no member with both"),
+        Facts("notice", "node 9 at gone.invalid:1", "no member with both"),
     ]
     assert within("-q", "-s", f"file://{store}", database, "SELECT 1").stderr == ""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import sqlite3
 from contextlib import closing
@@ -87,6 +88,9 @@ def test_a_large_load_stops_with_the_command_that_finishes_it(fresh_cluster, tmp
     assert done.stderr == Facts(f"bring {cluster.addresses[leader - 1]} back")
 
     cluster.start(leader)
-    _, *again = shlex.split(done.stderr.splitlines()[-1])
-    assert dqshell(*again, *(["--yes"] if command == "restore" else [])).code == 0
+    if command == "import":
+        again = ["-s", ",".join(cluster.addresses), *words, *re.findall(r"`(--skip) (\d+)`", done.stderr)[0]]
+    else:
+        again = [*shlex.split(done.stderr.splitlines()[-1])[1:], "--yes"]
+    assert dqshell(*again).code == 0
     check_each_voter(cluster, "SELECT count(*), count(DISTINCT n), min(length(v)) FROM t", (5000, 5000, 6000))

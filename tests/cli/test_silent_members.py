@@ -22,5 +22,6 @@ def test_a_frozen_member_is_waited_for_or_restarted(fresh_cluster):
     cluster.pause(leader % 3 + 1)
     for words in ["transfer", frozen], ["drain", cluster.addresses[leader - 1]], ["rolling-restart"]:
         done = run(cluster, *words, "--yes", "--timeout", "2")
-        assert (done.code, done.stderr) == (7, Facts("frozen", "restart")), done
+        step = ["Name another voter"] if words[0] == "transfer" else ["frozen", "restart"]
+        assert (done.code, done.stderr) == (7, Facts(frozen, *step)), done
         assert not re.search(r"\b([Ss]tart|recover)\b", done.stderr), done

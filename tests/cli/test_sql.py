@@ -94,7 +94,7 @@ def test_servers_may_come_from_a_cluster_yaml(cluster: Sandbox, database: str, t
     path.write_text(path.read_text() + f"- ID: 0\n  Address: {NOBODY}\n  Role: 0\n- ID: 9\n  Address: {NOBODY_ELSE}\n")
     done = within("-s", f"file://{path}", "nodes")
     assert done.stderr == Facts(f"notice: {path}: {NOBODY} has the id 0")
-    assert done.stderr == Facts(f"node 9 at {NOBODY_ELSE}, which is not a member")
+    assert done.stderr == Facts(f"node 9 at {NOBODY_ELSE}", "no member with both")
     path.write_text("- Adress: n1.invalid:9001\n")
     done = within("-s", f"file://{path}", database, "SELECT 1")
     assert (done.code, done.stderr) == (2, f"error: {path}: node 1 has no Address\n")

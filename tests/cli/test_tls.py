@@ -61,7 +61,7 @@ def test_cluster_commands_go_through_tls_too(
     assert within(*words, "demo", ".cluster").stdout.count("|voter") == 3
     for role in ("stand-by", "voter"):
         done = within(*words, "assign", "--yes", before, role.replace("-", ""))
-        assert (done.code, done.stdout.startswith(f"{before} is a {role}; ")) == (0, True), done
+        assert (done.code, done.stdout) == (0, f"{before} is a {role}.\n"), done
     assert within(*words, "drain", "--yes", before).code == within(*words, "undrain", "--yes", before).code == 0
 
 
@@ -98,7 +98,7 @@ def test_a_refusal_ends_with_three_and_names_both_certificates_with_v(pair: Pair
         "Our certificate is CN=stranger, names: dqshell-sandbox, valid 2020-01-01 to 2100-01-01, SHA-256 "
         in done.stderr
     )
-    assert f"({stranger.cert}).\nThe node's certificate is CN=dqshell-sandbox" in done.stderr
+    assert done.stderr == Facts(f"({stranger.cert}).", "The node's certificate is CN=dqshell-sandbox")
 
 
 def test_without_a_certificate_the_way_is_shown(servers: str) -> None:

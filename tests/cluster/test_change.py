@@ -197,7 +197,7 @@ def test_a_step_that_has_become_dangerous_is_not_done(fresh_cluster: ClusterFact
     with pytest.raises(Refused) as caught:
         carry_out(plan, target_of(cluster), Notices())
     assert caught.value.message == Facts(
-        f"dqshell will not make {cluster.addresses[3]} a voter",
+        "not done: the cluster has changed",
         f"{cluster.addresses[victim - 1]} does not answer",
     )
     assert roles(cluster)[3] == "spare"

@@ -191,5 +191,6 @@ def test_an_upgrade_leaves_a_sound_cluster_on_the_new_release(tmp_path):
         done = machine.run(upgrade.replace("--yes", "--yes --stable 0.1"))
         assert done.returncode == 0, done
         assert re.fullmatch(r"(install (\d)\n(test \2\n)+){3}", (machine.home / "log").read_text())
-        assert done.stdout.count("|from 1.18.3 on|") == 3
+        assert done.stdout.count("\tvoter\t") == 3
+        assert within("-s", servers, "nodes", "-f", "list").stdout.count("|from 1.18.3 on|") == 3
         check(cluster, "shop")

@@ -211,7 +211,8 @@ def test_a_notice_does_not_repeat_the_loss_that_an_error_has_told(session: Sessi
     assert not [notice for notice in notices.heard if "mine" in notice]
     cut(session)
     session.run("BEGIN")
-    assert [notice for notice in notices.heard if "mine" in notice]
+    with pytest.raises(NotApplied, match="mine"):
+        session.run("SELECT 1")
 
 
 def test_a_temporary_table_that_took_too_long_is_missed_and_may_be_tried_again(

@@ -12,6 +12,7 @@ import pytest
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.releases import identify
 from dqshell.driver.routing.network import Network
+from dqshell.driver.routing.probe import ask_all
 from dqshell.driver.routing.stale_reads import ReadCheck, Vote, Voters
 from dqshell.errors import DatabaseError, Error, NotApplied, Outdated
 from dqshell.wire.messages import Server
@@ -89,13 +90,12 @@ def test_with_one_follower_frozen_the_other_one_does(unhurried: Sandbox) -> None
 
 def test_the_connection_to_a_voter_that_was_restarted_is_closed() -> None:
     with running_sandbox(1, LATENCY_MS) as cluster, closing(Voters(Server(0, ""), [], Network())) as voters:
-        [address] = cluster.addresses
-        voters.named_by(address, LIMIT)
-        [kept] = voters._idle.values()
+        list(ask_all(cluster.addresses, voters.network, LIMIT))
+        [kept] = voters.network._expiry
         cluster.kill(1)
         cluster.start(1)
-        assert voters.named_by(address, LIMIT)[1] is not None
-        assert kept.closed
+        [reply] = ask_all(cluster.addresses, voters.network, LIMIT)
+        assert (reply.is_online, kept.closed) == (True, True)
 
 
 @pytest.mark.timing

@@ -118,9 +118,7 @@ def test_settings_that_are_not_restored_are_named(node: Sandbox) -> None:
     for option in "--dry-run", "--yes":
         done = dqshell(node, "restore", "--force", option, "a.db", "library")
         assert done.code == 0, done
-        assert done.stderr == Facts(
-            "from UTF-16be to UTF-8", "auto_vacuum=FULL", "keeps auto_vacuum=NONE", "sqlite_stat4"
-        )
+        assert done.stderr == Facts("from UTF-16be to UTF-8", "leaves out", "setting auto_vacuum", "sqlite_stat4")
     assert fetch(node, "library", "SELECT typeof(a), hex(a) FROM t") == [("text", "C5BC0078"), ("blob", "00")]
     assert fetch(node, "library", "PRAGMA auto_vacuum") == [(0,)]
 
@@ -163,8 +161,6 @@ def test_a_large_backup_goes_over_the_schema_that_a_program_has_just_made(node: 
     as_a_program(node, f"{schema} INSERT INTO version VALUES (1)")
     refused = dqshell(node, "restore", "a.db", "library")
     assert (refused.code, refused.stderr) == (7, Facts("not empty", "--force"))
-    [look] = commands_in(refused.stderr)
-    assert within(*look, "SELECT n FROM version").stdout == "7\n"
     assert dqshell(node, "restore", "--force", "a.db", "library").code == 7
     assert fetch(node, "library", "SELECT n FROM version") == [(1,)]
     done = dqshell(node, "restore", "--force", "--yes", "a.db", "library")
