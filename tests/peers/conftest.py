@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import os
 import shutil
 import socket
@@ -212,5 +213,7 @@ def build_go_node(home: Path) -> str:
         pytest.skip("golang-go and golang-github-canonical-go-dqlite-dev are not installed (./dev peers)")
     program = str(home / "node")
     env = {**os.environ, "GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "CGO_LDFLAGS_ALLOW": "-Wl,-z,now"}
-    _succeed(["go", "build", "-o", program, str(HERE / "node.go")], env | {"HOME": _REAL_HOME}, seconds=_BUILD_SECONDS)
+    with (HERE / "node.go").open() as source:
+        fcntl.flock(source, fcntl.LOCK_EX)  # the first worker compiles SQLite, and the others find it in Go's cache
+        _succeed(["go", "build", "-o", program, source.name], env | {"HOME": _REAL_HOME}, seconds=_BUILD_SECONDS)
     return program
