@@ -363,3 +363,17 @@ def test_a_statement_of_another_thread_is_refused_while_one_runs(connection: Dat
     assert refused == ["NOT_APPLIED"]
     insert()
     assert connection.execute("SELECT i FROM numbers").fetchall() == [(1,), (2,), (3,)]
+
+
+def test_a_fetch_after_a_write_does_not_call_that_write_not_applied(connection: DatabaseConnection) -> None:
+    with pytest.raises(ProgrammingError, match="part of the open transaction") as pending:
+        connection.execute("INSERT INTO t VALUES (1, 'a')").fetchall()
+    assert pending.value.stays
+    connection.commit()
+    connection.autocommit = True
+    with pytest.raises(ProgrammingError, match="no rows to fetch") as committed:
+        connection.execute("INSERT INTO t VALUES (2, 'b')").fetchall()
+    assert (committed.value.outcome, rows_elsewhere(connection)) == (Outcome.APPLIED, [(1, "a"), (2, "b")])
+    with pytest.raises(ProgrammingError) as unused:
+        connection.cursor().fetchall()
+    assert unused.value.outcome is Outcome.NOT_APPLIED

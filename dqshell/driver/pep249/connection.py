@@ -21,6 +21,7 @@ from warnings import warn
 from ... import errors
 from ...config.schema import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
+from ...errors.facts import Effect
 from ...sqltext.pragmas import WRITING_PRAGMAS
 from ...sqltext.quoting import fold
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, parsed, statements
@@ -433,13 +434,17 @@ class Cursor:
         self.description: tuple[tuple[Any, ...], ...] | None = None
         self.rowcount = -1
         self._is_closed = False
+        self._effect: Effect | None = None  # what became of the last statement, if it was a write without rows
 
     def _begin(self) -> None:
         if self._is_closed:
             raise Closed("the cursor is closed")
         self._drop_rows()
-        self.description = None
+        self.description = self._effect = None
         self.rowcount = -1
+
+    def _note_write(self) -> None:
+        self._effect = Effect.IN_OPEN_TRANSACTION if self.connection.in_transaction else Effect.APPLIED
 
     def _drop_rows(self) -> None:
         rows, self._rows = self._rows, None
@@ -462,6 +467,8 @@ class Cursor:
                 self.rowcount = result.rows_affected
         elif result.rows_affected is not None:
             self.rowcount, self.lastrowid = result.rows_affected, result.last_insert_id
+        if self._rows is None and statement.writes:
+            self._note_write()
         return self
 
     def executemany(self, sql: str, rows: Iterable[Parameters]) -> Cursor:
@@ -480,6 +487,7 @@ class Cursor:
             self.rowcount = work.changed if is_alone else 0
             raise
         self.rowcount = work.changed
+        self._note_write()
         return self
 
     def executescript(self, script: str) -> Cursor:
@@ -529,7 +537,8 @@ class Cursor:
         if self._is_closed:
             raise Closed("the cursor is closed")
         if self._rows is None:
-            raise ProgrammingError("there are no rows to fetch: the last statement returned none")
+            error = ProgrammingError("there are no rows to fetch: the last statement returned none")
+            raise error.amended(self._effect, stays=True) if self._effect else error  # so that nobody repeats the write
         self.connection.session.keeper.idle.has_fetched = True  # a program that takes rows is not idle
         make = row_maker(self)
         if make is None:
