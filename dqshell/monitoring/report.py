@@ -154,12 +154,10 @@ class Report:
     def _health(self) -> Lines:
         yield f"**{_escaped(self._examination.health.summary)}**"
         examination = self._examination
-        remarks = list(examination.remarks(in_short=bool(examination.health.problems)))
+        remarks = list(examination.remarks(in_short=bool(examination.health.problems), is_health=False))
         if remarks:
             yield ""
         for label, text in remarks:
-            if text in examination.not_requested:
-                label = f"{label}, because that needs an option of `health`"
             text = _OPTIONS_OF_A_RESTART.sub(
                 " ... (the options are left out of this report; `health` shows the whole command)", text
             )

@@ -205,9 +205,10 @@ def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> No
 
 def verify_file(console: Console, path: str) -> CommandResult:
     if path == "-":
+        dry_run = shell_command("dqshell", "restore", "--force", "--dry-run", "-", "DATABASE")
         raise InterfaceError(
             "--verify cannot read standard input, because it compares a backup with the manifest beside it",
-            advice="Name the file of a backup.",
+            advice=f"To check a backup from a pipe, run:\n  {dry_run}",
         )
     with explained("read", path, sudo=True):  # otherwise, the error would be about its manifest
         os.stat(path)

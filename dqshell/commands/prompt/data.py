@@ -105,7 +105,7 @@ def _import_detected(
     form = form_of(name, format, delimiter=delimiter, skip_lines=skipped_lines)
     plan = ImportPlan(file, table, form=form, columns=columns, header=header, skip=skipped_records)
     with ImportSource.open(file) as source:
-        Import(shell.session, shell.console, plan).run(source)
+        Import(shell.session, shell.console, plan, has_options=False).run(source)
 
 
 @_data(

@@ -409,14 +409,13 @@ class Client:
         ):
             peer = stream.peer
         reason = error.verify_message
-        right = f"If {peer.name if peer else 'this'} is the right node's certificate"
         remedy = (
-            f"{right}, use the certificate and the key that the nodes share, or name it (or its authority's) with --ca "
-            "or --pin."
+            "If this is the right node, use the certificate and the key that the nodes share, or name its "
+            "certificate (or its authority's) with --ca or --pin."
         )
         if _lacks_name(error):
             reason = f"it is not for the expected name {name!r}"
-            remedy = f"{right}, set --server-name to a name that it has, or use --pin."
+            remedy = "If this is the right node, set --server-name to a name that its certificate has, or use --pin."
         elif "expired" in reason:
             remedy = (
                 f"{HOW_TO_RENEW} Until then, if this is the right node, give its certificate to --pin, "
@@ -429,6 +428,8 @@ class Client:
             )
         elif "not yet valid" in reason:
             remedy = _check_clocks()
+        if peer:
+            remedy = f"The certificate of {address} is {peer.name}. {remedy}"
         mismatch = Mismatch(("shows", "show"), f"a certificate that is not trusted: {reason}", remedy)
         return _mismatched(address, f"the node's certificate is not trusted: {reason}", mismatch, *self._both(peer))
 

@@ -40,7 +40,6 @@ from .text import encoding_advice
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _MAX_LISTED_COLUMNS = 12
-_USE_IMPORT = "use the import subcommand with"  # .import lacks these options
 _DUPLICATE = "UNIQUE constraint failed"
 _GC_THRESHOLD_OBJECTS = 200_000  # objects before Python searches for reference cycles, which rows do not have
 
@@ -49,10 +48,16 @@ class Import:
     """One run of a plan. Raises Error, which says how many rows are in the table, and how to resume.
 
     `missing_options` are those that the user must add to the command line to resume, apart from --skip.
+    `has_options` is false for .import, which lacks the options that let a bad record in.
     """
 
     def __init__(
-        self, session: Session, console: Console, plan: ImportPlan, missing_options: Sequence[str] = ()
+        self,
+        session: Session,
+        console: Console,
+        plan: ImportPlan,
+        missing_options: Sequence[str] = (),
+        has_options: bool = True,
     ) -> None:
         self._session = session
         self._console = console
@@ -61,6 +66,7 @@ class Import:
         reject = None if plan.stops else self._reject
         self._loader = FileLoader(self._table, plan.skip, reject)
         self._loader.missing_options = missing_options
+        self._has_options = has_options
         self._has_created_table = False
         self._conflicts: Conflicts | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
@@ -215,11 +221,12 @@ class Import:
 
     def _option_for(self, cause: Error | Cancelled) -> str:
         """The advice for a bad record that an option would let in; "" if there is none."""
+        how = "add" if self._has_options else "use the import subcommand with"
         if isinstance(cause, NoNumber):
-            return _way_for(cause)
+            return _way_for(cause, how)
         is_duplicate = isinstance(cause, Error) and cause.reason.startswith(_DUPLICATE)
         if is_duplicate and not (self._conflicts or self._table.is_view):
-            return f"To update or keep rows that exist, {_USE_IMPORT} `--on-conflict update` or `--on-conflict ignore`."
+            return f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."
         return ""
 
     def _without_table(self, error: Error) -> Error:
@@ -237,14 +244,14 @@ class Import:
         return self._loader.with_progress(error)
 
 
-def _way_for(error: NoNumber) -> str:
+def _way_for(error: NoNumber, how: str) -> str:
     """Name the options with which such a text goes into a column for numbers."""
     styles = {"decimal-comma": COMMA, "decimal-point": POINT} if error.column.style is PLAIN else {}
     kinds = [kind for kind, style in styles.items() if style.plain(error.text)]
     options = " or ".join(f"`{shell_command('--types', f'{error.column.name}={kind}')}`" for kind in kinds or ["text"])
     if kinds:
-        return f"To read it as a number, {_USE_IMPORT} {options}."
-    return f"To store such texts as they are, {_USE_IMPORT} {options}. If the text stands for NULL, give it to --null."
+        return f"To read it as a number, {how} {options}."
+    return f"To store such texts as they are, {how} {options}. If the text stands for NULL, give it to --null."
 
 
 def _error_about_file(error: Error, bulk: Bulk) -> Error:
