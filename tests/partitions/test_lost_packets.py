@@ -189,6 +189,20 @@ def test_lost_large_answers_are_blamed_on_the_network(one: Site, tmp_path: Path)
 
 
 @pytest.mark.usefixtures("trusting")
+@pytest.mark.servers(since="1.18.2")
+@pytest.mark.parametrize("lost", ["requests", "answers"])
+def test_a_signal_ends_a_query_whose_large_packets_are_lost(one: Site, lost: str) -> None:
+    """Its result is read to the end, which never comes, although the node answers small requests."""
+    with Running("-s", one.servers, "--timeout", "3", DB) as running:
+        running.begin("SELECT count(*) FROM t WHERE 0 GROUP BY n;")
+        getattr(one, f"drop_large_{lost}")()
+        running.say(f"SELECT zeroblob(3000), '{'x' * 3000}' FROM sqlite_schema;\n")
+        time.sleep(1.0)
+        running.interrupt(signal.SIGTERM)
+        done = running.finish(SOON)
+    assert (done.code, done.stderr) == (-signal.SIGTERM, Facts("interrupted"))
+
+
 def test_lost_large_answers_are_noticed_although_tls_cannot_connect(new_site: NewSite) -> None:
     site = new_site(1, tls=True)
     with session_on(site) as session:

@@ -395,8 +395,9 @@ class Connection(Requests, ABC):
             return None
         tcp = self._stream.tcp
         awaited = Awaited(
-            is_made=is_answer_ready,
-            query=self._query,
+            # Discarded data is not parsed, so nothing is known of the rest. Only a loss of large packets can be found.
+            is_made=is_answer_ready and not self.closed,
+            query="" if self.closed else self._query,
             has_begun=self.is_streaming,
             database=self._database,
             endpoint=tcp.endpoint if tcp else None,

@@ -6,7 +6,8 @@ is restarted, and so does its transaction. So the rest is discarded first. If th
 restart.
 
 A result is read to its end, however long that takes. There is a limit only for a recursive query, which may never end,
-and for the silence of a node that does not answer other requests either:
+and for the silence of a node that does not answer other requests either. The wait also ends if the network loses the
+packets of the connection (silence.py).
 
     if                             the limit is
     rows have begun to arrive      `limits.discard` seconds

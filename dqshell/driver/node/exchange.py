@@ -501,7 +501,7 @@ class Exchange:
         """
         deadline = Deadline(seconds)
         if self.may_be_incomplete:  # a new request could be read as the rest of the last one, so await an answer
-            if not (data := self._arrived(seconds)):
+            if not (data := self._arrived_to_discard(seconds)):
                 return False
             self.may_be_incomplete = False
             self._count_discarded(data)
@@ -512,11 +512,20 @@ class Exchange:
             except OSError as error:
                 raise self._lost(error) from None
         while not self._tail.startswith(_DESCRIBED):
-            if deadline.has_passed or not (data := self._arrived(deadline.left)):
+            if deadline.has_passed or not (data := self._arrived_to_discard(deadline.left)):
                 return False
             self._tail = (self._tail + data[-_DESCRIBED_LENGTH:])[-_DESCRIBED_LENGTH:]
             self._count_discarded(data)
         return True
+
+    def _arrived_to_discard(self, seconds: float) -> memoryview:
+        """As `_arrived`, but check the network, because the end of a result never comes if that loses our packets."""
+        data = self._arrived(seconds)
+        if data:
+            self._end_silence()
+        else:
+            self._watch(lambda _: seconds, seconds, is_sent=not self.may_be_incomplete)
+        return data
 
     def _count_discarded(self, data: memoryview) -> None:
         self.discarded += len(data)
