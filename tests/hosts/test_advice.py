@@ -120,5 +120,5 @@ def test_advice_for_a_configured_cluster_after_each_way_to_use_sudo(shop: Shop) 
         assert command.startswith(beginning)
         host.run(f"{command} && {command}")
         assert "dqshell_restore" not in host.as_root(f"{stock_shell} 'SELECT name FROM sqlite_master'").out
-    assert "Type:\n  dqshell " in host.run("sudo -i", stdin=f"dqshell -s {shop.servers} nodes --tsv", code=2).err
+    assert "Run:\n  dqshell " in host.run("sudo -i", stdin=f"dqshell -s {shop.servers} health --write", code=2).err
     shop.check()
