@@ -28,7 +28,8 @@ ROWS = [("a", True, 1, None), ("b", False, 0, "it's gone")]
 def test_a_long_line_about_a_wait_keeps_its_way_out() -> None:
     out = console(on_terminal=True)
     out.waiting("no leader for 3.0 s of at most 15 s: " + "n1.invalid:9001 knows no leader; " * 3)
-    assert said(out.environment.stderr) == "\r\x1b[Kno leader for 3.0 s of at most 15 s (Ctrl-C stops waiting)"
+    line = "no leader for 3.0 s of at most 15 s: n1.invalid:9001 ... (Ctrl-C stops waiting)"
+    assert said(out.environment.stderr) == f"\r\x1b[K{line}"
 
 
 def test_a_table_of_our_own_shows_the_word_null_as_it_is() -> None:
