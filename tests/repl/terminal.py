@@ -112,7 +112,7 @@ class Terminal(Screen):
         lines = self.lines
         while not lines[row].endswith(end):
             row += 1
-        return lines[row + 1 : -1]
+        return [one for one in lines[row + 1 : -1] if not (one.startswith("notice: the query") and one.endswith(_LATE))]
 
     @contextmanager
     def busy(self, then: str = "") -> Iterator[None]:
