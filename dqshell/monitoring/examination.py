@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from .. import temporary_spare
 from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
@@ -113,25 +114,27 @@ class Examination:
         self.health = Health(view, listed, max_latency, leaderless, gathered=findings, names=names, failed=failed)
         # Checks that could not be made, and tests that the user has not asked for.
         self._not_possible = [*findings.unchecked, *_voters_not_tested(view, proof)]
-        self._not_requested = dict(_tests_not_requested(view, gathered.scope, proof))
+        self._not_requested = list(_tests_not_requested(view, gathered.scope, proof))
         self.unchecked = [*map(on_one_line, self._not_possible), *self._optional_tests()]
 
     def _optional_tests(self, command: str = "") -> list[str]:
-        return [f"{test} ({command}{option})" for test, option in self._not_requested.items()]
+        return [f"{test.question} ({command}{test.option})" for test in self._not_requested]
 
     def remarks(
         self, *, on_terminal: bool = False, in_short: bool = False, is_health: bool = True
     ) -> Iterator[tuple[str, str]]:
         """The lines below the summary, each with its label: the problems, hints and warnings, and what was not checked.
 
-        See `Health.remarks` for the arguments. `in_short` also leaves out the tests that need --prove or --write, if
-        the cluster has a problem anyway. Unless the command `is_health`, these options get its name before them.
+        See `Health.remarks` for the arguments. `in_short` gives the tests that need --prove or --write one line, and
+        none if the cluster has a problem. Unless the command `is_health`, these options get its name before them.
         """
         yield from self.health.remarks(on_terminal=on_terminal, in_short=in_short)
         for text in self._not_possible:
             yield "not checked", text if on_terminal else on_one_line(text)
-        if not (in_short and self.health.problems):
+        if not in_short:
             yield from (("not checked", text) for text in self._optional_tests("" if is_health else "health "))
+        elif self._not_requested and not self.health.problems:
+            yield "not checked", ", ".join(f"{test.subject} ({test.option})" for test in self._not_requested)
 
     def line(self, may_wrap: bool) -> str:
         """The verdict in one line. If there is no problem, it also names the first check that could not be made."""
@@ -153,9 +156,16 @@ def _voters_not_tested(view: View, proof: ElectionsResult | None) -> Iterator[st
         yield f"whether {address} can commit, because {why}"
 
 
-def _tests_not_requested(view: View, scope: CheckScope, proof: ElectionsResult | None) -> Iterator[tuple[str, str]]:
-    """Each test that was not made, with the option that asks for it."""
+class _OptionalTest(NamedTuple):
+    """A test that `health` makes only with an `option`. `subject` is the short form of its `question`."""
+
+    option: str
+    subject: str
+    question: str
+
+
+def _tests_not_requested(view: View, scope: CheckScope, proof: ElectionsResult | None) -> Iterator[_OptionalTest]:
     if view.leader and proof is None and len(view.voters) > 1:
-        yield "whether the voters reach each other and keep up", "--prove"
+        yield _OptionalTest("--prove", "replication", "whether the voters reach each other and keep up")
     if view.leader and not scope.write_to:
-        yield "whether a database accepts writes", "--write"
+        yield _OptionalTest("--write", "writes", "whether a database accepts writes")
