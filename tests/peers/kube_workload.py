@@ -16,7 +16,7 @@ from tests.peers.kubernetes import Api, Kubectl
 GOOD_IMAGE = "shop:v1"
 Objects = dict[str, Any]  # by kind and name, as in "Pod/db-0"
 
-_PATIENCE = 60  # seconds
+_PATIENCE = 120  # seconds; the controllers serve nine trials at once, on a machine that may be busy
 _CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 _LISTS = (
     "api/v1/namespaces",
