@@ -145,7 +145,7 @@ def test_a_server_with_larger_pages_has_room(size, launcher, tmp_path, monkeypat
     text = TEXT + "x" * (size - 4096)
     with running_sandbox(1, LATENCY_MS, ["env", f"LD_PRELOAD={library}", *launcher]) as sandbox:
         [node] = sandbox.addresses
-        with Session([node], "wide") as session:
+        with Session([node], "wide", create=True) as session:
             session.run(f"CREATE TABLE t({', '.join(COLUMNS)})")
             session.run("CREATE VIEW v AS SELECT * FROM t")
             session.run("INSERT INTO t(c0) VALUES (?), ('second')", [text])
