@@ -213,6 +213,8 @@ def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str
 def _lines(checked: HealthResult, on_terminal: bool, in_short: bool) -> Iterator[str]:
     health = checked.health
     yield health.summary
+    if health.state == GREEN and checked.proof is None:  # the line about the proof names the leader, too
+        yield f"leader: {health.leader}"
     for label, text in checked.examination.remarks(on_terminal=on_terminal, in_short=in_short):
         yield f"{label}: {text}"
     if checked.proof is not None and len(checked.proof.heard) > 1:

@@ -47,7 +47,8 @@ def health(cluster: Sandbox, *arguments: str) -> tuple[str, int]:
 
 def test_a_cluster_that_is_well_exits_with_0(cluster: Sandbox) -> None:
     leader = cluster.addresses[leader_of(cluster) - 1]
-    assert health(cluster) == (f"{WELL}\n" + "".join(f"not checked: {text}\n" for text in UNCHECKED), 0)
+    unchecked = "".join(f"not checked: {text}\n" for text in UNCHECKED)
+    assert health(cluster) == (f"{WELL}\nleader: {leader}\n{unchecked}", 0)
     assert health(cluster, "-q", "--require-leader", "--max-latency", "5000") == (f"{WELL}\n", 0)
     stdout, code = health(cluster, "-q", "-f", "json")
     assert code == 0

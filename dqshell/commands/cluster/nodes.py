@@ -245,8 +245,9 @@ def health(
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
 
-    The result begins with a verdict on the whole cluster, such as "green" or "degraded". If no member answers, the
-    verdict is "unknown", because the cluster may be working although this machine cannot reach it.
+    The result begins with a verdict on the whole cluster, such as "green" or "degraded". Below "green", it names the
+    leader. If no member answers, the verdict is "unknown", because the cluster may be working although this machine
+    cannot reach it.
 
     If the cluster has no leader, `health` waits up to --wait seconds for an election. With --until-green, it also waits
     for all other problems to end, even if no node answers yet. The tests of --write and --prove run once, after the
