@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from threading import Timer
 
 import pytest
@@ -97,6 +97,37 @@ def test_a_write_after_another_clients_commit_is_refused(counter, program, write
     counter.other.execute(ADD_ONE)  # the program holds no lock
     program.commit()
     assert counter.value == 2
+
+
+@pytest.mark.parametrize("pragma", ["user_version", "main.application_id"])
+def test_two_programs_that_have_read_the_version_migrate_once(counter, program, pragma):
+    first = counter.connect()
+    for connection in first, program:
+        assert connection.execute(f"PRAGMA {pragma}").fetchall() == [(0,)]
+    first.execute(ADD_ONE)
+    first.execute(f"PRAGMA {pragma} = 1")
+    first.commit()
+    with pytest.raises(BusySnapshot):
+        program.execute(ADD_ONE)
+    program.rollback()
+    assert (counter.value, program.execute(f"PRAGMA {pragma}").fetchall()) == (1, [(1,)])
+
+
+@pytest.mark.parametrize("autocommit", [False, True])
+@pytest.mark.parametrize("numbers", [(1, 1, 2), (1, 1)], ids=["goes on", "ends"])
+def test_run_transaction_commits_nothing_after_a_rollback_that_was_caught(counter, numbers, autocommit):
+    calls = []
+
+    def load(connection):
+        calls.append(connection)
+        for number in numbers:
+            with suppress(IntegrityError):
+                connection.execute("INSERT OR ROLLBACK INTO log VALUES (?)", [number])
+
+    with pytest.raises(driver.OperationalError, match="rolled back") as caught:
+        driver.run_transaction(counter.connect(autocommit=autocommit), load)
+    assert (caught.value.outcome, len(calls)) == (Outcome.NOT_APPLIED, 1)
+    assert counter.other.query("SELECT n FROM log") == []
 
 
 def test_it_is_the_first_query_that_counts(counter, program):

@@ -244,6 +244,7 @@ class DatabaseConnection:
         if ends and (self.is_supervised or self._many):
             owner = "run_transaction" if self.is_supervised else "executemany"
             raise ProgrammingError(f"{statement.verb} is refused while {owner} is running")
+        self.check_supervised()
         self._receive()
         if self._many is not None:
             self._many.flush()
@@ -259,6 +260,14 @@ class DatabaseConnection:
             self._is_begun_by_query = False
             if may_begin and not (ends or self._autocommit) and self._belongs_in_transaction(statement):
                 self._begin_for(statement)
+
+    def check_supervised(self) -> None:
+        """Raise OperationalError if the function of run_transaction has caught the error that ended its transaction."""
+        if self.is_supervised and not self.in_transaction:
+            raise errors.OperationalError(
+                "the transaction was rolled back by an earlier error",
+                advice="Do not catch an error of OR ROLLBACK or RAISE(ROLLBACK) inside run_transaction.",
+            ).amended(Effect.NOTHING_OF_IT_APPLIED)
 
     def _belongs_in_transaction(self, statement: Statement) -> bool:
         """After a query, even `PRAGMA user_version = 2` is a part of the transaction that the program has in mind."""
@@ -315,6 +324,8 @@ class DatabaseConnection:
         try:
             self._prepare(statement, may_begin)
             if statement.verb == "PRAGMA" and not values:
+                if _reads_stored_number(statement) and may_begin and self._needs_version:
+                    self._first_query.note()
                 result = self._pragma(statement)
             elif statement.reads and may_begin and self._needs_version:
                 result = self.session.run(statement, values, with_version=True)
@@ -387,6 +398,11 @@ class DatabaseConnection:
             self._many = outer
             if self.in_transaction:  # the iterator may have left a result open, and `atomic` has yet to end its block
                 self._receive()
+
+
+def _reads_stored_number(statement: Statement) -> bool:
+    """Whether it is a query such as `PRAGMA user_version`, on which a migration may rest."""
+    return statement.reads and statement.pragma is not None and statement.pragma[0] in WRITING_PRAGMAS
 
 
 def _for_programs(error: Error) -> Error:

@@ -91,6 +91,7 @@ def _attempt(connection: DatabaseConnection, function: Callable[[DatabaseConnect
         connection.is_supervised = True
         try:
             result = function(connection)
+            connection.check_supervised()
         finally:
             connection.is_supervised = False
         connection.commit()
