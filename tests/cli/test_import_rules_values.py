@@ -165,6 +165,25 @@ def test_8_a_point_before_three_digits_is_not_guessed_at(table):
     assert t.load(text, "-H", "--types", "n=decimal-comma") == [["a", 1234], ["b", 12500], ["c", 999]]
 
 
+@pytest.mark.parametrize(("delimiter", "whole"), [(";", "2.300"), ("\t", "830"), (",", "830")])
+def test_8_round_thousands_do_not_become_fractions(table, delimiter, whole):
+    text, t = as_csv(columns("ab", ["12.500", whole]), delimiter), table()
+    assert t.load(text, "-H", *t.refusal(text, "-H")[1]) == [["a", 12500], ["b", int(whole.replace(".", ""))]]
+
+
+def test_8_fractions_of_three_digits_need_no_option(table):
+    assert table().load("v,w\n12.500,1.125\n2.300,7\n", "-H") == [[12.5, 1.125], [2.3, 7]]
+    assert table().load("v,w\n12.500,0.5\n830,1.25\n", "-H") == [[12.5, 0.5], [830, 1.25]]
+
+
+def test_8_lists_beside_decimal_points_do_not_become_fractions(table):
+    rows = [["1,2", 4.5], ["7", 3.25], ["10,12", 1.5]]
+    text = as_csv([["groups", "score"], *rows])
+    as_numbers, as_texts = table().refusal(text, "-H")
+    assert table().load(text, "-H", *as_texts) == rows
+    assert table().load(text, "-H", *as_numbers) == [[1.2, 4.5], [7, 3.25], [10.12, 1.5]]
+
+
 def test_8_another_value_may_show_the_notation(table):
     assert table().load("v;w\n1.125;0.5\n3;12.75\n", "-H") == [[1.125, 0.5], [3, 12.75]]
     assert table("(id INT, p REAL)").load('1,"1.234,50"\n2,"2,50"\n3,1.200\n') == [[1, 1234.5], [2, 2.5], [3, 1200.0]]
@@ -188,6 +207,13 @@ def test_11_an_export_with_texts_among_numbers_goes_back_in(table, chance, forma
     file = t.export(f"t.{format}", "-H")
     t.sql("DELETE FROM {t}")
     assert t.load(file, "-H") == rows
+
+
+def test_11_an_export_is_edited_even_if_its_size_stays(table):
+    t = table("(id INTEGER PRIMARY KEY, n INT)", [[1, 20]])
+    file = t.export("t.csv", "-H")
+    file.write_bytes(file.read_bytes().replace(b"20", b"2O"))
+    assert (t.run(file, "-H", "--on-conflict", "update").code, t) == (1, [[1, 20]])
 
 
 @pytest.mark.parametrize("definition", ["(c0, c1)", "(c0 ANY, c1 ANY) STRICT"])

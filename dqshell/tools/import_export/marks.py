@@ -4,7 +4,8 @@
     exact       it is an unedited export. So in tsv, backslashes are escapes, and an empty field is an empty text
 
 Each fact is one attribute, called a mark, so the content stays as it is. A mark holds the file's size, and is void once
-that has changed. Most copies lack it, and some file systems keep none. Then an import may need an option.
+that has changed. `exact` also holds the time of the last change, because an edit may keep the size. Most copies lack
+the marks, and some file systems keep none. Then an import may need an option.
 """
 
 from __future__ import annotations
@@ -20,12 +21,17 @@ def set_mark(path: str | int, mark: str) -> None:
     """Mark a complete file, which may be given by its descriptor, if its file system allows that."""
     if hasattr(os, "setxattr"):
         with suppress(OSError):
-            os.setxattr(path, mark, b"%d" % os.path.getsize(path))
+            os.setxattr(path, mark, _stamp(path, mark))
 
 
 def has_mark(path: str, mark: str) -> bool:
-    """Whether the file has the mark, and is as long as it was then."""
+    """Whether the file has the mark, and the mark still holds."""
     if hasattr(os, "getxattr"):
         with suppress(OSError):
-            return os.getxattr(path, mark) == b"%d" % os.path.getsize(path)
+            return os.getxattr(path, mark) == _stamp(path, mark)
     return False
+
+
+def _stamp(path: str | int, mark: str) -> bytes:
+    status = os.stat(path)
+    return b"%d %d" % (status.st_size, status.st_mtime_ns) if mark == EXACT else b"%d" % status.st_size

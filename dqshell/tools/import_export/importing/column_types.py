@@ -22,7 +22,7 @@ from ....sqltext.quoting import fold
 from ....system.interrupts import raise_if_interrupted
 from ....wording import listed
 from ..lossy_values import named_columns
-from .numbers import COMMA, PLAIN, POINT, ColumnNumbers
+from .numbers import COMMA, PLAIN, POINT, ColumnNumbers, FileNumbers
 from .plan import DETECTED, ImportPlan
 from .records import Records, fields_in_bulk
 from .table import TargetColumn, TargetTable
@@ -121,9 +121,7 @@ class _Choice:
 
     def __init__(self, plan: ImportPlan, numeric: Sequence[ColumnNumbers], has_nulls: bool) -> None:
         self._plan = plan
-        self._beside_decimal_commas = any(numbers.has_decimal_commas for numbers in numeric)
-        # Semicolons hint at decimal commas, unless some column shows that the file has decimal points.
-        self._has_semicolons = plan.form.delimiter == ";" and not any(one.has_decimal_points for one in numeric)
+        self._file = FileNumbers(numeric, plan.form.delimiter)
         # An empty text is a missing number, unless the file has another way to write that.
         self._has_gaps = plan.form.has_gaps and plan.null is None and not (has_nulls or plan.form.is_export)
         self._obstacles: list[str] = []  # why columns with numbers are TEXT
@@ -131,7 +129,7 @@ class _Choice:
         self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
 
     def new_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
-        styles = numbers.styles(self._beside_decimal_commas, self._has_semicolons)
+        styles = numbers.styles(self._file)
         reading = numbers.reading(styles[0] if styles else POINT)
         column.kind = "TEXT"
         if not numbers.has_numbers:
@@ -144,6 +142,9 @@ class _Choice:
         elif reading.trailing_zero and len(reading.lengths) > 1:
             doubt = f"{reading.trailing_zero} in {column.name!r} is a number, or a text such as a version"
             self._doubt(column, doubt, "numeric", "text")
+        elif styles == [COMMA] and len(reading.lengths) > 1 and self._file.has_decimal_points:
+            doubt = f"{numbers.with_comma} in {column.name!r} is a number, or a text such as a list"
+            self._doubt(column, doubt, "decimal-comma", "text")
         else:
             column.style = styles[0]
             column.kind = "REAL" if reading.has_fractions else "INTEGER"
@@ -152,7 +153,7 @@ class _Choice:
 
     def numeric_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         """Choose only the style. A column without a type may mix styles, because it also takes texts."""
-        styles = numbers.styles(self._beside_decimal_commas, self._has_semicolons)
+        styles = numbers.styles(self._file)
         if len(styles) == 1:
             column.style = styles[0]
         elif styles or not column.holds_numbers:
@@ -173,6 +174,8 @@ class _Choice:
             ways = [",".join(map("=".join, (self._plan.named_types | way).items())) for way in self._ways]
             options = "".join(f"\n  {shell_command('--types', way)}" for way in ways)
             others = ", or a mixture of them. The other columns in it are in doubt, too" if self._doubts[1:] else ""
+            if "text" not in self._ways[1].values():
+                options += "\nIf the fields are no numbers, write text after the equals sign."
             raise InterfaceError(
                 f"dqshell cannot tell whether {self._doubts[0]}, so nothing was imported",
                 advice=f"Give `import` one of these options{others}:{options}",

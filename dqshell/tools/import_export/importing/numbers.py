@@ -149,25 +149,35 @@ class ColumnNumbers:
     def has_decimal_points(self) -> bool:
         return bool(self.readings[COMMA].misfit and not self.readings[POINT].misfit)
 
-    def styles(self, beside_decimal_commas: bool, has_semicolons: bool) -> list[Style]:
+    def styles(self, file: FileNumbers) -> list[Style]:
         """The styles in which all its numbers can be read. Two are ambiguous, and none means that it mixes them.
 
-        Without any comma, a point begins a fraction, unless another column of the file has decimal commas. A file that
-        `has_semicolons` between its fields is likely to have them, so there 1.234 beside 999 is ambiguous. In any other
-        file, 1.234 beside 1,5 is.
+        Without any comma, a point begins a fraction, unless another column of the file has decimal commas. If no column
+        shows the notation, 1.234 is ambiguous beside two of three signs of thousands: semicolons between the fields, a
+        whole number, and a last zero as in 12.500. In a file without semicolons, 1.234 beside 1,5 is ambiguous, too.
         """
         point = self.readings[POINT]
-        is_doubtful = beside_decimal_commas or (
-            has_semicolons and point.has_integers and not self.readings[COMMA].misfit
-        )
-        if not (self.with_comma or (is_doubtful and self.with_point) or (beside_decimal_commas and point.misfit)):
+        signs = file.has_semicolons, point.has_integers, bool(point.trailing_zero)
+        may_group = sum(signs) >= 2 and not (file.has_decimal_points or self.readings[COMMA].misfit)
+        is_doubtful = file.has_decimal_commas or may_group
+        if not (self.with_comma or (is_doubtful and self.with_point) or (file.has_decimal_commas and point.misfit)):
             return [PLAIN]
-        if point.misfit and point.has_fractions and not (has_semicolons or self.has_both_marks):
+        if point.misfit and point.has_fractions and not (file.has_semicolons or self.has_both_marks):
             return []
         return [style for style, reading in self.readings.items() if not reading.misfit]
 
     def reading(self, style: Style) -> _Reading:
         return self.readings[COMMA if style is COMMA else POINT]
+
+
+class FileNumbers:
+    """What the numeric columns of a file, and its separator, show about the notation of its numbers."""
+
+    def __init__(self, columns: Sequence[ColumnNumbers], delimiter: str | None) -> None:
+        self.has_decimal_commas = any(column.has_decimal_commas for column in columns)
+        self.has_decimal_points = any(column.has_decimal_points for column in columns)
+        # Semicolons hint at decimal commas, unless some column shows that the file has decimal points.
+        self.has_semicolons = delimiter == ";" and not self.has_decimal_points
 
 
 def _may_be_rounded(text: str) -> bool:
