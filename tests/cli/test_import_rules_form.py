@@ -190,6 +190,12 @@ def test_5_a_comment_as_wide_as_a_table_of_words_is_not_its_header(table, commen
     assert (t, list(t.columns)) == (rows, header)
 
 
+def test_5_a_header_that_looks_like_a_comment_has_a_way_in(table):
+    text, t = "# name,city\nAda,London\nBob,Rome\n", table()
+    assert t.load(text, *t.refusal(text, "-H")[1]) == [["Ada", "London"], ["Bob", "Rome"]]
+    assert list(t.columns) == ["name", "city"]
+
+
 def test_5_a_field_may_begin_like_a_comment(table):
     for header in ["#", "name"], ["#CHROM", "POS"], ["# x", "y"]:
         t = table().load(as_csv([header, [1, 2], [3, 4]]))

@@ -173,6 +173,12 @@ def test_import_adds_only_to_a_table_that_is_named(run):
     assert run("import -", stdin="a\n1\n").first.startswith("error: name the table with --table")
 
 
+def test_import_takes_the_table_before_a_pipe_or_a_missing_file(run, database):
+    assert run(f"import {database} guests - -H", stdin="id,name\n7,Eve\n").code == 0
+    assert run("export guests").stdout == "7,Eve\n"
+    assert run(f"import {database} guests mistyped.csv").first.startswith("error: cannot open mistyped.csv")
+
+
 # Corrected commands.
 
 

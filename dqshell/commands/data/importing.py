@@ -264,7 +264,8 @@ def _import_command(database: str, file: str, table: str, options: Sequence[str]
 def _without_table(words: Sequence[str], option: str | None) -> tuple[tuple[str, ...], str]:
     """Split three arguments into the database with the file, and the table. Raises InterfaceError."""
     database, file, table = words
-    if are_swapped(file, table):  # the order of sqlite-utils
+    if are_swapped(file, table) or (_is_data_file(table) and not (_is_data_file(file) or _is_readable(file))):
+        # That is the order of sqlite-utils.
         file, table = table, file
     if option is not None or os.path.isfile(table) or exporting.is_file_name(table):
         raise InterfaceError("only one file can be imported at a time, into one table")

@@ -97,7 +97,13 @@ def count_above_table(sample: Sequence[Sampled], columns: Sequence[str], has_hea
 def _check_header(first: Sampled, below: Sequence[Sampled], width: int) -> None:
     """Raise InterfaceError if the `first` record is no likelier to be the header than the first one `below` it."""
     if first.fields[0].startswith("# ") and _look_of(below) is _Look.EITHER:
-        raise _not_the_header(first, below[0], "because it looks like a comment")
+        names = ",".join(first.names).removeprefix("#").strip()
+        options = shell_command("--skip-lines", str(below[0].line - 1), "--columns", names)
+        raise InterfaceError(
+            f"dqshell cannot tell whether line {first.line} is a comment or the header",
+            advice=f"If it is a comment, use `--skip-lines {below[0].line - 1}`. If it is the header, leave out -H, "
+            f"and use:\n  {options}",
+        )
     if not _names_most(first.fields, width):
         raise _not_the_header(first, below[0], f"because it does not have names for the file's {width} columns")
 
