@@ -204,8 +204,8 @@ def about_shutting_down(nodes: Mapping[str, float]) -> str:
     """One sentence about these nodes of `perhaps_shutting_down`."""
     names, when = listed(list(nodes)), ago(min(nodes.values()))
     if len(nodes) == 1:
-        return f"{names} was undrained {when}, without having restarted, so it may still be shutting down"
-    return f"{names} were undrained without having restarted, the last one {when}, so they may still be shutting down"
+        return f"{names} had not restarted when it was undrained {when}, so it may still be shutting down"
+    return f"{names} had not restarted when they were undrained, the last {when}, so they may still be shutting down"
 
 
 def check_certain(plan: Plan, doubts: Mapping[str, float]) -> None:
