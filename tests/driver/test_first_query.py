@@ -113,6 +113,14 @@ def test_two_programs_that_have_read_the_version_migrate_once(counter, program, 
     assert (counter.value, program.execute(f"PRAGMA {pragma}").fetchall()) == (1, [(1,)])
 
 
+@pytest.mark.parametrize(("queries", "stays"), [([], 7), ([READ], 0)])
+def test_a_version_that_was_read_is_set_without_a_commit_unless_rows_were_read(counter, program, queries, stays):
+    for sql in "PRAGMA user_version", *queries, "PRAGMA user_version = 7":
+        program.execute(sql)
+    program.rollback()
+    assert counter.other.query("PRAGMA user_version") == [(stays,)]
+
+
 @pytest.mark.parametrize("autocommit", [False, True])
 @pytest.mark.parametrize("numbers", [(1, 1, 2), (1, 1)], ids=["goes on", "ends"])
 def test_run_transaction_commits_nothing_after_a_rollback_that_was_caught(counter, numbers, autocommit):

@@ -272,7 +272,7 @@ class DatabaseConnection:
     def _belongs_in_transaction(self, statement: Statement) -> bool:
         """After a query, even `PRAGMA user_version = 2` is a part of the transaction that the program has in mind."""
         if statement.pragma and statement.pragma[0] in WRITING_PRAGMAS:
-            return self._first_query.version is not None and not statement.reads
+            return self._first_query.version is not None and not (statement.reads or self._first_query.is_only_pragma)
         return statement.verb not in _BEGIN_NO_TRANSACTION
 
     def _begin_for(self, statement: Statement) -> None:
@@ -324,13 +324,14 @@ class DatabaseConnection:
         try:
             self._prepare(statement, may_begin)
             if statement.verb == "PRAGMA" and not values:
-                if _reads_stored_number(statement) and may_begin and self._needs_version:
-                    self._first_query.note()
+                if may_begin and self._needs_version:
+                    self._first_query.note_pragma(statement)
                 result = self._pragma(statement)
             elif statement.reads and may_begin and self._needs_version:
                 result = self.session.run(statement, values, with_version=True)
                 self._first_query.version = result.data_version
             else:
+                self._first_query.is_only_pragma = False
                 result = self.session.run(statement, values)
             if result.columns is None:
                 return result, None
@@ -398,11 +399,6 @@ class DatabaseConnection:
             self._many = outer
             if self.in_transaction:  # the iterator may have left a result open, and `atomic` has yet to end its block
                 self._receive()
-
-
-def _reads_stored_number(statement: Statement) -> bool:
-    """Whether it is a query such as `PRAGMA user_version`, on which a migration may rest."""
-    return statement.reads and statement.pragma is not None and statement.pragma[0] in WRITING_PRAGMAS
 
 
 def _for_programs(error: Error) -> Error:

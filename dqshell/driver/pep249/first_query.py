@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from ...errors import BusySnapshot, TransactionLost
 from ...errors.facts import Effect
+from ...sqltext.pragmas import WRITING_PRAGMAS
 from ...sqltext.statement import ROLLBACK, Statement
 from ..routing.reply import DATA_VERSION, DataVersion
 from ..sessions.session import Session
@@ -27,8 +28,9 @@ _ASK = Statement(DATA_VERSION)
 class FirstQuery:
     """The data that a program has read since its last `commit` or `rollback`, outside a transaction.
 
-    version      that of the data at its first query; None if there was none, or if a write was allowed since
-    is_outdated  a write was refused, and each further one will be until `forget`
+    version         that of the data at its first query; None if there was none, or if a write was allowed since
+    is_outdated     a write was refused, and each further one will be until `forget`
+    is_only_pragma  the program has read nothing but a number such as `PRAGMA user_version`
     """
 
     def __init__(self, session: Session) -> None:
@@ -37,11 +39,17 @@ class FirstQuery:
 
     def forget(self) -> None:
         self.version: DataVersion | None = None
-        self.is_outdated = False
+        self.is_outdated = self.is_only_pragma = False
 
     def note(self) -> None:
         """Note the version with a request of its own, unless one is noted. Raises as Session.run does."""
         self.version = self.version or self._ask()
+
+    def note_pragma(self, statement: Statement) -> None:
+        """As `note`, if this PRAGMA reads a number such as user_version, on which a migration may rest."""
+        if statement.reads and statement.pragma and statement.pragma[0] in WRITING_PRAGMAS:
+            self.note()
+            self.is_only_pragma = True
 
     def allow_write(self) -> None:
         """Begin a transaction with the write lock, unless one is open, and check that the data is still the same.
