@@ -194,6 +194,7 @@ def test_5_a_header_that_looks_like_a_comment_has_a_way_in(table):
     text, t = "# name,city\nAda,London\nBob,Rome\n", table()
     assert t.load(text, *t.refusal(text, "-H")[1]) == [["Ada", "London"], ["Bob", "Rome"]]
     assert list(t.columns) == ["name", "city"]
+    assert table("(city, name)").load(text, "-H") == [["London", "Ada"], ["Rome", "Bob"]]
 
 
 def test_5_a_field_may_begin_like_a_comment(table):

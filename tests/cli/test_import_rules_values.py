@@ -176,12 +176,14 @@ def test_8_fractions_of_three_digits_need_no_option(table):
     assert table().load("v,w\n12.500,0.5\n830,1.25\n", "-H") == [[12.5, 0.5], [830, 1.25]]
 
 
-def test_8_lists_beside_decimal_points_do_not_become_fractions(table):
-    rows = [["1,2", 4.5], ["7", 3.25], ["10,12", 1.5]]
+@pytest.mark.parametrize("last", ["10,12", "3,4"])
+def test_8_lists_beside_decimal_points_do_not_become_fractions(table, last):
+    rows = [["1,2", 4.5], ["7", 3.25], [last, 1.5]]
     text = as_csv([["groups", "score"], *rows])
     as_numbers, as_texts = table().refusal(text, "-H")
     assert table().load(text, "-H", *as_texts) == rows
-    assert table().load(text, "-H", *as_numbers) == [[1.2, 4.5], [7, 3.25], [10.12, 1.5]]
+    assert table().load(text, "-H", *as_numbers) == [[1.2, 4.5], [7, 3.25], [float(with_comma(last)), 1.5]]
+    assert table().load("price;score\n1,50;4.5\n", "-H") == [[1.5, 4.5]]
 
 
 def test_8_another_value_may_show_the_notation(table):

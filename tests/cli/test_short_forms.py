@@ -179,6 +179,12 @@ def test_import_takes_the_table_before_a_pipe_or_a_missing_file(run, database):
     assert run(f"import {database} guests mistyped.csv").first.startswith("error: cannot open mistyped.csv")
 
 
+def test_the_first_command_for_a_table_before_a_pipe_creates_no_database(run):
+    into_table, _ = suggested(run("import guests - -H", stdin="id,name\n7,Eve\n"))
+    assert run(into_table, stdin="id,name\n7,Eve\n").code == 0
+    assert run("export guests").stdout == "7,Eve\n"
+
+
 # Corrected commands.
 
 

@@ -217,11 +217,7 @@ def import_(
     if table is None:
         table = _table_for(file)
         if not table:
-            advice = f"Type:\n  {_import_command(database, file, 'TABLE', options)}"
-            raise InterfaceError(
-                f"name the table with --table, because dqshell cannot derive a table's name from {file!r}",
-                advice=advice,
-            )
+            raise _no_table(call, database, file, options)
     form = form_of(
         file, format or "", delimiter=delimiter, quote=quote, encoding=encoding, skip_lines=skip_lines, sheet=sheet
     )
@@ -259,6 +255,18 @@ def import_(
 
 def _import_command(database: str, file: str, table: str, options: Sequence[str]) -> str:
     return shell_command("dqshell", "import", "--table", table, *options, "--", database, file)
+
+
+def _no_table(call: Call, database: str, file: str, options: Sequence[str]) -> InterfaceError:
+    """The error for a stream without --table. The word in the place of the database may be meant as the table."""
+    command = _import_command(database, file, "TABLE", options)
+    advice = f"Type:\n  {command}"
+    if not is_database(call, database):
+        into_table = _import_command(call.database or "DATABASE", file, database, options)
+        advice = f"If {database!r} is the table, run:\n  {into_table}\nIf it is the database, run:\n  {command}"
+    return InterfaceError(
+        f"name the table with --table, because dqshell cannot derive a table's name from {file!r}", advice=advice
+    )
 
 
 def _without_table(words: Sequence[str], option: str | None) -> tuple[tuple[str, ...], str]:

@@ -142,7 +142,7 @@ class _Choice:
         elif reading.trailing_zero and len(reading.lengths) > 1:
             doubt = f"{reading.trailing_zero} in {column.name!r} is a number, or a text such as a version"
             self._doubt(column, doubt, "numeric", "text")
-        elif styles == [COMMA] and len(reading.lengths) > 1 and self._file.has_decimal_points:
+        elif styles == [COMMA] and self._file.has_decimal_points and reading.lengths != {2}:  # as prices have
             doubt = f"{numbers.with_comma} in {column.name!r} is a number, or a text such as a list"
             self._doubt(column, doubt, "decimal-comma", "text")
         else:

@@ -89,7 +89,7 @@ def count_above_table(sample: Sequence[Sampled], columns: Sequence[str], has_hea
     is_title = all(2 * sum(map(bool, above.fields)) <= max(width, 2) for above in sample[comments : filled[0]])
     if columns_named(below[0].names, columns) or (has_header and is_title and _look_of(below) is _Look.NAMES):
         return filled[0]
-    if has_header:
+    if has_header and not columns_named(sample[first].names, columns):
         _check_header(sample[first], below, width)
     return first
 
