@@ -26,6 +26,7 @@ from ..driver.routing.countdown import Countdown
 from ..errors.facts import ExitCode
 from ..output.console import Console
 from ..output.wrapping import rows_needed
+from ..shell_command import shell_command
 from ..system import clock
 from ..wording import listed, plural
 from .context import CheckScope, CommandContext
@@ -195,6 +196,15 @@ def _probe_past_an_election(console: Console, target: Target, wait: float) -> tu
     view = poller.until(lambda: poller.settled(poller.probe(), with_stand_bys=True), obstacle, view)
     leaderless = poller.elapsed if view.leader is None else 0.0
     return view, leaderless
+
+
+def explain_wait(checked: HealthResult, console: Console) -> None:
+    """Name --until-green to a user who has given --wait, and gets a verdict other than green without any waiting."""
+    options, health = checked.options, checked.health
+    is_for_leader = options.log_wait and not (options.until_green or options.prove or options.scope.write_to)
+    if is_for_leader and health.leader is not None and health.state != GREEN:
+        command = shell_command("dqshell", "health", "--until-green", "--wait", f"{options.log_wait:g}")
+        console.notice(f"--wait waits only for a leader. To wait until the cluster is green, run:\n  {command}")
 
 
 def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str]:

@@ -326,8 +326,7 @@ def health(
 
         show_metrics(call, checked, cluster_label)
         return exit_code
-    if wait and exit_code == ExitCode.NOT_HEALTHY and not (until_green or write or prove):
-        console.notice("--wait waits only for a leader. To wait until the cluster is green, add --until-green")
+    health_check.explain_wait(checked, console)
     row = health_check.as_row(checked)
     if quiet:
         text = [checked.examination.line(may_wrap=False)]
