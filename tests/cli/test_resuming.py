@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import json
 import os
+import signal
 from itertools import count
 from pathlib import Path
 
@@ -14,9 +15,12 @@ from dqshell.commands.framework.dot_command import DotCommandSpec
 from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.commands.prompt.psql import _COMMANDS as PSQL_COMMANDS
 from dqshell.commands.sql.resumable import ENTRIES
+from dqshell.driver import Session
+from dqshell.system.interrupts import raise_if_interrupted
+from tests.cli.program import within
 from tests.driver.simulated import CRASH, CTRL_C, LEADERSHIP_LOST, NOT_LEADER
 from tests.facts import Facts
-from tests.interrupt import Interrupt
+from tests.interrupt import Interrupt, listening
 
 LOST = "BEGIN;\nINSERT INTO t VALUES ('lost');\nCOMMIT;\n"  # the failover comes at 'lost'
 COUNT = '.parameter set ?1 "(SELECT count(*) FROM t)"\n'
@@ -227,6 +231,24 @@ def test_wherever_an_interrupt_comes_no_item_is_done_twice(job):
             assert (Path("a").read_text(), job.sim.rows) == ("1\n2\n4\n", ["3"]), done
             resumed += 1
     assert resumed > 3
+
+
+@pytest.mark.slow
+def test_an_interrupt_while_use_confirms_the_reads_says_where_to_resume(cluster, database, monkeypatch):
+    def interrupted_doubt(session):
+        monkeypatch.setattr(Session, "doubt", doubt)
+        signal.raise_signal(signal.SIGINT)
+        raise_if_interrupted()
+
+    words = "-s", ",".join(cluster.addresses), "--yes", database
+    script = f"CREATE TABLE t (a);\nSELECT * FROM t;\n.use {database}\nINSERT INTO t VALUES (1);\n"
+    doubt = Session.doubt
+    monkeypatch.setattr(Session, "doubt", interrupted_doubt)
+    with listening():
+        done = within(*words, stdin=script)
+    assert (done.code, done.stderr) == (130, Facts("--resume-from 3")), done
+    assert within(*words, "--resume-from", "3", stdin=script).code == 0
+    assert within(*words, "SELECT a FROM t").stdout == "1\n"
 
 
 @pytest.mark.parametrize(

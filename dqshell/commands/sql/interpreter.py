@@ -132,9 +132,11 @@ class Interpreter:
             self.console.caveat(f"these temporary objects were lost with the last connection: {temporary.lost}")
         session.keeper.idle.is_attended = self.session.keeper.idle.is_attended
         session.transaction.is_scripted = True
-        failures = self.failures.count
+        failures, interrupts = self.failures.count, times_interrupted()
         if self.position.in_script:
             self.ending.check_reads()  # only their own connection can confirm them
+        if times_interrupted() != interrupts and self.failures.count == failures:
+            raise Cancelled  # the check has taken the interrupt, and the error must say where to resume
         self.ending.has_changed |= self.session.has_committed
         self.session.close()
         self._executor.session = session
