@@ -76,7 +76,7 @@ def test_any_finding_is_merged_unless_its_step_differs() -> None:
     cluster = fifty()
     for node in cluster.nodes:
         node.certificate_days = 9
-    _, warning = shown(health_of(cluster.view))
+    _, _, warning = shown(health_of(cluster.view))
     assert warning == Facts(f"{LEADER} expires in 9 days", VOTER_49, VOTER_50, "40 more")
     steps = {VOTER_49: "Wait", VOTER_50: "Stop it"}
     found = HealthFindings([Finding(f"{node} is odd", step, node) for node, step in steps.items()])
