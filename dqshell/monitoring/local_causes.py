@@ -21,6 +21,7 @@ from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import Node, View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
 from ..cluster.status.probe import probe_nodes
+from ..data_directory.names import open_segments
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
@@ -100,13 +101,22 @@ def _causes_in_directory(
 def _undisturbed(directory: str, read: Callable[[], Iterable[Finding]]) -> list[Finding]:
     """The findings of a reading during which the node has not started. Raises OSError.
 
-    A node that starts renames and deletes its open segments, which would look like damage. The files of a node that
-    runs already may change, because they are held open for the reading.
+    A node that starts shortens, renames and deletes its open segments, which would look like damage. The files of a
+    node that runs already may change, because they are held open for the reading.
     """
     for _ in range(_MAX_READINGS):
-        changed = os.stat(directory).st_mtime_ns
+        before = _shape(directory)
         is_running = bool(why_running(directory, ()))
         found = list(read())
-        if is_running or os.stat(directory).st_mtime_ns == changed:
+        if _shape(directory) == before or (is_running and why_running(directory, ())):
             return found
     raise OSError(errno.EBUSY, "its files keep changing, as if the node were starting again and again", directory)
+
+
+def _shape(directory: str) -> tuple[int, dict[str, int]]:
+    """When a name in the directory has last changed, and the size of each open segment. Raises OSError."""
+    sizes = {}
+    for name in open_segments(os.listdir(directory)):
+        with suppress(OSError):  # it is gone by now, or the reading reports it
+            sizes[name] = os.path.getsize(os.path.join(directory, name))
+    return os.stat(directory).st_mtime_ns, sizes
