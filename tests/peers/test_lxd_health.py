@@ -220,8 +220,9 @@ def test_a_replaced_certificate_is_found_on_its_member_and_cured_as_advised(memb
     process = lxd_daemon(members.home, 2)  # it makes new ones, and may never get ready
     try:
         wait_until((home / "server.key").exists, "LXD has made no new certificate")
-        cure = Facts("server.crt", "is not one that", "m2 is listed with", "back", "systemctl restart lxd")
-        wait_until(lambda: members.dqshell("health", on=2).stdout == cure, "health does not name the cure")
+        said = members.awaited("is not one that", on=2)
+        assert said == Facts("server.crt", "m2 is listed with", "back", "systemctl restart lxd")
+        assert "has damage" not in said
     finally:
         process.kill()
         process.wait()
