@@ -3,6 +3,7 @@
 import csv
 import io
 import json
+import os
 import zipfile
 from decimal import Decimal
 
@@ -209,6 +210,14 @@ def test_11_an_export_with_texts_among_numbers_goes_back_in(table, chance, forma
     file = t.export(f"t.{format}", "-H")
     t.sql("DELETE FROM {t}")
     assert t.load(file, "-H") == rows
+
+
+def test_11_an_export_whose_mark_has_only_its_size_goes_back_in(table):
+    """Release 1.1.0 marks its exports in that way."""
+    rows = [["n/a", "two\nlines"], [7, ""]]
+    file = table("(n INT, note TEXT)", rows).export("t.tsv", "-H")
+    os.setxattr(file, "user.dqshell.exact", b"%d" % file.stat().st_size)
+    assert table("(n INT, note TEXT)").load(file, "-H") == rows
 
 
 def test_11_an_export_is_edited_even_if_its_size_stays(table):

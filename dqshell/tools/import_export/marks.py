@@ -28,7 +28,8 @@ def has_mark(path: str, mark: str) -> bool:
     """Whether the file has the mark, and the mark still holds."""
     if hasattr(os, "getxattr"):
         with suppress(OSError):
-            return os.getxattr(path, mark) == _stamp(path, mark)
+            size_alone = b"%d" % os.path.getsize(path)  # as in the exports of release 1.1.0
+            return os.getxattr(path, mark) in (_stamp(path, mark), size_alone)
     return False
 
 
