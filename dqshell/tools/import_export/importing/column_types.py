@@ -175,7 +175,7 @@ class _Choice:
             options = "".join(f"\n  {shell_command('--types', way)}" for way in ways)
             others = ", or a mixture of them. The other columns in it are in doubt, too" if self._doubts[1:] else ""
             if "text" not in self._ways[1].values():
-                options += "\nIf the fields are no numbers, write text after the equals sign."
+                options += "\nTo keep the fields as they are written, choose the type `text` instead."
             raise InterfaceError(
                 f"dqshell cannot tell whether {self._doubts[0]}, so nothing was imported",
                 advice=f"Give `import` one of these options{others}:{options}",
