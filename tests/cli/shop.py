@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import resource
+import secrets
 import shlex
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -19,7 +21,6 @@ from tests.screens.commands import command_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
     from dqshell.config.sandbox import SandboxNode
     from dqshell.sandbox.local import Sandbox
@@ -81,10 +82,24 @@ class Shop:
 
     def fill_disk(self, address: str) -> None:
         """The node goes on answering, but stores nothing until its restart."""
+        self._await_stored(address)  # libdqlite may not survive a failed write with others queued behind it
         pid = self.cluster.status()[self.number(address) - 1].pid
         assert pid is not None
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
         self.write("PRAGMA user_version = 1")
+
+    def _await_stored(self, address: str) -> None:
+        """Wait until the node has all earlier writes on its disk, which a new value in its log shows."""
+        value = secrets.randbits(30) | 1 << 30
+        self.write(f"PRAGMA user_version = {value}")
+        home = Path(self.cluster.nodes[self.number(address) - 1].home)
+
+        def has_value() -> bool:
+            with suppress(FileNotFoundError):  # a segment is renamed when it is closed
+                return any(value.to_bytes(4, "big") in file.read_bytes() for file in home.glob("*-*"))
+            return False
+
+        wait_until(has_value, f"{address} does not store the latest write")
 
     def leader_now(self) -> str:
         return check.leader(self.cluster).address

@@ -133,7 +133,8 @@ def test_the_shell_waits_for_a_follower_that_lags(ending: str, shop: Shop) -> No
     thin_out(shop)
     shop.fill_disk(shop.followers[0])
     with Running(*shop.servers, "--wait", "60", "shop", "VACUUM", "SELECT 'goes on'") as running:
-        wait_until(lambda: len(shop.roles()) > 3, "there is no roll call")
+        wait_until(lambda: len(shop.roles()) > 3 or running.process.poll() is not None, "there is no roll call")
+        assert running.process.poll() is None, (running.finish(), shop.cluster.status())
         if ending == "Ctrl-C":
             running.interrupt()
         else:
