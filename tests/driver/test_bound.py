@@ -9,8 +9,7 @@ import pytest
 
 from dqshell.driver.bound.program import Unbounded
 from dqshell.driver.bound.tables import MAX_ROWS
-from dqshell.driver.bound.verdict import Verdicts
-from dqshell.driver.bound.work import Work
+from dqshell.driver.bound.work import Verdicts, Work
 from dqshell.errors import ProgrammingError
 from dqshell.sqltext.statement import Statement
 from tests.driver.random_work import Maker, steps_of

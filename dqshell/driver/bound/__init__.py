@@ -4,8 +4,7 @@ If a leader stops answering during a statement, that statement may be the cause,
 sessions/retry_rule.py sends it again only if it cannot run for long. Work is measured in examined rows, from the next
 leader's EXPLAIN and its row counts.
 
-    verdict.py       compares the bound with the limit, and words the result
-    work.py          adds up a statement, its triggers and its foreign keys, each as a query
+    work.py          adds up a statement, its triggers and its foreign keys, each as a query, and words the verdict
     rewriting.py     writes those queries
     program.py       bounds one query, by the loops in the bytecode that the server has compiled for it
     tables.py        counts the rows that each loop can meet

@@ -1,8 +1,16 @@
 """Add up an upper bound for the work of statements, including their triggers and the actions of foreign keys.
 
-A statement whose leader has hung is retried only if this bound is small (see verdict.py). Its unit is one examined row,
-and a written row counts as five. `DELETE FROM authors WHERE born < 1900` costs the scan of `authors`, and then for each
-of its rows the deletion, the DELETE triggers, the search for its children in `books`, and any cascade from there.
+This is the entry to the package. After a leader has stopped answering, sessions/retry_rule.py asks here whether the
+statement that it was running could hang the next leader, too. It could if its bound is above MAX_ROWS. If the table t
+has 2,000 rows, `why_long` answers:
+
+    SELECT * FROM t                      "", so it may be retried
+    SELECT * FROM t AS a, t AS b         "may examine about 4.3 million rows of 't'"
+    a recursive query                    "may run for a long time, because it is recursive"
+
+The unit of the bound is one examined row, and a written row counts as five. `DELETE FROM authors WHERE born < 1900`
+costs the scan of `authors`, and then for each of its rows the deletion, the DELETE triggers, the search for its
+children in `books`, and any cascade from there.
 
 The bounds come from EXPLAIN, but a server explains a write only with the write lock, or not at all. So each write is
 bounded as the query that finds its rows, and so are the steps of its triggers, and the searches for the children of its
@@ -15,6 +23,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from itertools import pairwise, takewhile
+from math import isfinite
 from typing import NamedTuple
 
 from ...errors import DatabaseError
@@ -29,15 +38,19 @@ from ...sqltext.target import DEFINING_VERBS, tables_read
 from ...sqltext.tokens import tokens
 from ...sqltext.triggers import Trigger
 from ...wire.values import Value
+from ...wording import listed, millions
 from .large_values import weight_of_row
 from .program import Program, QueryBound, Unbounded
 from .rewriting import children_query, outside_trigger, rows_in_values, stand_in
-from .tables import SLOW_PRAGMAS, Tables
+from .tables import MAX_ROWS, SLOW_PRAGMAS, Tables
 
 _ROWS_PER_WRITE = 5  # writing one row takes as long as examining this many
 _BYTES_PER_ROW = 10  # when a whole database is checked or rewritten, this many bytes count as one row
 _MAX_PASSES = 4  # for triggers that fill the tables which other triggers read
 _MAX_CHANGES = 2000  # changes that one statement may set off; a trigger's step or a foreign key's action counts as one
+
+Parts = Sequence[tuple[str, int]]
+"""The SQL of statements, each with how often it runs."""
 
 
 class _Change(NamedTuple):
@@ -54,6 +67,35 @@ class _Change(NamedTuple):
     columns: frozenset[str] = frozenset()
     replaces: bool = False
     causes: tuple[SchemaObject | ForeignKey, ...] = ()
+
+
+class Verdicts:
+    """Tells whether statements may run for long. `query` runs SQL on the leader that would get them.
+
+    `changes` are the earlier writes of their transaction, and `are_all` is False if that list is incomplete.
+    Raises DatabaseError if the schema cannot be read, and the errors that `query` does not survive.
+    """
+
+    def __init__(self, query: Query, changes: Parts = (), are_all: bool = True) -> None:
+        self._work = Work(query)
+        if not are_all:
+            self._work.after_unknown_changes()
+        for sql, times in changes:
+            self._work.after(Statement(sql), times)
+
+    def why_long(self, parts: Parts, params: Sequence[Value] = ()) -> str:
+        """Why these statements together may run for long, as words to follow "the statement"; "" if they cannot."""
+        rows = 0.0
+        for sql, times in parts:
+            try:
+                rows += self._work.rows_examined(Statement(sql), params, times)
+            except Unbounded as reason:
+                return f"may run for a long time, because {reason}"
+            if not rows <= MAX_ROWS:
+                tables = self._work.tables
+                amount = millions(rows) if isfinite(rows) else f"more than {MAX_ROWS:,}"
+                return f"may examine {amount} rows" + (f" of {listed([*map(repr, tables)], 4)}" if tables else "")
+        return ""
 
 
 class Work:

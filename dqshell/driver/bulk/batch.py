@@ -27,7 +27,7 @@ from ...wire.values import MAX_PARAMS, Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from ..quirks.releases import COUNTS_IN_A_BYTE, identify
-from ..sessions.bulk_work import BulkWork
+from ..sessions.binding import BulkWork
 from ..sessions.session import Session
 from .pack import Pack
 

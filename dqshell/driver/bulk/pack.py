@@ -24,7 +24,7 @@ from ...sqltext.target import StatementTarget
 from ...wire.values import FLOAT, HOLE, MAX_PARAMS, NULL, TEXT, Encoded, ManyParams, Value
 from ..node.connection import Connection
 from ..node.exchange import Patience
-from ..sessions.bulk_work import BulkWork
+from ..sessions.binding import BulkWork
 
 Origin = Callable[[int], object]
 

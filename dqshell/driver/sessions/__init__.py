@@ -5,11 +5,11 @@ attempt, and after a failure, settling.py applies the rules of outcome.py. They 
 
 The other files each solve one problem, and are called from these:
 
-    retries after a failure       retry_rule.py, evidence.py, large_loads.py, exactly_once/
+    retries after a failure       retry_rule.py, large_loads.py, exactly_once/
     lost with a connection        temporary.py, counters.py, counter_uses.py
     open reads that harm a node   background.py, idle_timeout.py, other_writers.py
     writes that harm a node       autocommit.py, large_commits.py, schema_changes.py, padding.py
     surprises for the user        creation.py, foreign_keys.py, cascades.py, further_rows.py, ignored_pragmas.py
-    parameters                    binding.py
-    dqshell's own statements      atomic.py, own_queries.py, bulk_work.py
+    parameters and bulk work      binding.py
+    dqshell's own statements      atomic.py, own_queries.py
 """

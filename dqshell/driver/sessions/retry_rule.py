@@ -8,7 +8,7 @@ A statement may be retried without further checks if
 
     - the node has answered it, even with an error, or answers again;
     - the node has closed the connection at once, or its machine has never acknowledged the request;
-    - the same statement, or the batch before it, has just finished quickly (see evidence.py).
+    - the same statement, or the batch before it, has just finished quickly (see `_QuickRuns`).
 
 Otherwise it is retried only if an upper bound of its work is small (see bound/). A statement for which no bound can be
 found counts as long. Whether a statement has crashed its node is judged by node/crashes.py. But if the guards against
@@ -42,8 +42,7 @@ from ..node.connection import Connection
 from ..quirks.releases import WAITS_FOR_STATEMENTS
 from ..routing.link import Link
 from ..routing.network import Listener
-from .bulk_work import BulkWork
-from .evidence import QUICK_SECONDS, Changes, QuickRuns
+from .binding import BulkWork
 
 if TYPE_CHECKING:
     from ...sqltext.schema import Query
@@ -56,6 +55,123 @@ _ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 
 _MAX_ATTEMPTS = 6  # for one piece of work, if the leadership keeps moving
 _MAX_LOST_CONNECTIONS = 2  # connections that may die during it; the second is no coincidence
+
+_QUICK_SECONDS = 1.0
+"""A request that takes less time does not block its node for so long that the other nodes notice."""
+
+_RECENT_SECONDS = 60.0  # how long a quick run counts as evidence
+_MAX_RECENT_STATEMENTS = 64
+_MAX_ROWS_CHANGED_SINCE = 200  # by the session itself; more can make the same statement slow
+_MAX_KEPT_CHARACTERS = 4 << 20  # of the statements of one transaction
+_MAX_KEPT_STATEMENTS = 2000
+
+
+class _QuickRuns:
+    """The statements that have just finished quickly, and the last batch of a bulk insert if that was quick.
+
+    They can clear a statement of suspicion. If `SELECT count(*) FROM jobs` took 3 ms a moment ago, it does not count as
+    the cause now. A run counts if it had the same SQL and values, took less than a second, and ended within the last
+    minute, and if the session has changed at most 200 rows since.
+
+    All runs are forgotten after a write whose effect is unknown, because it may have made them slow. The effect of a
+    write counts as known if the write was quick, and its SQL has run before, as in a loop. The rows that it has changed
+    are then added to `_rows_changed`, without those that its triggers have changed.
+    """
+
+    def __init__(self) -> None:
+        self._runs: dict[int, tuple[float, int]] = {}  # by `_key`: when the run ended, and `_rows_changed` before it
+        self._writes: dict[int, None] = {}  # the hashes of the SQL of recent writes, as an ordered set
+        self._rows_changed = 0
+        self._batch: BulkWork | None = None
+
+    def add(self, statement: Statement, values: Sequence[object], seconds: float, rows_changed: int) -> None:
+        """A statement other than BEGIN, COMMIT and the like has succeeded."""
+        is_quick = seconds < _QUICK_SECONDS
+        if not statement.reads:
+            sql = hash(statement.sql)
+            if not (is_quick and statement.changes_rows and sql in self._writes):
+                self.forget()
+            _keep_recent(self._writes, sql, None)
+        key = _key(statement.sql, values)
+        if is_quick and (statement.reads or statement.changes_rows):
+            _keep_recent(self._runs, key, (clock.monotonic(), self._rows_changed))
+        else:
+            self._runs.pop(key, None)
+        self._rows_changed += rows_changed
+
+    def forget(self) -> None:
+        """The data, the schema or the settings may be different now."""
+        self._runs.clear()
+
+    def add_batch(self, batch: BulkWork, seconds_per_request: float) -> None:
+        """A batch has succeeded."""
+        self.forget()
+        self._batch = batch if seconds_per_request < _QUICK_SECONDS else None
+
+    def has(self, sql: str, values: Sequence[object]) -> bool:
+        """Whether this statement, with these values, has a quick run that still counts as evidence."""
+        run = self._runs.get(_key(sql, values))
+        if run is None:
+            return False
+        ended, rows_changed = run
+        return (
+            clock.monotonic() - ended < _RECENT_SECONDS and self._rows_changed - rows_changed <= _MAX_ROWS_CHANGED_SINCE
+        )
+
+    def has_batch_before(self, batch: BulkWork) -> bool:
+        """Whether the last batch was quick, and did the same as this one with other rows."""
+        return self._batch is not None and batch.continues(self._batch)
+
+
+def _keep_recent(recent: dict[int, _T], key: int, value: _T) -> None:
+    recent.pop(key, None)
+    recent[key] = value
+    if len(recent) > _MAX_RECENT_STATEMENTS:
+        del recent[next(iter(recent))]
+
+
+def _key(sql: str, values: Sequence[object]) -> int:
+    """A hash, so that large values are not kept. Python gives -1 and -2 the same hash, which does no harm here."""
+    try:
+        return hash((sql, *values))
+    except TypeError:  # a bytearray
+        return hash((sql, repr(values)))
+
+
+class _Changes:
+    """The writes of the open transaction, whose effects the next leader does not have.
+
+    An estimate of a statement's work (see bound/) must add them to what that leader has.
+
+    statements   the SQL of each, with how often it has run
+    is_complete  false once there are too many to keep. Later changes of rows are then left out, but other writes,
+                 such as changes of the schema, are still recorded
+    """
+
+    def __init__(self) -> None:
+        self.statements: list[tuple[str, int]] = []
+        self.is_complete = True
+        self._characters = 0
+        self._inserts: dict[str, int] = {}  # for each INSERT without SELECT, its index in `statements`
+
+    def add(self, statement: Statement, parts: Sequence[tuple[str, int]]) -> None:
+        """Record a write. `parts` has the SQL that was sent for the statement, and how often each text has run.
+
+        The runs of an INSERT without SELECT are added up in one item, if its SQL was sent unchanged.
+        """
+        if not self.is_complete and statement.changes_rows:
+            return
+        for sql, times in parts:
+            place = self._inserts.get(sql)
+            if place is not None:
+                self.statements[place] = sql, self.statements[place][1] + times
+                continue
+            if sql is statement.sql and statement.verb == "INSERT" and not statement.mentions("select"):
+                self._inserts[sql] = len(self.statements)
+            self.statements.append((sql, times))
+            self._characters += len(sql)
+        if len(self.statements) > _MAX_KEPT_STATEMENTS or self._characters > _MAX_KEPT_CHARACTERS:
+            self.is_complete = False
 
 
 @dataclass
@@ -73,7 +189,7 @@ class Suspect:
     parts: Sequence[tuple[str, int]]
     params: Sequence[Value]
     sent_along: Sequence[str]
-    changes: Changes
+    changes: _Changes
     objection: str | None = None
 
 
@@ -87,8 +203,8 @@ class RetryRule:
         self.suspect: Suspect | None = None
         self._link = link
         self._unsafe = unsafe
-        self._quick = QuickRuns()
-        self._changes = Changes()
+        self._quick = _QuickRuns()
+        self._changes = _Changes()
         self._has_changes = False  # whether the transaction had changes after the last successful statement
 
     def succeeded(self, statement: Statement, params: Params | BulkWork, had_changes: bool, has_changes: bool) -> None:
@@ -102,7 +218,7 @@ class RetryRule:
         self._has_changes = has_changes
         if has_changes and not (statement.reads or statement.control):
             if not had_changes:
-                self._changes = Changes()
+                self._changes = _Changes()
             self._changes.add(statement, _parts(statement, params))
 
     def _note_lost_changes(self, had_changes: bool) -> None:
@@ -138,7 +254,7 @@ class RetryRule:
             return
         self._note_lost_changes(had_changes)
         values = params if isinstance(params, (list, tuple)) else ()
-        changes = self._changes if had_changes else Changes()
+        changes = self._changes if had_changes else _Changes()
         suspect = Suspect(connection.address, parts=(), params=values, sent_along=(), changes=changes)
         if error.may_have_crashed and self._unsafe:
             why = "The statement was sent without the checks for what crashes a node"
@@ -178,7 +294,7 @@ class RetryRule:
         suspect = self.suspect
         if suspect is None or statement.control or not self.objection():
             return
-        changes = self._changes if had_changes else Changes()
+        changes = self._changes if had_changes else _Changes()
         upcoming = Suspect(suspect.node, parts=[(statement.sql, 1)], params=(), sent_along=(), changes=changes)
         reason = _why_long(self._link, upcoming)
         if not reason:
@@ -272,7 +388,7 @@ def _may_have_been_running(error: DatabaseError, connection: Connection, stateme
     DELETE, a query of our own (`query_sql`) may evaluate its WHERE clause, to look for cascades (see cascades.py). And
     later queries of a script may have been sent in advance (`queries_ahead`); a retry would go on to them.
 
-    A node that went away counts only if it had been silent for QUICK_SECONDS.
+    A node that went away counts only if it had been silent for _QUICK_SECONDS.
     """
     if isinstance(error, ConnectionDropped) or connection.was_unacknowledged:
         return False
@@ -281,7 +397,7 @@ def _may_have_been_running(error: DatabaseError, connection: Connection, stateme
             return bool(connection.query_sql)
         return statement.reads and bool(connection.queries_ahead)
     if error.may_have_crashed:  # it ran out of memory, or somebody has killed it for being stuck
-        return clock.monotonic() - max(connection.last_used, connection.last_sent) >= QUICK_SECONDS
+        return clock.monotonic() - max(connection.last_used, connection.last_sent) >= _QUICK_SECONDS
     return isinstance(error, (NoAnswer, TimedOut))
 
 
@@ -303,7 +419,7 @@ def _next_leader(lost: Link) -> Iterator[Query]:
 
 def _why_long(link: Link, suspect: Suspect) -> str:
     """Why the suspect may run for long, as estimated on the next leader; "" if it cannot. Raises NoLeader."""
-    from ..bound.verdict import Verdicts  # only a failure needs it
+    from ..bound.work import Verdicts  # only a failure needs it
 
     try:
         with _next_leader(link) as query:

@@ -36,8 +36,7 @@ from ..node.connection import Connection
 from ..node.signals import is_from_program, with_outcome
 from ..routing.reply import Result
 from .background import Keeper
-from .binding import bound
-from .bulk_work import BulkWork
+from .binding import BulkWork, bound
 from .outcome import Retries, kind_of
 from .retry_rule import Attempts
 from .sending import Phase, Sender

@@ -47,7 +47,7 @@ from ..routing.member_releases import check_members
 from ..routing.reply import DATA_VERSION, DataVersion, ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
 from .background import Keeper
-from .bulk_work import BulkWork
+from .binding import BulkWork
 from .creation import Creation
 from .further_rows import MeasuredDelete
 from .large_commits import REWRITING

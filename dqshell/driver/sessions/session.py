@@ -47,7 +47,7 @@ from ..routing.stale_reads import ReadCheck
 from . import padding
 from .atomic import Atomic
 from .background import Keeper
-from .bulk_work import BulkWork
+from .binding import BulkWork
 from .creation import Creation, is_new
 from .idle_timeout import IdleTransaction
 from .run import Run
