@@ -9,7 +9,7 @@ import pytest
 
 from dqshell.driver.bound.program import Unbounded
 from dqshell.driver.bound.tables import MAX_ROWS
-from dqshell.driver.bound.work import Verdicts, Work
+from dqshell.driver.bound.work import Work
 from dqshell.errors import ProgrammingError
 from dqshell.sqltext.statement import Statement
 from tests.driver.random_work import Maker, steps_of
@@ -31,9 +31,7 @@ def query_of(database):
 
 
 def bound(database, sql, earlier):
-    work = Work(query_of(database))
-    for text in earlier:
-        work.after(Statement(text))
+    work = Work(query_of(database), [(text, 1) for text in earlier])
     try:
         return work.rows_examined(Statement(sql))
     except Unbounded:
@@ -99,7 +97,7 @@ def shop():
 
 
 def why_long(database, sql, *params, after=()):
-    return Verdicts(query_of(database), [(text, 1) for text in after]).why_long([(sql, 1)], params)
+    return Work(query_of(database), [(text, 1) for text in after]).why_long([(sql, 1)], params)
 
 
 @pytest.mark.slow

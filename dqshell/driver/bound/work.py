@@ -69,44 +69,18 @@ class _Change(NamedTuple):
     causes: tuple[SchemaObject | ForeignKey, ...] = ()
 
 
-class Verdicts:
-    """Tells whether statements may run for long. `query` runs SQL on the leader that would get them.
-
-    `changes` are the earlier writes of their transaction, and `are_all` is False if that list is incomplete.
-    Raises DatabaseError if the schema cannot be read, and the errors that `query` does not survive.
-    """
-
-    def __init__(self, query: Query, changes: Parts = (), are_all: bool = True) -> None:
-        self._work = Work(query)
-        if not are_all:
-            self._work.after_unknown_changes()
-        for sql, times in changes:
-            self._work.after(Statement(sql), times)
-
-    def why_long(self, parts: Parts, params: Sequence[Value] = ()) -> str:
-        """Why these statements together may run for long, as words to follow "the statement"; "" if they cannot."""
-        rows = 0.0
-        for sql, times in parts:
-            try:
-                rows += self._work.rows_examined(Statement(sql), params, times)
-            except Unbounded as reason:
-                return f"may run for a long time, because {reason}"
-            if not rows <= MAX_ROWS:
-                tables = self._work.tables
-                amount = millions(rows) if isfinite(rows) else f"more than {MAX_ROWS:,}"
-                return f"may examine {amount} rows" + (f" of {listed([*map(repr, tables)], 4)}" if tables else "")
-        return ""
-
-
 class Work:
-    """Bounds the statements of one transaction, in their order. Raises DatabaseError if the connection is lost.
+    """Bounds the statements of one transaction, in their order.
+
+    `changes` are the earlier writes of that transaction, and `are_all` is False if that list is incomplete. Raises
+    DatabaseError if the schema cannot be read, or the connection is lost.
 
     `query` asks the next leader, which lacks the effects of this transaction. So `_tables` records them: the rows that
     were `inserted`, and the tables that were `rewritten` or `altered`. `_tables.is_known` becomes false after a write
     whose effects are unknown. `weight_of_row` says how many ordinary rows one row with large values counts as.
     """
 
-    def __init__(self, query: Query) -> None:
+    def __init__(self, query: Query, changes: Parts = (), are_all: bool = True) -> None:
         self._tables = tables = Tables(query)
         self._has_foreign_keys = bool(tables.ask("PRAGMA foreign_keys")[0][0])
         self._triggers_recurse = bool(tables.ask("PRAGMA recursive_triggers")[0][0])
@@ -116,23 +90,32 @@ class Work:
         self._may_break_keys = False  # whether the present statement may violate a foreign key, even for a moment
         self._inserted: Counter[str] = Counter()  # the rows that the present statement inserts, by table
         self._changes = 0  # how many changes the present statement has set off so far; see _MAX_CHANGES
+        self._tables.is_known = are_all
+        for sql, times in changes:
+            self._after(Statement(sql), times)
 
-    @property
-    def tables(self) -> list[str]:
-        """The tables whose sizes went into the bound of the last statement."""
-        return list(self._tables.scanned)
+    def why_long(self, parts: Parts, params: Sequence[Value] = ()) -> str:
+        """Why these statements together may run for long, as words to follow "the statement"; "" if they cannot."""
+        rows = 0.0
+        for sql, times in parts:
+            try:
+                rows += self.rows_examined(Statement(sql), params, times)
+            except Unbounded as reason:
+                return f"may run for a long time, because {reason}"
+            if not rows <= MAX_ROWS:
+                tables = list(self._tables.scanned)
+                amount = millions(rows) if isfinite(rows) else f"more than {MAX_ROWS:,}"
+                return f"may examine {amount} rows" + (f" of {listed([*map(repr, tables)], 4)}" if tables else "")
+        return ""
 
-    def after(self, statement: Statement, times: int = 1) -> None:
+    def _after(self, statement: Statement, times: int) -> None:
         """Record an earlier statement of the transaction. Its work does not count, but its effects on the tables do."""
         if statement.pragma is not None and statement.pragma[0] == "defer_foreign_keys":
             self._defers_keys = True
         try:
             self.rows_examined(statement, times=times)
         except Unbounded:
-            self.after_unknown_changes()
-
-    def after_unknown_changes(self) -> None:
-        self._tables.is_known = False
+            self._tables.is_known = False
 
     def rows_examined(self, statement: Statement, params: Sequence[Value] = (), times: int = 1) -> float:
         """The most rows that the statement examines if it is run so many times. Raises Unbounded."""

@@ -419,15 +419,15 @@ def _next_leader(lost: Link) -> Iterator[Query]:
 
 def _why_long(link: Link, suspect: Suspect) -> str:
     """Why the suspect may run for long, as estimated on the next leader; "" if it cannot. Raises NoLeader."""
-    from ..bound.work import Verdicts  # only a failure needs it
+    from ..bound.work import Work  # only a failure needs it
 
     try:
         with _next_leader(link) as query:
-            verdicts = Verdicts(query, suspect.changes.statements, suspect.changes.is_complete)
-            if reason := verdicts.why_long(suspect.parts, suspect.params):
+            work = Work(query, suspect.changes.statements, suspect.changes.is_complete)
+            if reason := work.why_long(suspect.parts, suspect.params):
                 return reason
             for sql in dict.fromkeys(suspect.sent_along):
-                if reason := verdicts.why_long([(sql, 1)]):
+                if reason := work.why_long([(sql, 1)]):
                     return f"was sent together with a later query, which {reason}"
     except NoLeader:
         raise
