@@ -17,7 +17,7 @@ from functools import cached_property
 from itertools import islice, pairwise, takewhile
 
 from .quoting import folded_name
-from .tokens import Token, called_functions, outside_parentheses, read_tokens, tokens
+from .tokens import Token, outside_parentheses, read_tokens, tokens
 
 _CONFLICT_ACTIONS = frozenset(("ROLLBACK", "ABORT", "FAIL", "IGNORE", "REPLACE"))
 # An action follows one of these pairs of tokens.
@@ -67,11 +67,6 @@ class Definition:
     @cached_property
     def conflict_actions(self) -> frozenset[str]:
         return conflict_actions(self.sql)
-
-    @cached_property
-    def functions(self) -> frozenset[str]:
-        """The folded names of the functions that it calls anywhere."""
-        return called_functions(tokens(self.sql))
 
     @cached_property
     def parts(self) -> list[list[Token]]:

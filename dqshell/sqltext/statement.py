@@ -43,6 +43,7 @@ class Statement:
     sql               the text, without its semicolon and anything after it
     verb              the first keyword in capitals; after WITH, that of the main statement; "" if empty
     control           BEGIN, COMMIT (also for END), ROLLBACK, SAVEPOINT, RELEASE, ROLLBACK_TO, or ""
+    may_begin         is a BEGIN or a SAVEPOINT, which begins a transaction if none is open
     savepoint         the name of the savepoint, folded
     reads             certainly changes nothing
     yields_rows       has columns, so it is sent as a query
@@ -66,7 +67,7 @@ class Statement:
         self.control = self.savepoint = self.pragma_schema = ""
         self.pragma: tuple[str, str | None] | None = None
         self.reads = self.yields_rows = self.changes_rows = self.returning = False
-        self.is_local = self.deletes_database = self.takes_write_lock = False
+        self.may_begin = self.is_local = self.deletes_database = self.takes_write_lock = False
         self.verb, words = _verb_and_rest(sql)
         if self.verb in _READS:
             self.yields_rows = True
@@ -109,20 +110,15 @@ class Statement:
         """
         return text in self.sql.lower()
 
-    def calls(self, *functions: str) -> bool:
-        """Whether its own text calls one of these functions, which are given in small letters."""
-        lowered = self.sql.lower()
-        if not any(function in lowered for function in functions):  # only saves the time for reading the tokens
-            return False
-        return not called_functions(tokens(self.sql)).isdisjoint(functions)
-
     def reads_from(self, table: str) -> bool:
         """Whether its own text has this table, given in small letters, after a FROM, JOIN or IN."""
         return self.mentions(table) and any(name == table for _, name in tables_read(tokens(self.sql)))
 
     def _optimizes(self) -> bool:
         """Whether a query uses optimize() of FTS4 or the table pragma_optimize, which write."""
-        return self.mentions("optimize") and (self.calls("optimize") or self.reads_from("pragma_optimize"))
+        if not self.mentions("optimize"):
+            return False
+        return "optimize" in called_functions(tokens(self.sql)) or self.reads_from("pragma_optimize")
 
     def _creates_temporary(self, words: Iterator[str]) -> bool:
         if next(words, "") in ("TEMP", "TEMPORARY"):
@@ -159,6 +155,7 @@ class Statement:
 
     def _control(self, words: Iterator[str]) -> None:
         self.control = _CONTROLS[self.verb]
+        self.may_begin = self.control in (BEGIN, SAVEPOINT)
         rest = list(words)
         self.takes_write_lock = self.control == BEGIN and rest[:1] in (["IMMEDIATE"], ["EXCLUSIVE"])
         if self.control == ROLLBACK and "TO" in rest:

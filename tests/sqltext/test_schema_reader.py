@@ -102,7 +102,6 @@ def test_facts_of_a_definition():
         "CHECK (length(b)) REFERENCES t ON DELETE SET DEFAULT) STRICT"
     )
     assert (table.has_autoincrement, table.has_foreign_keys, table.conflict_actions) == (True, True, {"REPLACE"})
-    assert {"abs", "changes", "length"} <= table.functions
     assert table.options == ["STRICT"]
     assert Definition("CREATE TABLE t(a PRIMARY KEY) without /**/ rowid").is_without_rowid
     assert Definition("create /**/ virtual table t USING fts4").is_virtual

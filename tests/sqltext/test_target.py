@@ -9,7 +9,7 @@ import pytest
 
 from dqshell.sqltext.statement import Statement, statements
 from dqshell.sqltext.target import tables_read
-from dqshell.sqltext.tokens import tokens
+from dqshell.sqltext.tokens import called_functions, tokens
 
 SCHEMA = """
 CREATE TABLE t (a UNIQUE, b); CREATE TABLE u (a, t); CREATE TABLE replace (a); CREATE TABLE "if" (a);
@@ -127,7 +127,7 @@ def test_the_tables_that_are_read(sql):
 )
 def test_the_functions_that_are_called(sql):
     expected = (sqlite3.SQLITE_FUNCTION, None, "changes") in authorized(sql)
-    assert Statement(sql).calls("total_changes", "changes") == expected
+    assert ("changes" in called_functions(tokens(sql))) == expected
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from dqshell.sqltext.definition import Definition, conflict_actions
 from dqshell.sqltext.extent import affected
 from dqshell.sqltext.side_effects import direct_changes
 from dqshell.sqltext.statement import Statement
-from dqshell.sqltext.tokens import spans
+from dqshell.sqltext.tokens import called_functions, spans, tokens
 from dqshell.tools.history.undo.current_schema import CurrentDatabase
 from dqshell.tools.kube.guards import unnoticed
 
@@ -148,7 +148,7 @@ def verdicts(sql):
     return {
         **{fact: getattr(statement, fact) for fact in [*facts.split(), "pragma_schema"]},
         "target": target and (target.kind, target.schema.lower(), target.on_conflict, target.is_conditional),
-        "calls": statement.calls("changes"),
+        "calls": "changes" in called_functions(tokens(sql)),
         "changes": statement.changes_rows and direct_changes(statement, "target"),
         "actions": conflict_actions(sql),
         "refused": [refusal(check_statement, statement, kind) for kind in KINDS],

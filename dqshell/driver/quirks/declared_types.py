@@ -37,7 +37,7 @@ from ...errors.classes import DatabaseError, LocalProtocolError, ProgrammingErro
 from ...sqltext.patterns import STRING_RUN
 from ...sqltext.quoting import fold
 from ...sqltext.result_size import names_any
-from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
+from ...sqltext.statement import ROLLBACK_TO, Statement
 from ...sqltext.tokens import tokens
 from ...system import clock
 from ...wire.messages import QuerySql
@@ -156,7 +156,7 @@ class DeclaredTypes:
             behind = self._prepare_query(connection, statement.sql, behind)
         elif statement.changes_rows:
             self._prepare_write(connection, statement, in_transaction)
-        elif statement.control in (BEGIN, SAVEPOINT) and not in_transaction:
+        elif statement.may_begin and not in_transaction:
             self._prepare_transaction(connection, statement)
         elif statement.control == ROLLBACK_TO:
             self.rolled_back()
@@ -289,7 +289,7 @@ class DeclaredTypes:
         if typed.guarded and typed.has_side_effects:
             self._side_effects_in(connection, typed)  # reads them now, so that no write in the transaction has to
         if self._triggers is not None:
-            self._triggers.before_transaction(connection, typed, self._reply_timeout())
+            self._triggers.before_transaction(typed)
 
     def _prepare_write(self, connection: Connection, statement: Statement, in_transaction: bool) -> None:
         if self.unguarded and not statement.returning:
@@ -302,7 +302,7 @@ class DeclaredTypes:
         if not self.unguarded and (self._whole is None or self._whole.guarded):
             self._guard(connection, statement, in_transaction)
         if self._triggers is not None:
-            self._triggers.drop_outdated(connection, in_transaction, self._reply_timeout())
+            self._triggers.drop_outdated(in_transaction)
 
     def _table_of(self, statement: Statement) -> str:
         """The folded name of the table that a write changes.
@@ -335,8 +335,8 @@ class DeclaredTypes:
         if self._triggers is None:
             from .value_triggers import ValueTriggers
 
-            self._triggers = ValueTriggers(typed.has_temporary_schema)
-        self._triggers.before_write(connection, written, in_transaction, self._reply_timeout())
+            self._triggers = ValueTriggers(connection, self._reply_timeout, typed.has_temporary_schema)
+        self._triggers.before_write(written, in_transaction)
 
     def _tables_written(
         self, connection: Connection, typed: TypedColumns, statement: Statement, table: str
@@ -400,7 +400,7 @@ class DeclaredTypes:
             check_default(statement.sql)
             check_generated(statement, partial(self._ask, connection))
         if self._triggers is not None:
-            self._triggers.before_change(connection, statement, in_transaction, self._reply_timeout())
+            self._triggers.before_change(statement, in_transaction)
         target = statement.target
         if target is not None and statement.verb != "ALTER":
             self._defined.add(fold(target.name))

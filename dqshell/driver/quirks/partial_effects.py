@@ -60,7 +60,7 @@ _ALL_OBJECTS = (
 # One query settles nearly all cases: the schema is read only if it has a trigger, and FAIL is mentioned somewhere.
 _EFFECTS_QUERY = """SELECT changes(), EXISTS (SELECT 1 FROM {objects} WHERE type = 'trigger'),
     EXISTS (SELECT 1 FROM {objects} WHERE instr(upper(sql), 'FAIL'))"""
-_SQLITE_CONSTRAINT_FOREIGNKEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
+SQLITE_CONSTRAINT_FOREIGNKEY = 787  # checked at the end of a statement, and undoes all of it, also under FAIL
 _SQLITE_CONSTRAINT_TRIGGER = 1811  # the code of every RAISE
 _WRONG_TYPE = (20, 3091)  # SQLITE_MISMATCH and SQLITE_CONSTRAINT_DATATYPE, to which no conflict clause applies
 
@@ -72,7 +72,7 @@ _FORESEES_FUNCTIONS = (3, 39, 3)  # from this release on, SQLite also keeps a jo
 
 def may_be_under_fail(error: DatabaseError) -> bool:
     """Whether FAIL applies to this kind of error. Only then does autocommit.py commit what the statement has left."""
-    return _is_constraint(error) and error.code != _SQLITE_CONSTRAINT_FOREIGNKEY
+    return _is_constraint(error) and error.code != SQLITE_CONSTRAINT_FOREIGNKEY
 
 
 def _is_constraint(error: DatabaseError) -> bool:

@@ -46,18 +46,11 @@ SHAPE = """SELECT page_count, page_size, auto_vacuum, schema_version, user_versi
     pragma_application_id"""
 
 
-def next_unvacuumed_version(row: Sequence[object]) -> int:
-    """The next version of the schema that rules out a VACUUM, given the answer to SHAPE."""
-    _, _, _, version, _, objects = (int(str(value)) for value in row)
-    leaps = version // _VERSIONS_PER_LEAP % _MAX_LEAPS + 1
-    return leaps * _VERSIONS_PER_LEAP + objects
-
-
 def next_version(row: Sequence[object]) -> int:
     """The next schema version that says the same about a VACUUM as the present one, given the answer to SHAPE."""
     shape = Shape.from_row(row)
     if shape.was_never_vacuumed:
-        return next_unvacuumed_version(row)
+        return shape.next_unvacuumed_version
     return shape.schema_version + 1
 
 
@@ -79,8 +72,8 @@ class Shape(NamedTuple):
     page_size: int
     auto_vacuum: bool
     is_blank: bool  # nothing was ever written to it
-    was_never_vacuumed: bool
     schema_version: int
+    objects: int  # tables, indexes, views and triggers
 
     @classmethod
     def of(cls, leader: Connection) -> Shape:
@@ -92,10 +85,19 @@ class Shape(NamedTuple):
         """Read the answer to SHAPE."""
         pages, page_size, auto_vacuum, version, is_marked, objects = (int(str(value)) for value in row)
         is_blank = not (version or is_marked)  # `is_marked`: it has a user_version or an application_id
-        was_never_vacuumed = version % _VERSIONS_PER_LEAP == objects
-        shape = cls(pages, page_size, bool(auto_vacuum), is_blank, was_never_vacuumed, schema_version=version)
+        shape = cls(pages, page_size, bool(auto_vacuum), is_blank, version, objects)
         _log.debug("DUMP of this database is %s", f"dangerous: {shape.danger}" if shape.danger else "safe")
         return shape
+
+    @property
+    def was_never_vacuumed(self) -> bool:
+        return self.schema_version % _VERSIONS_PER_LEAP == self.objects
+
+    @property
+    def next_unvacuumed_version(self) -> int:
+        """The next version of the schema that rules out a VACUUM."""
+        leaps = self.schema_version // _VERSIONS_PER_LEAP % _MAX_LEAPS + 1
+        return leaps * _VERSIONS_PER_LEAP + self.objects
 
     @property
     def is_large(self) -> bool:

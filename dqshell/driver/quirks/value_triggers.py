@@ -15,7 +15,7 @@ remove them.
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from ...errors import Busy, DatabaseError, ProgrammingError
@@ -37,9 +37,11 @@ _TAKE_LOCK = f"CREATE TEMP VIEW {OUR_NAME_PREFIX}lock AS SELECT 1;DROP VIEW temp
 
 
 class ValueTriggers:
-    """The triggers of one connection. All methods that take the connection raise DatabaseError."""
+    """The triggers of one connection. `reply_timeout` creates a timeout for each request. Raises DatabaseError."""
 
-    def __init__(self, has_temporary: bool) -> None:
+    def __init__(self, connection: Connection, reply_timeout: Callable[[], Patience], has_temporary: bool) -> None:
+        self._connection = connection
+        self._reply_timeout = reply_timeout
         self._has_temporary = has_temporary  # whether the connection has a schema for temporary objects
         # Tables are known by their folded names.
         self._ever_guarded: set[str] = set()  # tables that may have triggers: a rollback brings dropped ones back
@@ -61,11 +63,11 @@ class ValueTriggers:
         if self._outdated:
             self._outdated &= {fold(str(name)) for (name,) in ask(_TABLES)}
 
-    def drop_outdated(self, connection: Connection, in_transaction: bool, reply_timeout: Patience) -> None:
+    def drop_outdated(self, in_transaction: bool) -> None:
         if not in_transaction:
             self._dropped.clear()
         if tables := self._outdated - self._dropped:
-            _drop(connection, tables, in_transaction, reply_timeout, [_RELOAD])
+            self._drop(tables, in_transaction, [_RELOAD])
             self._dropped |= tables
             if not in_transaction:
                 self._ever_guarded -= tables
@@ -79,36 +81,32 @@ class ValueTriggers:
         self._uncommitted.clear()
         self._dropped.clear()
 
-    def before_transaction(self, connection: Connection, typed: TypedColumns, reply_timeout: Patience) -> None:
+    def before_transaction(self, typed: TypedColumns) -> None:
         """Create the triggers that earlier transactions needed, so that a rollback cannot take them away."""
         self.rolled_back()
         self._to_renew &= typed.guarded.keys()
         try:
-            self.drop_outdated(connection, in_transaction=False, reply_timeout=reply_timeout)
+            self.drop_outdated(in_transaction=False)
             if tables := [typed.guarded[table] for table in self._to_renew]:
-                self._create(connection, tables, in_transaction=False, reply_timeout=reply_timeout)
+                self._create(tables, in_transaction=False)
         except Busy:
             # On newer servers, creating triggers needs the write lock. A transaction that will only read must not wait
             # for that lock. If the transaction does write, `before_write` creates the triggers.
             pass
 
-    def before_write(
-        self, connection: Connection, tables: Sequence[GuardedTable], in_transaction: bool, reply_timeout: Patience
-    ) -> None:
+    def before_write(self, tables: Sequence[GuardedTable], in_transaction: bool) -> None:
         """Create the triggers that these tables lack."""
         if self._uncommitted and not in_transaction:
             self.rolled_back()
         missing = [table for table in tables if not self._is_checked(table)]
         if missing:
-            self._create(connection, missing, in_transaction, reply_timeout)
+            self._create(missing, in_transaction)
 
     def _is_checked(self, table: GuardedTable) -> bool:
         checked = self._checked.get(table.folded_name)
         return checked is not None and checked.columns == table.columns
 
-    def before_change(
-        self, connection: Connection, statement: Statement, in_transaction: bool, reply_timeout: Patience
-    ) -> None:
+    def before_change(self, statement: Statement, in_transaction: bool) -> None:
         """Prepare for a statement that may change the schema.
 
         Before ALTER, we drop all our triggers. A statement that creates or drops a table affects only the triggers of
@@ -117,17 +115,17 @@ class ValueTriggers:
         target = statement.target
         if statement.verb == "ALTER":  # dropping a column fails if a trigger names it
             self.distrust()
-            _drop(connection, self._ever_guarded, in_transaction, reply_timeout)
+            self._drop(self._ever_guarded, in_transaction)
         elif target is not None and target.kind == "table":  # triggers end with their table
             self._checked.pop(fold(target.name), None)
             if statement.verb == "CREATE" and fold(target.name) in self._ever_guarded:
                 self._made_again.add(fold(target.name))
             if statement.writes:
-                self._thin_out(connection, in_transaction, reply_timeout)
+                self._thin_out(in_transaction)
         elif statement.verb != "CREATE":
             self.distrust()
 
-    def _thin_out(self, connection: Connection, in_transaction: bool, reply_timeout: Patience) -> None:
+    def _thin_out(self, in_transaction: bool) -> None:
         """Drop all triggers if many tables have them, as when a dump is loaded. The next write creates them again.
 
         SQLite goes through all temporary triggers for each write and each CREATE, which would take quadratic time.
@@ -136,11 +134,9 @@ class ValueTriggers:
             tables = set(self._checked)
             self._checked.clear()
             self._uncommitted -= tables
-            _drop(connection, tables, in_transaction, reply_timeout)
+            self._drop(tables, in_transaction)
 
-    def _create(
-        self, connection: Connection, tables: Sequence[GuardedTable], in_transaction: bool, reply_timeout: Patience
-    ) -> None:
+    def _create(self, tables: Sequence[GuardedTable], in_transaction: bool) -> None:
         """Create the triggers of these tables. Raises only for a locked database or a lost connection.
 
         Any other error comes from a connection that must not write, or from a table that has just changed. The tables
@@ -148,10 +144,10 @@ class ValueTriggers:
         """
         try:
             if not self._has_temporary:
-                _keep_temporary_objects_in_memory(connection, reply_timeout)
+                self._keep_temporary_objects_in_memory()
                 self._has_temporary = True
             _log.debug("creating temporary triggers that refuse values which would crash the server")
-            _run_together(connection, self._statements(tables), in_transaction, reply_timeout)
+            self._run_together(self._statements(tables), in_transaction)
         except DatabaseError as error:
             if isinstance(error, Busy) or not error.survives:  # `survives`: the connection can still be used
                 raise
@@ -174,57 +170,50 @@ class ValueTriggers:
             self._outdated.discard(table.folded_name)
             yield from _create_statements(table)
 
+    def _keep_temporary_objects_in_memory(self) -> None:
+        """Set temp_store=MEMORY before the first trigger, on releases that crash on temporary files.
 
-def _keep_temporary_objects_in_memory(connection: Connection, reply_timeout: Patience) -> None:
-    """Set temp_store=MEMORY before the first trigger, on releases that crash on temporary files.
+        The user's later CREATE TEMP TABLE needs this setting (see refusals.spills). Once a trigger exists, it cannot
+        be changed inside a transaction any more. If SQLite already refuses the change now, the triggers are created
+        anyway.
+        """
+        if identify(self._connection).may(CRASHES_ON_FILES):
+            with suppress(ProgrammingError):
+                _log.debug("setting temp_store=MEMORY for the temporary triggers")
+                self._exec("PRAGMA temp_store=MEMORY")
 
-    The user's later CREATE TEMP TABLE needs this setting (see refusals.spills). Once a trigger exists, it cannot be
-    changed inside a transaction any more. If SQLite already refuses the change now, the triggers are created anyway.
-    """
-    if identify(connection).may(CRASHES_ON_FILES):
-        with suppress(ProgrammingError):
-            _log.debug("setting temp_store=MEMORY for the temporary triggers")
-            connection.exec("PRAGMA temp_store=MEMORY", reply_timeout=reply_timeout)
+    def _drop(self, tables: Collection[str], in_transaction: bool, first: Sequence[str] = ()) -> None:
+        if tables:
+            drops = [sql for table in tables for sql in _drop_statements(table)]
+            self._run_together([*first, *drops], in_transaction)
+
+    def _run_together(self, statements: Iterable[str], in_transaction: bool) -> None:
+        """Send the statements in one request.
+
+        From dqlite 1.18.2 on (QUEUES_LATER_WRITES), only the first statement of a request can fail with Busy. A later
+        statement would wait for the write lock without a limit. So on those releases, the request begins with a
+        statement that takes the lock.
+        """
+        script = ";".join(statements)
+        if not identify(self._connection).may(QUEUES_LATER_WRITES):
+            self._exec(script)
+        elif in_transaction:
+            self._exec(f"{_TAKE_LOCK};{script}")
+        else:
+            try:
+                self._exec(f"BEGIN IMMEDIATE;{script};COMMIT")
+            except DatabaseError as error:
+                if not self._connection.closed and not isinstance(error, Busy):
+                    with suppress(ProgrammingError):  # there is no transaction if BEGIN has failed
+                        self._connection.exec(ROLLBACK)
+                raise
+
+    def _exec(self, sql: str) -> None:
+        self._connection.exec(sql, reply_timeout=self._reply_timeout())
 
 
 def _trigger_name(event: str, table: str) -> str:
     return quoted(f"{OUR_NAME_PREFIX}{event}_{table}")
-
-
-def _drop(
-    connection: Connection,
-    tables: Collection[str],
-    in_transaction: bool,
-    reply_timeout: Patience,
-    first: Sequence[str] = (),
-) -> None:
-    if tables:
-        drops = [sql for table in tables for sql in _drop_statements(table)]
-        _run_together(connection, [*first, *drops], in_transaction, reply_timeout)
-
-
-def _run_together(
-    connection: Connection, statements: Iterable[str], in_transaction: bool, reply_timeout: Patience
-) -> None:
-    """Send the statements in one request.
-
-    From dqlite 1.18.2 on (QUEUES_LATER_WRITES), only the first statement of a request can fail with Busy. A later
-    statement would wait for the write lock without a limit. So on those releases, the request begins with a statement
-    that takes the lock.
-    """
-    script = ";".join(statements)
-    if not identify(connection).may(QUEUES_LATER_WRITES):
-        connection.exec(script, reply_timeout=reply_timeout)
-    elif in_transaction:
-        connection.exec(f"{_TAKE_LOCK};{script}", reply_timeout=reply_timeout)
-    else:
-        try:
-            connection.exec(f"BEGIN IMMEDIATE;{script};COMMIT", reply_timeout=reply_timeout)
-        except DatabaseError as error:
-            if not connection.closed and not isinstance(error, Busy):
-                with suppress(ProgrammingError):  # there is no transaction if BEGIN has failed
-                    connection.exec(ROLLBACK)
-            raise
 
 
 def _drop_statements(table: str) -> list[str]:

@@ -27,11 +27,12 @@ from typing import TYPE_CHECKING
 
 from ...errors import Error, IntegrityError, Outcome, Refused
 from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, called_by, evaluates_expressions
-from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
+from ...sqltext.statement import Statement
 from ...wire.rows import Page
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from ..quirks.declared_types import DeclaredTypes
+from ..quirks.partial_effects import SQLITE_CONSTRAINT_FOREIGNKEY
 from ..routing.reply import Result
 from .temporary import TemporaryObjects
 
@@ -41,8 +42,6 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 
 _INSERTS = ("INSERT", "REPLACE")
-
-_SQLITE_CONSTRAINT_FOREIGNKEY = 787
 
 _ADVICE = {
     LAST_INSERT_ROWID: "Look the row up with SELECT, and use its id. "
@@ -118,7 +117,7 @@ class Counters:
 
     def before_token(self, statement: Statement) -> None:
         """Note that exactly_once writes a row before this statement. Raises Refused if it would count that row."""
-        if statement.control in (BEGIN, SAVEPOINT) and self._has_token:
+        if statement.may_begin and self._has_token:
             return  # only the first transaction begins with a write, which adds the session's row
         self._has_token = True
         self._spoil(TOTAL_CHANGES, CounterState.COUNTS_TOKENS)
@@ -202,7 +201,7 @@ class Counters:
         """Statements that were sent together were rolled back, and are run again. A rollback restores no counter."""
         self._spoil(TOTAL_CHANGES, CounterState.COUNTS_UNDONE_ROWS)
         # INSERTs that we have joined into one add all their rows, and so set the rowid, before a foreign key fails.
-        if error.code == _SQLITE_CONSTRAINT_FOREIGNKEY:
+        if error.code == SQLITE_CONSTRAINT_FOREIGNKEY:
             self._lose([LAST_INSERT_ROWID], CounterState.NAMES_UNDONE_ROW)
 
     def _spoil(self, counter: str, state: CounterState) -> None:
@@ -233,7 +232,7 @@ class Counters:
         from .counter_uses import CounterUses
 
         # The schema is read even for a BEGIN, because a read inside the transaction could make its first write fail.
-        if statement.control not in (BEGIN, SAVEPOINT) and not evaluates_expressions(statement):
+        if not statement.may_begin and not evaluates_expressions(statement):
             return {}
         uses = self._uses
         if uses is None or self._uses_generation != self._declared.generation:

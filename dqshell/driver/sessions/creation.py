@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Protocol
 from ...config import settings
 from ...errors import ProgrammingError, Refused
 from ...sqltext.parameters import parameter_names
-from ...sqltext.statement import BEGIN, SAVEPOINT, Statement
+from ...sqltext.statement import Statement
 from ...system.deadline import Deadline
 from ...wire.messages import ServerInfo
 from ..node.connection import Connection, Unsent
@@ -166,7 +166,7 @@ class Creation:
             link.listener.creates(self._database, False)
         if not transaction.is_open:
             self._kept.clear()
-        if statement.control and (transaction.is_open or statement.control in (BEGIN, SAVEPOINT)):
+        if statement.control and (transaction.is_open or statement.may_begin):
             self._kept.append(statement.sql)
             transaction.sent(statement)
             transaction.succeeded(statement)

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING
 
 from ...errors import Refused
 from ...sqltext.quoting import fold, folded_name
-from ...sqltext.statement import BEGIN, ROLLBACK_TO, SAVEPOINT, Statement
+from ...sqltext.statement import ROLLBACK_TO, Statement
 from ...sqltext.target import StatementTarget, tables_read, target_of
 from ...sqltext.tokens import tokens
 from ...wire.values import Params
@@ -150,7 +150,7 @@ class ForeignKeys:
 
         If it is set outside a transaction, the queries that the driver sends in between turn it off again.
         """
-        only_begins = not in_transaction and statement.control in (BEGIN, SAVEPOINT)
+        only_begins = not in_transaction and statement.may_begin
         if not (statement.pragma or only_begins):
             self.is_deferring = False
             _log.debug("setting defer_foreign_keys again, because our own queries have ended it")

@@ -56,7 +56,7 @@ from ...wire.values import Params
 from ..node.advice import is_only_voter
 from ..node.connection import Connection, Meanwhile, Unsent
 from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weight
-from ..quirks.releases import KEEPS_LOST_COMMITS, Releases
+from ..quirks.releases import KEEPS_LOST_COMMITS
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
 
@@ -113,21 +113,21 @@ class LargeCommits:
         self._was_measured = False  # whether `_rows_before` includes the present transaction
         self._unanswered: tuple[str, Error] | None = None  # the node and the error of a commit that is not settled
 
-    def _is_exposed(self, members: Sequence[ServerInfo], flaw: Releases) -> bool:
+    def _is_exposed(self, members: Sequence[ServerInfo]) -> bool:
         """Whether the checks are needed: they are on, the leader may have the flaw, and it can lose the leadership."""
-        if self._is_off or not self._link.kind.may(flaw):
+        if self._is_off or not self._link.kind.may(KEEPS_LOST_COMMITS):
             return False
         return sum(member.role == VOTER for member in members) > 1  # a single voter never loses the leadership
 
     def questions(self, members: Sequence[ServerInfo]) -> tuple[str, ...]:
         """What `connected` will ask, so that it can be sent along with the opening of the database."""
-        return (_MEASURE,) if self._is_exposed(members, KEEPS_LOST_COMMITS) else ()
+        return (_MEASURE,) if self._is_exposed(members) else ()
 
     def connected(self, connection: Connection) -> None:
         """Learn the size of the database. It counts as empty if that fails, or if none is open (`is_bare`)."""
-        self.are_dangerous = self._is_exposed(self._link.members, KEEPS_LOST_COMMITS)
+        self.are_dangerous = self._is_exposed(self._link.members)
         self.rows = self._rows_before = self._pages_before = 0
-        if self.questions(self._link.members) and not self._link.is_bare:
+        if self.are_dangerous and not self._link.is_bare:
             with suppress(DatabaseError):
                 self._measure(connection)
         self.finish(connection)

@@ -34,6 +34,10 @@ class _Session(Protocol):
     def atomic(self, *, write: bool) -> Atomic: ...
 
 
+def shape_of(session: _Session) -> Shape:
+    return Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0])
+
+
 def pad(session: _Session) -> bool:
     """Pad the database, unless that is needless or cannot help. Returns whether it has. Raises Error.
 
@@ -50,7 +54,7 @@ def pad(session: _Session) -> bool:
 
 
 def _pad(session: _Session) -> bool:
-    if not Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0]).needs_padding:
+    if not shape_of(session).needs_padding:
         return False
     with session.atomic(write=True):
         session.run(_FILL)

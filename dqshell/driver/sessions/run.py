@@ -27,7 +27,7 @@ from functools import partial
 from ...errors import Busy, DatabaseError, Error, NoLeader, NotApplied, ProgrammingError, TimedOut, TransactionLost
 from ...errors.classes import ReadCutOff, interrupted_behind
 from ...errors.facts import Effect
-from ...sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT
+from ...sqltext.statement import ROLLBACK
 from ...system import clock
 from ...system.interrupts import raise_if_interrupted
 from ...wire.rows import Page, Rows
@@ -44,9 +44,6 @@ from .settling import Settlement
 from .state import GIVEN_UP, State
 
 _log = logging.getLogger(__name__)
-
-
-_OPENERS = (BEGIN, SAVEPOINT)
 
 
 class Run:
@@ -279,7 +276,7 @@ class Run:
 
     def _note_failed_begin(self, error: Error) -> None:
         """If a BEGIN failed, stop the statements after it, which were meant for its transaction."""
-        if self._statement.control in _OPENERS:
+        if self._statement.may_begin:
             self._state.transaction.did_not_begin(self._statement, error.message)
 
     def _endangers_outcome(self, error: Exception) -> bool:

@@ -16,9 +16,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...errors import TransactionLost
-from ..quirks.declared_types import SchemaQuery
 from ..quirks.releases import CRASHES_ON_DUMP
-from ..quirks.shrinking import SHAPE, Shape, next_unvacuumed_version
+from .padding import shape_of
 from .retry_rule import Attempts
 from .session import Session
 
@@ -26,19 +25,12 @@ from .session import Session
 @contextmanager
 def keeping_copies_safe(session: Session) -> Iterator[None]:
     """Use it around changes of the schema, inside a transaction. Raises Error."""
-    was_safe = _rules_out_vacuum(session)
+    was_safe = session.kind.may(CRASHES_ON_DUMP) and shape_of(session).was_never_vacuumed
     yield
     if was_safe:
-        [row] = session.run(SchemaQuery(SHAPE)).fetchall()
-        if not Shape.from_row(row).was_never_vacuumed:
-            session.run(f"PRAGMA schema_version={next_unvacuumed_version(row)}")
-
-
-def _rules_out_vacuum(session: Session) -> bool:
-    """Whether the schema version rules a VACUUM out, on a server where that matters."""
-    if not session.kind.may(CRASHES_ON_DUMP):
-        return False
-    return Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0]).was_never_vacuumed
+        shape = shape_of(session)
+        if not shape.was_never_vacuumed:
+            session.run(f"PRAGMA schema_version={shape.next_unvacuumed_version}")
 
 
 def change_schema(session: Session, sql: str) -> None:

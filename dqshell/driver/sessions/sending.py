@@ -31,7 +31,7 @@ from ...errors.classes import (
     RowsYielded,
 )
 from ...errors.facts import Contact
-from ...sqltext.statement import BEGIN, COMMIT, SAVEPOINT, Statement
+from ...sqltext.statement import BEGIN, COMMIT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
 from ...system.interrupts import COMMIT_GRACE_SECONDS
@@ -60,7 +60,6 @@ _log = logging.getLogger(__name__)
 
 
 _CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")
-_OPENERS = (BEGIN, SAVEPOINT)
 
 # From 1.18.2 on, servers give this error if a query could not begin. That happens to RETURNING, and to EXPLAIN of a
 # write, while another client writes (gateway.c, handle_query_sql_done_cb). Its literal meaning, that a second statement
@@ -390,8 +389,12 @@ class Sender:
         if isinstance(params, BulkWork):
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)
-        if statement.yields_rows:
-            result = self._query_perhaps_with_version(connection, params, limit, is_confirmed)
+        if statement.yields_rows and self.with_version:
+            with connection.asking_first(DATA_VERSION) as version:
+                result = self._query(connection, params, limit, is_confirmed)
+            result.data_version = DataVersion(connection, version)
+        elif statement.yields_rows:
+            result = self._query(connection, params, limit, is_confirmed)
         else:
             execute = self._execute if state.transaction.is_open else self._execute_first
             answer = execute(connection, params, limit, before, then_commit)
@@ -418,12 +421,12 @@ class Sender:
         """
         commits, statement = self._state.commits, self.statement
         execute = partial(self._execute, connection, params, limit, then_commit=then_commit)
-        begins = before or then_commit or statement.control in _OPENERS
+        begins = before or then_commit or statement.may_begin
         if not (commits.are_dangerous and begins) or statement.deletes_database or (statement.control and params):
             return execute(before)
         if statement.control == BEGIN and statement.takes_write_lock:
             return commits.begin_with_lock(connection, statement.sql, limit, self._behind)
-        if statement.control in _OPENERS:
+        if statement.may_begin:
             return commits.begin_without_lock(connection, statement.sql, limit)
         return commits.begin(connection, before, execute)
 
@@ -457,16 +460,6 @@ class Sender:
             result.rows_affected = answer.rows_affected
             result.last_insert_id = answer.last_insert_id
             state.commits.rows += answer.rows_affected
-        return result
-
-    def _query_perhaps_with_version(
-        self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool
-    ) -> Result:
-        if not self.with_version:
-            return self._query(connection, params, limit, is_confirmed)
-        with connection.asking_first(DATA_VERSION) as version:
-            result = self._query(connection, params, limit, is_confirmed)
-        result.data_version = DataVersion(connection, version)
         return result
 
     def _query(self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool) -> Result:

@@ -268,14 +268,14 @@ class Transaction:
 
     def refuse(self, statement: Statement, cause: str) -> TransactionLost:
         """Return the error for a statement. A COMMIT ends the loss. `cause`: why the last connection ended."""
-        error = self.refusal(statement, cause)
+        error = self._refusal(statement, cause)
         if statement.control == COMMIT:
             self._on(Event.ENDED)
         else:
             self._on(Event.READ_REFUSED if statement.reads else Event.WRITE_REFUSED)
         return error
 
-    def refusal(self, statement: Statement, reason: str) -> TransactionLost:
+    def _refusal(self, statement: Statement, reason: str) -> TransactionLost:
         """The error of `refuse`, without its transition."""
         if self.stage is Stage.INHERITED:
             return TransactionLost(
@@ -324,7 +324,7 @@ class Transaction:
 
     def _follow_control(self, statement: Statement) -> None:
         control = statement.control
-        if control in (BEGIN, SAVEPOINT):
+        if statement.may_begin:
             if self._on(Event.BEGAN):
                 self.began = clock.monotonic()
                 self.lock = Lock.WRITE if statement.takes_write_lock else Lock.NONE

@@ -27,7 +27,7 @@ from typing import Protocol
 from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
 from ....errors.classes import Cancelled
 from ....sqltext.pragmas import WRITING_PRAGMAS
-from ....sqltext.statement import BEGIN, ROLLBACK, SAVEPOINT, Statement
+from ....sqltext.statement import ROLLBACK, Statement
 from ....sqltext.tokens import has_open_comment
 from ....wire.values import Params, Value
 from ...node.connection import Connection, Unsent
@@ -87,7 +87,7 @@ class ExactlyOnce:
         if transaction.is_open:
             return transaction.would_commit(statement) and transaction.may_have_written
         if statement.control:
-            return statement.control in (BEGIN, SAVEPOINT)
+            return statement.may_begin
         if statement.verb == "VACUUM":
             self._link.listener.notice("VACUUM cannot be part of a transaction: exactly_once does not cover it")
         if statement.pragma is not None:
