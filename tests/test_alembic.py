@@ -47,6 +47,14 @@ class Project:
         self.config.attributes["models"] = models(step)
         return command.revision(self.config, autogenerate=True)
 
+    def write_revision(self, steps):
+        with open(command.revision(self.config).path, "a") as script:
+            script.write(f"\ndef upgrade():{steps}")
+
+    def migrate(self, steps):
+        self.write_revision(steps)
+        command.upgrade(self.config, "head")
+
     def begin(self):
         self.generate(1)
         command.upgrade(self.config, "head")
@@ -93,9 +101,7 @@ def test_a_migration_may_write_first_and_set_the_pragma_itself(projects, caplog)
     op.execute("PRAGMA foreign_keys=ON")
     """
     for project in projects:
-        with open(command.revision(project.config).path, "a") as script:
-            script.write(f"\ndef upgrade():{steps}")
-        command.upgrade(project.config, "head")
+        project.migrate(steps)
     assert projects[0].rows() == projects[1].rows()
     assert "no effect" in caplog.text
 
@@ -108,9 +114,7 @@ def test_a_migration_may_have_an_autocommit_block(projects):
         batch.alter_column("name", nullable=False)
     """
     for project in projects:
-        with open(command.revision(project.config).path, "a") as script:
-            script.write(f"\ndef upgrade():{steps}")
-        command.upgrade(project.config, "head")
+        project.migrate(steps)
     assert projects[0].rows() == projects[1].rows()
 
 
@@ -119,9 +123,7 @@ def test_a_migration_that_leaves_rows_without_a_parent_names_their_table(block, 
     project = projects[0]
     for steps in 'op.execute("DELETE FROM bills")', 'op.execute("DELETE FROM users WHERE id = 2")':
         assert "parent" not in caplog.text
-        with open(command.revision(project.config).path, "a") as script:
-            script.write(f"\ndef upgrade():\n    {block}\n        {steps}")
-        command.upgrade(project.config, "head")
+        project.migrate(f"\n    {block}\n        {steps}")
     [warning] = [message for message in caplog.messages if "parent" in message]
     assert "orders has 1 row without a parent in users" in warning
 
@@ -129,8 +131,7 @@ def test_a_migration_that_leaves_rows_without_a_parent_names_their_table(block, 
 def test_a_revision_that_fails_leaves_nothing_and_the_one_before_it_stays(projects):
     project = projects[0]
     for steps in 'op.drop_table("bills")', 'op.drop_table("orders"); op.execute("nonsense")':
-        with open(command.revision(project.config).path, "a") as script:
-            script.write(f"\ndef upgrade(): {steps}")
+        project.write_revision(steps)
     with pytest.raises(sa.exc.DBAPIError):
         command.upgrade(project.config, "head")
     assert list(project.rows()) == ["orders", "users"]

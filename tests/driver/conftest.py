@@ -12,6 +12,7 @@ from dqshell.driver.routing.leader import Search
 from dqshell.driver.sessions import state
 from dqshell.driver.sessions.counters import Counters
 from tests.certificates import Pair, make
+from tests.driver.nodes import Notices
 from tests.limits import LIMIT
 
 if TYPE_CHECKING:
@@ -40,6 +41,11 @@ def connect(cluster: Sandbox) -> Iterator[Connector]:
     yield to_leader
     for connection in connections:
         connection.close()
+
+
+@pytest.fixture
+def notices() -> Notices:
+    return Notices()
 
 
 @pytest.fixture

@@ -168,15 +168,6 @@ def test_a_database_is_deleted_where_servers_can_and_none_of_them_dies(
     assert [node.state for node in cluster.status()] == ["running"] * 3
 
 
-def test_a_constraint_is_still_an_integrity_error(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database, create=True) as session:
-        session.run("CREATE TABLE t (a PRIMARY KEY)")
-        session.run("INSERT INTO t VALUES (1)")
-        with pytest.raises(IntegrityError) as caught:
-            session.run("INSERT INTO t VALUES (1)")
-        assert (caught.value.outcome, caught.value.stays) == (Outcome.NOT_APPLIED, False)
-
-
 def test_a_result_that_ends_since_the_leadership_moved_says_so(fresh_cluster: ClusterFactory, database: str) -> None:
     cluster = fresh_cluster()
     with Connection.connect(cluster.addresses[0]) as connection:

@@ -16,10 +16,8 @@ from dqshell.errors import (
     IntegrityError,
     Interrupted,
     Outcome,
-    OutcomeUnknown,
     ProgrammingError,
 )
-from dqshell.errors.classes import LeadershipLost
 from dqshell.system import interrupts
 from tests.driver.proxy import Cut, through
 from tests.facts import Facts
@@ -38,8 +36,8 @@ def session(cluster: Sandbox, database: str) -> Iterator[Session]:
         yield session
 
 
-def content(session: Session, sql: str = "SELECT a, b FROM t ORDER BY a") -> list[tuple[object, ...]]:
-    return [row for page in session.run(sql).pages for row in page]
+def content(session: Session, sql: str = "SELECT a, b FROM t ORDER BY a") -> object:
+    return session.run(sql).fetchall()
 
 
 def test_every_type_arrives_in_any_number_of_rows(session: Session) -> None:
@@ -269,31 +267,6 @@ def test_a_batch_whose_connection_is_lost_is_sent_again(cluster: Sandbox, databa
         bulk.add((999, "x"))
         assert bulk.applied == 1000
         assert content(session, "SELECT count(*), sum(a) FROM t") == [(1000, 999 * 500)]
-
-
-def lose_the_answer_to_commit(
-    session: Session, monkeypatch: pytest.MonkeyPatch, reach: bool, kind: type[OutcomeUnknown] = LeadershipLost
-) -> None:
-    """Once: the COMMIT is delivered or not, and looks the same."""
-    run = session.run
-    lost: list[object] = []
-
-    def losing(sql: object, params: object = (), **_: object) -> object:
-        if getattr(sql, "sql", sql) == "COMMIT" and not lost:
-            lost.append(run(sql if reach else "ROLLBACK"))  # type: ignore[arg-type]
-            raise kind("lost", node=session.node)
-        return run(sql, params)  # type: ignore[arg-type]
-
-    monkeypatch.setattr(session, "run", losing)
-
-
-def test_nothing_is_in_doubt_where_all_rows_were_bad(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    session.run("INSERT INTO t VALUES (1, 'x')")
-    lose_the_answer_to_commit(session, monkeypatch, reach=True)
-    bulk = Bulk(session, "t", width=2, reject=lambda _: None)
-    bulk.add((1, "y"))
-    bulk.flush()
-    assert (bulk.applied, bulk.settled) == (0, 1)
 
 
 def test_a_table_that_is_not_there_is_an_error(session: Session) -> None:

@@ -447,14 +447,11 @@ def test_a_write_is_guarded_after_a_violated_constraint(cluster: Sandbox, writer
             other.run("INSERT INTO t(ok) VALUES ('no')")
 
 
-def test_what_a_trigger_writes_into_another_table_is_looked_at(writer: Session) -> None:
-    writer.run("CREATE TABLE source(a)")
-    writer.run("CREATE TRIGGER copied AFTER INSERT ON source BEGIN INSERT INTO t(ok) VALUES (NEW.a); END")
-    with pytest.raises(IntegrityError, match=r"t\.ok"):
-        writer.run("INSERT INTO source VALUES ('no')")
-
-
 WAYS_TO_A_TYPED_COLUMN = {
+    "a trigger": (
+        ["CREATE TRIGGER copied AFTER INSERT ON near BEGIN INSERT INTO far VALUES (NEW.id); END"],
+        "INSERT INTO near VALUES ('no')",
+    ),
     "a view": (
         [
             "CREATE VIEW v AS SELECT 1 AS a",

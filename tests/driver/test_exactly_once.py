@@ -102,10 +102,10 @@ def begun(
 def test_a_lost_leadership_is_settled(
     nodes: Sandbox,
     database: str,
+    notices: Notices,
     fate: Callable[[Sandbox, int, list[int]], None],
     way: tuple[list[str], str],
 ) -> None:
-    notices = Notices()
     before, sql = way
     with begun(nodes, database, notices, before) as session:
         leader = leader_of(nodes)
@@ -137,9 +137,8 @@ def test_a_lost_leadership_is_settled(
 @pytest.mark.slow
 @pytest.mark.parametrize("way", [AUTOCOMMIT, COMMIT], ids=["autocommit", "commit"])
 def test_what_reaches_a_deposed_leader_late_is_not_applied_twice(
-    nodes: Sandbox, database: str, way: tuple[list[str], str]
+    nodes: Sandbox, database: str, notices: Notices, way: tuple[list[str], str]
 ) -> None:
-    notices = Notices()
     before, sql = way
     with begun(nodes, database, notices, before, Limits(step=0.3, wait=WAIT)) as session:
         leader = leader_of(nodes)
@@ -159,10 +158,9 @@ def test_what_reaches_a_deposed_leader_late_is_not_applied_twice(
 @pytest.mark.parametrize("way", [AUTOCOMMIT, COMMIT], ids=["autocommit", "commit"])
 @pytest.mark.usefixtures("trusting")
 def test_what_reaches_the_same_leader_late_is_applied_once(
-    cluster: Sandbox, database: str, way: tuple[list[str], str]
+    cluster: Sandbox, database: str, notices: Notices, way: tuple[list[str], str]
 ) -> None:
     """The leader sleeps for less than it takes to elect another one. It then finds the statement in its socket."""
-    notices = Notices()
     before, sql = way
     with begun(cluster, database, notices, before) as session:
         leader = leader_of(cluster)
@@ -182,9 +180,8 @@ def test_what_reaches_the_same_leader_late_is_applied_once(
 
 @pytest.mark.usefixtures("trusting")
 def test_what_is_in_doubt_now_is_not_taken_for_what_an_earlier_session_has_left(
-    cluster: Sandbox, database: str, tmp_path: Path
+    cluster: Sandbox, database: str, notices: Notices, tmp_path: Path
 ) -> None:
-    notices = Notices()
     link = Link(cluster.addresses, database, Limits(), Network(), notices)
     connection = link.get()
     doubts = Doubts(database, link, Journal(str(tmp_path)))
@@ -201,8 +198,9 @@ def test_what_is_in_doubt_now_is_not_taken_for_what_an_earlier_session_has_left(
     connection.close()
 
 
-def test_what_was_left_in_doubt_is_settled_though_the_server_is_just_ending_it(cluster: Sandbox, database: str) -> None:
-    notices = Notices()
+def test_what_was_left_in_doubt_is_settled_though_the_server_is_just_ending_it(
+    cluster: Sandbox, database: str, notices: Notices
+) -> None:
     link = Link(cluster.addresses, database, Limits(), Network(), notices)
     with closing(link.get()) as connection, Session(cluster.addresses, database) as other:
         doubts = Doubts(database, link)
@@ -218,9 +216,8 @@ def test_what_was_left_in_doubt_is_settled_though_the_server_is_just_ending_it(c
 
 @pytest.mark.timing
 def test_without_a_leader_it_stays_unknown_until_a_later_session_settles_it(
-    nodes: Sandbox, database: str, tmp_path: Path
+    nodes: Sandbox, database: str, notices: Notices, tmp_path: Path
 ) -> None:
-    notices = Notices()
     journal = Journal(str(tmp_path / "doubts"))
     limits = Limits(step=0.5, wait=WAIT)
     leader = leader_of(nodes)
@@ -294,18 +291,9 @@ def test_a_cluster_is_recognised_after_most_members_were_replaced(same: int, clu
 
 
 @pytest.fixture
-def notices() -> Notices:
-    return Notices()
-
-
-@pytest.fixture
 def session(cluster: Sandbox, database: str, notices: Notices) -> Iterator[Session]:
     with begun(cluster, database, notices, [], Limits(busy=0.3)) as session:
         yield session
-
-
-def rows(session: Session, sql: str) -> list[tuple[object, ...]]:
-    return [row for page in session.run(sql).pages for row in page]
 
 
 def test_a_write_looks_as_if_it_were_not_wrapped(session: Session) -> None:
@@ -319,8 +307,8 @@ def test_a_write_looks_as_if_it_were_not_wrapped(session: Session) -> None:
     session.run("DELETE FROM u WHERE typeof(n) = ?", ["real"])
     result = session.run("UPDATE u SET n = n + 1 /* without an end")
     assert result.rows_affected == 5
-    assert rows(session, "SELECT changes(), last_insert_rowid(), sum(n) FROM u") == [(5, 7, 40)]
-    assert rows(session, f"SELECT sequence, applied, claims FROM {TABLE}") == [(7, 1, 0)]
+    assert session.run("SELECT changes(), last_insert_rowid(), sum(n) FROM u").fetchall() == [(5, 7, 40)]
+    assert session.run(f"SELECT sequence, applied, claims FROM {TABLE}").fetchall() == [(7, 1, 0)]
 
 
 @pytest.mark.slow
@@ -348,7 +336,7 @@ def test_what_is_written_out_arrives_as_what_is_bound(cluster: Sandbox, database
                 session.run(
                     f"INSERT INTO {table}(x) SELECT ? WHERE 1 NOT IN (SELECT x FROM {table} WHERE x = ?)", [value, 5]
                 )
-        a, b = (rows(plain, f"SELECT n, typeof(x), x FROM {table}") for table in "ab")
+        a, b = (plain.run(f"SELECT n, typeof(x), x FROM {table}").fetchall() for table in "ab")
         assert repr(a) == repr(b)
         assert len(a) == 2 * len(values)
         for sql in (
@@ -409,7 +397,7 @@ def test_what_fails_leaves_nothing_behind(session: Session) -> None:
         with pytest.raises(Error) as caught:
             session.run(sql, params)
         assert caught.value.outcome is Outcome.NOT_APPLIED
-    assert rows(session, "SELECT * FROM u") == []
+    assert session.run("SELECT * FROM u").fetchall() == []
     session.run("INSERT INTO u VALUES (1)")
     session.run("BEGIN")
     session.run("ROLLBACK")
@@ -421,7 +409,7 @@ def test_a_commit_that_is_misspelled_does_not_end_the_transaction(session: Sessi
     with pytest.raises(ProgrammingError, match="syntax error"):
         session.run("COMMIT WORK")
     session.run("COMMIT")
-    assert rows(session, "SELECT n FROM t") == [(1,)]
+    assert session.run("SELECT n FROM t").fetchall() == [(1,)]
 
 
 @pytest.mark.parametrize(
@@ -446,10 +434,10 @@ def test_a_transaction_that_wrote_nothing_lasting_waits_for_no_other_writer(sess
 def test_what_cannot_be_wrapped_is_sent_by_itself(session: Session, notices: Notices) -> None:
     notices.heard.clear()
     session.run("PRAGMA foreign_keys = ON")
-    assert rows(session, "PRAGMA foreign_keys") == [(1,)]
+    assert session.run("PRAGMA foreign_keys").fetchall() == [(1,)]
     session.run("CREATE TEMP TABLE v (a)")
     session.run("PRAGMA user_version = 7")
-    assert rows(session, "PRAGMA user_version") == [(7,)]
+    assert session.run("PRAGMA user_version").fetchall() == [(7,)]
     assert notices.heard == []
     try:
         session.run("VACUUM")
@@ -469,13 +457,13 @@ def test_a_row_that_was_removed_or_changed_is_replaced(session: Session) -> None
             session.run("DELETE FROM t WHERE rowid = last_insert_rowid()")
         session.run(sql, params)
     other.close()
-    assert rows(session, "SELECT n FROM t") == [(1,), (2,), (3,)]
+    assert session.run("SELECT n FROM t").fetchall() == [(1,), (2,), (3,)]
     session.run("BEGIN")
     session.run("INSERT INTO t VALUES (4)")
     session.run(f"DELETE FROM {TABLE}")
     with pytest.raises(TransactionLost, match="row was removed or changed"):
         session.run("COMMIT")
-    assert rows(session, "SELECT n FROM t") == [(1,), (2,), (3,)]
+    assert session.run("SELECT n FROM t").fetchall() == [(1,), (2,), (3,)]
 
 
 def test_without_the_table_it_is_final_that_nothing_can_tell(session: Session) -> None:
@@ -499,7 +487,7 @@ def test_the_table_is_made_with_consent_only(cluster: Sandbox, database: str) ->
     with Session(cluster.addresses, database, create=True, exactly_once=True, consent=no) as session:
         with pytest.raises(Refused):
             session.run("CREATE TABLE t (n INTEGER)")
-        assert rows(session, "SELECT name FROM sqlite_master") == []
+        assert session.run("SELECT name FROM sqlite_master").fetchall() == []
 
 
 def test_it_is_not_switched_within_a_transaction_and_a_session_leaves_no_row(cluster: Sandbox, database: str) -> None:
@@ -511,30 +499,6 @@ def test_it_is_not_switched_within_a_transaction_and_a_session_leaves_no_row(clu
         session.run("COMMIT")
         session.exactly_once = True
         session.run("INSERT INTO t VALUES (1)")
-        assert len(rows(session, f"SELECT * FROM {TABLE}")) == 1
+        assert len(session.run(f"SELECT * FROM {TABLE}").fetchall()) == 1
         session.exactly_once = False
-        assert rows(session, f"SELECT * FROM {TABLE}") == []
-
-
-@pytest.mark.slow
-def test_a_session_that_ends_inside_a_transaction_leaves_no_row(cluster: Sandbox, database: str) -> None:
-    for script in (["BEGIN", "INSERT INTO t VALUES (1)"], ["SAVEPOINT a", "INSERT INTO t VALUES (1)"], ["BEGIN"]):
-        with begun(cluster, database, Notices(), ["DROP TABLE t", "CREATE TABLE t (n INTEGER)", *script]):
-            pass
-        with Session(cluster.addresses, database) as other:
-            assert rows(other, f"SELECT * FROM {TABLE}") == []
-            assert rows(other, "SELECT * FROM t") == []
-            other.run("DROP TABLE t")
-
-
-@pytest.mark.slow
-def test_an_interrupt_of_its_goodbye_only_makes_that_short(
-    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with begun(cluster, database, Notices(), ["INSERT INTO t VALUES (1)"]) as session:
-
-        def interrupted(*_: object, **__: object) -> None:
-            raise KeyboardInterrupt
-
-        monkeypatch.setattr(Connection, "exec", interrupted)
-    assert session.node is None
+        assert session.run(f"SELECT * FROM {TABLE}").fetchall() == []

@@ -58,6 +58,14 @@ def program(request, counter):
     return counter.connect(exactly_once=request.param)
 
 
+@pytest.fixture
+def outdated(counter, program):
+    """The program has read the counter, and another client has changed it since."""
+    program.execute(READ).fetchall()
+    counter.other.execute(ADD_ONE)
+    return program
+
+
 def node_connection(program):
     return program.session._state.link.connection
 
@@ -88,14 +96,12 @@ WRITES = {
 
 
 @pytest.mark.parametrize("write", WRITES)
-def test_a_write_after_another_clients_commit_is_refused(counter, program, write):
-    program.execute(READ).fetchall()
-    counter.other.execute(ADD_ONE)
+def test_a_write_after_another_clients_commit_is_refused(counter, outdated, write):
     with pytest.raises(BusySnapshot) as caught:
-        WRITES[write](program)
+        WRITES[write](outdated)
     assert caught.value.outcome is Outcome.NOT_APPLIED
     counter.other.execute(ADD_ONE)  # the program holds no lock
-    program.commit()
+    outdated.commit()
     assert counter.value == 2
 
 
@@ -138,36 +144,30 @@ def test_run_transaction_commits_nothing_after_a_rollback_that_was_caught(counte
     assert counter.other.query("SELECT n FROM log") == []
 
 
-def test_it_is_the_first_query_that_counts(counter, program):
-    program.execute(READ).fetchall()
-    counter.other.execute(ADD_ONE)
-    program.execute("SELECT * FROM log").fetchall()
+def test_it_is_the_first_query_that_counts(outdated):
+    outdated.execute("SELECT * FROM log").fetchall()
     with pytest.raises(BusySnapshot):
-        program.execute(SET)
+        outdated.execute(SET)
 
 
 @pytest.mark.parametrize("end", ["commit", "rollback"])
-def test_each_further_write_is_refused_until_the_transaction_is_ended(counter, program, end):
-    program.execute(READ).fetchall()
-    counter.other.execute(ADD_ONE)
+def test_each_further_write_is_refused_until_the_transaction_is_ended(counter, outdated, end):
     for _ in range(2):
         with pytest.raises(BusySnapshot):
-            program.execute(SET)
-        assert (program.in_transaction, program.execute(READ).fetchall()) == (True, [(1,)])
-    getattr(program, end)()
-    assert not program.in_transaction
-    with program:
-        program.execute(SET)
+            outdated.execute(SET)
+        assert (outdated.in_transaction, outdated.execute(READ).fetchall()) == (True, [(1,)])
+    getattr(outdated, end)()
+    assert not outdated.in_transaction
+    with outdated:
+        outdated.execute(SET)
     assert counter.value == 100
 
 
-def test_the_statement_rollback_ends_a_refused_transaction(counter, program):
-    program.execute(READ).fetchall()
-    counter.other.execute(ADD_ONE)
+def test_the_statement_rollback_ends_a_refused_transaction(outdated):
     with pytest.raises(BusySnapshot):
-        program.execute(SET)
-    program.execute("ROLLBACK")
-    assert not program.in_transaction
+        outdated.execute(SET)
+    outdated.execute("ROLLBACK")
+    assert not outdated.in_transaction
 
 
 @pytest.mark.parametrize("end", ["commit", "rollback"])
@@ -225,12 +225,10 @@ def test_other_manners_check_nothing(counter, settings):
     assert counter.value == 100
 
 
-def test_setting_an_isolation_level_keeps_the_check(counter, program):
-    program.execute(READ).fetchall()
-    counter.other.execute(ADD_ONE)
-    program.isolation_level = ""
+def test_setting_an_isolation_level_keeps_the_check(outdated):
+    outdated.isolation_level = ""
     with pytest.raises(BusySnapshot):
-        program.execute(SET)
+        outdated.execute(SET)
 
 
 def test_a_reader_may_set_savepoints(counter):

@@ -65,6 +65,7 @@ def test_the_advice_works(program, first, left):
 @pytest.mark.parametrize(
     "script",
     [
+        "DROP TABLE users; DROP TABLE IF EXISTS users; DROP TABLE orders",
         "INSERT INTO orders SELECT id FROM users; DROP TABLE users",
         "CREATE TABLE sums (n); INSERT INTO sums SELECT count(*) FROM users; DROP TABLE users",
         "CREATE TABLE kids (id REFERENCES users ON DELETE CASCADE, name); INSERT INTO kids SELECT * FROM users;"
@@ -74,7 +75,7 @@ def test_the_advice_works(program, first, left):
         f"{NEW.format('new', 'new', 'users')} DROP TABLE new; DROP TABLE users",
     ],
 )
-def test_a_table_that_was_read_but_is_not_rebuilt_can_be_dropped(program, script):
+def test_a_drop_that_is_no_rebuild_runs_and_says_which_tables_it_has_changed(program, script):
     program.executescript(SCHEMA.format("CASCADE") + script)
     [notice] = notices(program)
     assert "orders" in notice
@@ -130,12 +131,6 @@ def test_a_script_may_turn_them_off_too_late_if_nothing_depends_on_it(cluster, d
     script = "BEGIN; PRAGMA foreign_keys=OFF; CREATE TABLE t (a); INSERT INTO t VALUES (1); DROP TABLE t; COMMIT;"
     done = within("-s", ",".join(cluster.addresses), database, script)
     assert (done.code, done.stderr) == (0, Facts("no effect")), done
-
-
-def test_any_other_drop_says_which_tables_it_has_changed(program):
-    program.executescript(SCHEMA.format("CASCADE") + "DROP TABLE users; DROP TABLE IF EXISTS users; DROP TABLE orders")
-    [notice] = notices(program)
-    assert "orders" in notice
 
 
 def test_the_pragma_works_after_queries_as_in_sqlite3(reader):

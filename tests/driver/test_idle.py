@@ -40,11 +40,6 @@ def other(cluster: Sandbox, database: str) -> Iterator[Session]:
 
 
 @pytest.fixture
-def notices() -> Notices:
-    return Notices()
-
-
-@pytest.fixture
 def session(other: Session, notices: Notices) -> Iterator[Session]:
     with Session(other.addresses, other.database, limits=Limits(idle=SOON), listener=notices) as session:
         yield session

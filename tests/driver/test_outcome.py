@@ -27,6 +27,7 @@ from dqshell.errors.classes import (
 )
 from dqshell.errors.facts import ExitCode, Outcome
 from dqshell.sqltext.statement import Statement
+from tests.driver.test_transaction import opened
 from tests.test_errors import CLASSES, FAILURES
 
 # What a connection raises for a statement: the failures of servers, and what it finds out itself.
@@ -42,14 +43,6 @@ STATEMENTS = [
 ]
 STATES = [(), ("BEGIN",), ("SAVEPOINT a",), ("SAVEPOINT a", "SAVEPOINT b"), ("BEGIN", "SAVEPOINT a")]
 ALL = list(product(KINDS, STATEMENTS, STATES))
-
-
-def after(*script: str) -> Transaction:
-    transaction = Transaction()
-    transaction.connected()
-    for sql in script:
-        transaction.succeeded(Statement(sql))
-    return transaction
 
 
 def judge(error: DatabaseError, statement: Statement, transaction: Transaction) -> DatabaseError:
@@ -85,7 +78,7 @@ def runs_away(kind: str, sql: str) -> bool:
 
 def test_the_list_by_hand_is_what_the_machine_says() -> None:
     for sql, state in product(STATEMENTS, STATES):
-        assert after(*state).would_commit(Statement(sql)) == commits(sql, state), (sql, state)
+        assert opened(*state).would_commit(Statement(sql)) == commits(sql, state), (sql, state)
 
 
 @pytest.mark.slow
@@ -93,7 +86,7 @@ def test_each_verdict_says_what_may_have_happened_and_keeps_the_facts() -> None:
     for case in ALL:
         kind, sql, state = case
         error = met(kind)
-        verdict = judge(error, Statement(sql), after(*state))
+        verdict = judge(error, Statement(sql), opened(*state))
         may_have_committed = may_have_run(kind) and commits(sql, state)
         unknown = may_have_committed or runs_away(kind, sql)
         assert (verdict.outcome is Outcome.UNKNOWN) == (verdict.exit_code is ExitCode.UNKNOWN) == unknown, case
@@ -111,7 +104,7 @@ def test_each_verdict_says_what_may_have_happened_and_keeps_the_facts() -> None:
 @pytest.mark.slow
 def test_only_a_lone_statement_that_was_lost_and_not_applied_is_run_again() -> None:
     for kind, sql, state in ALL:
-        if may_run_again(met(kind), Statement(sql), after(*state)):
+        if may_run_again(met(kind), Statement(sql), opened(*state)):
             assert not (may_have_run(kind) and commits(sql, state)), (kind, sql, state)
             assert (state, runs_away(kind, sql), met(kind).survives) == ((), False, False), (kind, sql, state)
             assert kind not in ("TimedOut", "ServerFailed", "RemoteProtocolError")
@@ -119,19 +112,19 @@ def test_only_a_lone_statement_that_was_lost_and_not_applied_is_run_again() -> N
 
 def test_a_read_whose_node_died_is_not_run_again() -> None:
     for sql in STATEMENTS[:5]:
-        assert not may_run_again(ConnectionLost("end of file"), Statement(sql), after())
-        assert not may_run_again(RemoteProtocolError("garbage"), Statement(sql), after())
+        assert not may_run_again(ConnectionLost("end of file"), Statement(sql), opened())
+        assert not may_run_again(RemoteProtocolError("garbage"), Statement(sql), opened())
 
 
 def test_a_read_is_run_again_where_the_node_lives_or_never_saw_it() -> None:
     for kind in (NoAnswer, LeadershipLost, NotLeader, NotSent):
-        assert may_run_again(kind("words"), Statement("SELECT 1"), after())
+        assert may_run_again(kind("words"), Statement("SELECT 1"), opened())
 
 
 def test_a_write_is_run_again_where_it_certainly_was_not_applied() -> None:
     for kind in CLASSES.values():
         if issubclass(kind, NotApplied) and kind.__name__ in KINDS:
-            assert may_run_again(kind("words"), Statement("DELETE FROM t"), after())
+            assert may_run_again(kind("words"), Statement("DELETE FROM t"), opened())
 
 
 @pytest.mark.parametrize(
@@ -158,4 +151,4 @@ def test_a_write_is_run_again_where_it_certainly_was_not_applied() -> None:
 def test_the_verdict_has_the_class_that_says_it(
     kind: type[DatabaseError], sql: str, state: tuple[str, ...], verdict: type[DatabaseError]
 ) -> None:
-    assert type(judge(kind("words"), Statement(sql), after(*state))) is verdict
+    assert type(judge(kind("words"), Statement(sql), opened(*state))) is verdict

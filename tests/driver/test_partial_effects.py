@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Connection, Session
-from dqshell.errors.classes import ConnectionLost, DatabaseError, IntegrityError
+from dqshell.driver import Session
+from dqshell.errors.classes import DatabaseError, IntegrityError
 from dqshell.errors.facts import ExitCode, Outcome
 
 if TYPE_CHECKING:
@@ -186,36 +186,3 @@ def test_a_value_or_a_column_makes_no_doubt(session: Session) -> None:
     session.run('INSERT INTO "failures are OR" VALUES (1), (2)')
     error = violation(session, 'UPDATE "failures are OR" SET fail = 1 WHERE 0 OR fail = 2')
     assert error.outcome is Outcome.NOT_APPLIED
-
-
-def test_an_error_that_ends_the_transaction_leaves_nothing_and_no_doubt(session: Session) -> None:
-    session.run("INSERT INTO t VALUES (1)")
-    session.run("BEGIN")
-    error = violation(session, "INSERT OR ROLLBACK INTO t VALUES (1)")
-    assert "stays" not in error.message
-    assert not session.transaction.is_open
-
-
-@pytest.mark.usefixtures("trusting")
-@pytest.mark.parametrize("in_transaction", [False, True])
-def test_where_the_connection_is_lost_before_that_is_known_it_is_in_doubt(
-    in_transaction: bool, session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def lost(connection: Connection, *_: object) -> None:
-        connection.close()
-        raise ConnectionLost("closed")
-
-    if in_transaction:
-        session.run("BEGIN")
-    with monkeypatch.context() as patch:
-        patch.setattr(Connection, "query", lost)
-        error = violation(session, "INSERT OR FAIL INTO t VALUES (1), (1)")
-    assert error.outcome is (Outcome.NOT_APPLIED if in_transaction else Outcome.UNKNOWN)
-    assert session.transaction.is_lost is in_transaction
-
-
-def test_with_commit_tokens_nothing_stays(cluster: Sandbox, session: Session) -> None:
-    with closing(Session(cluster.addresses, session.database, exactly_once=True)) as once:
-        error = violation(once, "INSERT OR FAIL INTO t VALUES (1), (1)")
-    assert error.outcome is Outcome.NOT_APPLIED
-    assert values(session, "t") == []

@@ -41,11 +41,6 @@ MANY_ROWS = (
 
 
 @pytest.fixture
-def notices() -> Notices:
-    return Notices()
-
-
-@pytest.fixture
 def session(cluster: Sandbox, database: str, notices: Notices) -> Iterator[Session]:
     with Session(cluster.addresses, database, create=True, limits=Limits(busy=0.3), listener=notices) as session:
         session.run("CREATE TABLE t (n INTEGER)")
@@ -53,11 +48,7 @@ def session(cluster: Sandbox, database: str, notices: Notices) -> Iterator[Sessi
         yield session
 
 
-def numbers(session: Session) -> list[object]:
-    return numbers_in(session, "t")
-
-
-def numbers_in(session: Session, table: str) -> list[object]:
+def numbers(session: Session, table: str = "t") -> list[object]:
     return [row[0] for row in session.run(f"SELECT n FROM {table} ORDER BY n").fetchall()]
 
 
@@ -198,7 +189,7 @@ def test_what_is_made_again_in_the_same_words_is_not_missed_any_more(session: Se
     session.run("CREATE TEMP TABLE another (n)")
     session.run("INSERT INTO t VALUES (1)")
     session.run("COMMIT")
-    assert (numbers_in(session, "main.t"), numbers_in(session, "temp.t")) == ([], [1])
+    assert (numbers(session, "main.t"), numbers(session, "temp.t")) == ([], [1])
 
 
 def test_a_notice_does_not_repeat_the_loss_that_an_error_has_told(session: Session, notices: Notices) -> None:
@@ -346,46 +337,35 @@ def test_ctrl_c_on_a_write_leaves_its_outcome_unknown(fresh_cluster: ClusterFact
         assert numbers(session) in ([], [1])
 
 
-def test_ctrl_c_while_waiting_for_another_writer_costs_only_the_statement(cluster: Sandbox, database: str) -> None:
-    user = Impatient()
-    with (
-        Session(cluster.addresses, database, create=True) as other,
-        Session(cluster.addresses, database, create=True, listener=user) as session,
-    ):
-        other.run("CREATE TABLE t (n INTEGER)")
-        session.run("BEGIN")
+def interrupted_while_locked(session: Session, sql: str) -> Interrupted:
+    """Press Ctrl-C while the statement waits for another writer, which then ends its transaction."""
+    user = session._state.link.listener = Impatient()
+    session.limits.busy = Limits().busy
+    with Session(session.addresses, session.database) as other:
         other.run("BEGIN IMMEDIATE")
         user.if_asked = True
         with pytest.raises(Interrupted) as caught:
-            session.run("INSERT INTO t VALUES (1)")
-        user.if_asked = False
-        assert caught.value.outcome is Outcome.NOT_APPLIED
-        other.run("ROLLBACK")
-        assert session.transaction.is_open
-        session.run("INSERT INTO t VALUES (2)")
-        session.run("COMMIT")
-        assert numbers(session) == [2]
-
-
-def test_what_was_meant_for_a_transaction_does_not_run_when_ctrl_c_ends_its_beginning(
-    cluster: Sandbox, database: str
-) -> None:
-    user = Impatient()
-    with (
-        Session(cluster.addresses, database, create=True) as other,
-        Session(cluster.addresses, database, create=True, listener=user) as session,
-    ):
-        other.run("CREATE TABLE t (n INTEGER)")
-        other.run("BEGIN IMMEDIATE")
-        user.if_asked = True
-        with pytest.raises(Interrupted):
-            session.run("BEGIN IMMEDIATE")
+            session.run(sql)
         user.if_asked = False
         other.run("ROLLBACK")
-        with pytest.raises(TransactionLost, match=r"did not begin \(interrupted\)"):
-            session.run("INSERT INTO t VALUES (1)")
-        session.run("ROLLBACK")
-        assert numbers(session) == []
+    return caught.value
+
+
+def test_ctrl_c_while_waiting_for_another_writer_costs_only_the_statement(session: Session) -> None:
+    session.run("BEGIN")
+    assert interrupted_while_locked(session, "INSERT INTO t VALUES (1)").outcome is Outcome.NOT_APPLIED
+    assert session.transaction.is_open
+    session.run("INSERT INTO t VALUES (2)")
+    session.run("COMMIT")
+    assert numbers(session) == [2]
+
+
+def test_what_was_meant_for_a_transaction_does_not_run_when_ctrl_c_ends_its_beginning(session: Session) -> None:
+    interrupted_while_locked(session, "BEGIN IMMEDIATE")
+    with pytest.raises(TransactionLost, match=r"did not begin \(interrupted\)"):
+        session.run("INSERT INTO t VALUES (1)")
+    session.run("ROLLBACK")
+    assert numbers(session) == []
 
 
 def test_a_leader_that_goes_before_it_has_named_the_members_is_looked_for_again(

@@ -384,11 +384,13 @@ def test_rows_that_stay_in_a_transaction_are_not_applied_yet(sim):
     assert (error.outcome, error.stays, sim.rows) == (Outcome.NOT_APPLIED, True, [])
 
 
-def test_it_is_unknown_whether_rows_stay_if_the_node_cannot_be_asked(sim):
-    session = sim.session()
+@pytest.mark.parametrize(("script", "outcome", "code"), [([], Outcome.UNKNOWN, 5), (["BEGIN"], Outcome.NOT_APPLIED, 1)])
+def test_if_the_node_cannot_be_asked_rows_may_stay_or_the_transaction_is_lost(sim, script, outcome, code):
+    session = sim.session(*script)
     sim.fail("SELECT changes()", CRASH)
     error = failure(session, FAILS_HALFWAY)
-    assert (error.outcome, error.exit_code, session.node) == (Outcome.UNKNOWN, 5, None)
+    assert (type(error), error.outcome, error.exit_code) == (errors.IntegrityError, outcome, code)
+    assert (session.node, session.transaction.is_lost) == (None, bool(script))
 
 
 @pytest.mark.parametrize("sql", ["CREATE UNIQUE INDEX i ON t (a > 0)", "INSERT INTO nowhere VALUES (1)"])
@@ -492,13 +494,25 @@ def test_a_result_that_a_later_statement_has_cut_off_does_not_seem_complete(sim)
     assert session.transaction.is_open
 
 
-def test_a_write_that_returns_rows_has_not_succeeded_before_the_last_one(sim):
+RETURNS_MANY = f"INSERT INTO t {MANY_ROWS} RETURNING a"
+
+
+@pytest.mark.parametrize(("fault", "expected"), [(LEADERSHIP_LOST, LeadershipLost), (CRASH, ConnectionLost)])
+def test_a_write_that_returns_rows_has_not_succeeded_before_the_last_one(sim, fault, expected):
     sim.kind = V1_18_2
     session = sim.session(unsafe=True)
-    sql = f"INSERT INTO t {MANY_ROWS} RETURNING a"
-    sim.fail(sql, LEADERSHIP_LOST.but(pages=1))
-    with pytest.raises(LeadershipLost):
-        session.run(sql)
+    sim.fail(RETURNS_MANY, fault.but(pages=1))
+    with pytest.raises(expected) as caught:
+        session.run(RETURNS_MANY)
+    assert (caught.value.outcome, caught.value.exit_code) == (Outcome.UNKNOWN, 5)
+
+
+def test_all_rows_of_a_write_have_arrived_before_any_is_shown(sim):
+    sim.kind = V1_18_2
+    session = sim.session(unsafe=True)
+    result = session.run(RETURNS_MANY)
+    result.close()  # as a pager does that is closed early
+    assert (session.node, len(result.fetchall())) == (N1, 700)
 
 
 def test_a_write_whose_rows_nobody_has_read_is_unknown(sim):

@@ -495,13 +495,14 @@ def test_a_doubt_is_settled_through_named_nodes_if_the_recorded_ones_do_not_answ
         assert settle_later(doubt, [N4], Limits(), sim.network, sim.told, are_named=True) is Fate.APPLIED
 
 
-def test_a_session_removes_its_row_and_old_ones_at_its_end_and_commits_nothing_else(sim, once):
+@pytest.mark.parametrize("script", [["BEGIN", INSERT], ["SAVEPOINT a", INSERT], ["BEGIN"]])
+def test_a_session_removes_its_row_and_old_ones_at_its_end_and_commits_nothing_else(sim, once, script):
     session = once()
     for name, days in ("aa", 29.9), ("bb", 30.1):
         used = f"strftime('%s', 'now') - {days} * 86400"
         sim.sqlite.execute(f"INSERT INTO {TABLE} VALUES ('{name}', 0, 1, 0, '', 0, {used})")
-    session.run("BEGIN")
-    session.run(INSERT)
+    for sql in script:
+        session.run(sql)
     session.close()
     assert (sim.sqlite.execute(f"SELECT id FROM {TABLE}").fetchall(), sim.rows) == ([("aa",)], [])
 
@@ -512,6 +513,7 @@ def test_a_session_ends_soon_and_quietly_if_its_row_cannot_be_removed(sim, once,
     sim.fail(f"DELETE FROM main.{TABLE}", fault)
     session.close()
     assert (sim.count(TABLE), sim.clock.elapsed < 1.1, sim.told.notices) == (1, True, [])
+    assert session.node is None
 
 
 # What is sent besides the token.
