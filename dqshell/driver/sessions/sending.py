@@ -389,12 +389,8 @@ class Sender:
         if isinstance(params, BulkWork):
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)
-        if statement.yields_rows and self.with_version:
-            with connection.asking_first(DATA_VERSION) as version:
-                result = self._query(connection, params, limit, is_confirmed)
-            result.data_version = DataVersion(connection, version)
-        elif statement.yields_rows:
-            result = self._query(connection, params, limit, is_confirmed)
+        if statement.yields_rows:
+            result = self._query_perhaps_with_version(connection, params, limit, is_confirmed)
         else:
             execute = self._execute if state.transaction.is_open else self._execute_first
             answer = execute(connection, params, limit, before, then_commit)
@@ -460,6 +456,16 @@ class Sender:
             result.rows_affected = answer.rows_affected
             result.last_insert_id = answer.last_insert_id
             state.commits.rows += answer.rows_affected
+        return result
+
+    def _query_perhaps_with_version(
+        self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool
+    ) -> Result:
+        if not self.with_version:
+            return self._query(connection, params, limit, is_confirmed)
+        with connection.asking_first(DATA_VERSION) as version:
+            result = self._query(connection, params, limit, is_confirmed)
+        result.data_version = DataVersion(connection, version)
         return result
 
     def _query(self, connection: Connection, params: Params, limit: ReplyTimeout, is_confirmed: bool) -> Result:
