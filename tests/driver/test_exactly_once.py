@@ -502,3 +502,14 @@ def test_it_is_not_switched_within_a_transaction_and_a_session_leaves_no_row(clu
         assert len(session.run(f"SELECT * FROM {TABLE}").fetchall()) == 1
         session.exactly_once = False
         assert session.run(f"SELECT * FROM {TABLE}").fetchall() == []
+
+
+@pytest.mark.slow
+def test_a_session_that_ends_inside_a_transaction_leaves_no_row(cluster: Sandbox, database: str) -> None:
+    for script in (["BEGIN", "INSERT INTO t VALUES (1)"], ["SAVEPOINT a", "INSERT INTO t VALUES (1)"], ["BEGIN"]):
+        with begun(cluster, database, Notices(), ["DROP TABLE t", "CREATE TABLE t (n INTEGER)", *script]):
+            pass
+        with Session(cluster.addresses, database) as other:
+            assert other.run(f"SELECT * FROM {TABLE}").fetchall() == []
+            assert other.run("SELECT * FROM t").fetchall() == []
+            other.run("DROP TABLE t")
