@@ -64,19 +64,17 @@ def _phrases(words: list[str]) -> tuple[str, str]:
 
 
 def from_mysql(shell: Shell, sql: str) -> str:
-    """Translate a MySQL phrase that is not valid in SQLite; "" if it is unknown."""
+    """Translate a MySQL phrase into one command, or one statement without its semicolon; "" if it is unknown."""
     words = _words(sql)
     whole, command = _phrases(words)
     if whole or not command:
         return whole
     name = unquoted(words[-1])
-    fits_a_line = "\n" not in name  # otherwise the rest of the name would be run as the next line
-    if command in ("\\d", ".schema", ".indexes") and ask(shell.session, columns_query(name)) == []:
-        # No table or view has this name. Return input that fails for an unknown name, as MySQL's command would.
-        return f"\\d {identifier(name)}" if fits_a_line else f"SELECT * FROM {identifier(name)};"
+    # MySQL's commands fail if no table or view has this name. Of ours, only \d does.
+    is_missing = command in ("\\d", ".schema", ".indexes") and ask(shell.session, columns_query(name)) == []
+    if is_missing or (command == "\\d" and shell.console.is_for_a_person):
+        return f"\\d {identifier(name)}"
     if command == "\\d":
-        if fits_a_line and shell.console.is_for_a_person:
-            return f"\\d {identifier(name)}"
         return columns_query(name)
     if not name:
         return command
@@ -98,4 +96,4 @@ def _words(sql: str) -> list[str]:
 
 
 def columns_query(table: str) -> str:
-    return _COLUMNS.format(table=text_literal(table)) + ";"
+    return _COLUMNS.format(table=text_literal(table))

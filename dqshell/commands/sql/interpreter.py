@@ -334,12 +334,14 @@ class Interpreter:
         return self._run_as_statement(text, lambda: command.run(self, words), outcome)
 
     def _run_translation(self, sql: str) -> bool:
-        """Run what stands for a phrase of MySQL, such as `.tables` for SHOW TABLES, and count it as one item."""
+        """Run what stands for a phrase of MySQL, such as `.tables` for SHOW TABLES. Returns whether to go on."""
         from ..prompt.other_shells import from_mysql
 
         translation = from_mysql(self, sql)
-        with self.resuming.translating():
-            return self.run(translation)
+        if translation.startswith((".", "\\")):
+            return self._run_command(translation)
+        self.execute(translation)
+        return True
 
     def _run_as_statement(self, text: str, run: Callable[[], bool], outcome: Outcome = Outcome.APPLIED) -> bool:
         r"""Run an item that the user takes for a statement, so that \g must not repeat the statement before it.

@@ -24,8 +24,7 @@ obeyed.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
@@ -70,9 +69,6 @@ class ResumeTracker:
     `skips_transactions` is true with --transaction, which skips the script's own BEGIN and COMMIT. `_sources` are the
     scripts that are being read. The ledger keeps the settings of the skipped items as `repeats`.
 
-    `_is_translating` is true while our commands run in place of one from another shell, as `.tables` does for SHOW
-    TABLES. Those commands are parts of the current item, so `begin` and `end` ignore them.
-
     `_first` is the N of --resume-from, or 1. The ledger and `shell.position` know items by their numbers:
 
         ledger.number      the current item
@@ -87,7 +83,6 @@ class ResumeTracker:
         self.later: Sequence[NestedInput] = ()
         self.use: CommandUse | None = None
         self._shell = shell
-        self._is_translating = False
         self._first = shell.position.first
         self._ledger = Ledger(self._first, skips_transactions)
         self._sources: list[ScriptPieces] = []  # the innermost script is the last
@@ -115,8 +110,7 @@ class ResumeTracker:
         If the current item was not known to run other items, a resumed run could not skip those, which is an obstacle.
         """
         ledger = self._ledger
-        is_nested = self._sources and not self._is_translating
-        if self._stage is not _Stage.OFF and is_nested and self._entered_at != ledger.number:
+        if self._stage is not _Stage.OFF and self._sources and self._entered_at != ledger.number:
             ledger.obstruct(
                 f"the command at {ledger.where()} has run statements of its own. dqshell does not know how many, so it "
                 "cannot find the place to resume at"
@@ -126,23 +120,10 @@ class ResumeTracker:
     def leave(self) -> None:
         self._sources.pop()
 
-    @contextmanager
-    def translating(self) -> Iterator[None]:
-        """Run the translation of another shell's command in this block, so that it gets the current item's number."""
-        position = self._shell.position
-        number, place = position.number, position.place
-        position.number = number - 1
-        self._is_translating = True
-        try:
-            yield
-        finally:
-            self._is_translating = False
-            position.number, position.place = number, place
-
     def begin(self, item: Item, place: InputPlace) -> bool:
         """Take note of an item, before it is run or skipped. Returns whether the input goes on."""
         self.use = None
-        if self._stage is _Stage.OFF or self._is_translating:
+        if self._stage is _Stage.OFF:
             return True
         shell, ledger = self._shell, self._ledger
         self._sources[-1].current = item
@@ -191,7 +172,7 @@ class ResumeTracker:
         return True
 
     def end(self, place: InputPlace) -> None:
-        if self._stage is _Stage.OFF or self._is_translating:
+        if self._stage is _Stage.OFF:
             return
         self._ledger.end(place)
         if self._gone_past and self._shell.position.is_done and self._ledger.changed_at == place.number:
