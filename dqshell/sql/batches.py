@@ -22,12 +22,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from ..driver import Session
 from ..driver.bulk.joining import can_join, schema_of
 from ..driver.bulk.pack import OneRequest
-from ..driver.sessions.counters import Counters
-from ..driver.sessions.transaction import Transaction
 from ..errors import Error, Interrupted, TransactionLost
 from ..errors.facts import Effect
 from ..sqltext.counters import COUNTERS, counters_called
@@ -72,8 +71,9 @@ _NOT_IN_FORMS = (_NOT_IN_BATCHES - {"SELECT"}) | {"WITH"}
 _NOT_JOINED = frozenset(("CONFLICT", "UNION", "EXCEPT", "INTERSECT", "IN"))
 
 
-class CombinedStatements(SplitStatement):
-    """A batch: statements that run together. Its `text` and `line` are those of the first one.
+@dataclass
+class CombinedStatements:
+    """A batch: statements that run together.
 
     texts  the SQL that is sent in place of the statements. INSERTs into one table are joined if that has the same
            effect, because a joined INSERT takes half the time
@@ -82,13 +82,10 @@ class CombinedStatements(SplitStatement):
            1 if `Combiner.run` raises an error
     """
 
-    def __init__(self, statements: Sequence[SplitStatement], texts: Sequence[str], kinds: set[str]) -> None:
-        first = statements[0]
-        super().__init__(first.text, first.line)
-        self.statements = statements
-        self.texts = texts
-        self.kinds = kinds
-        self.done = 1
+    statements: Sequence[SplitStatement]
+    texts: Sequence[str]
+    kinds: set[str]
+    done: int = 1
 
 
 class _Kind:
@@ -112,7 +109,6 @@ class Combiner:
         self._kinds: dict[str, _Kind] = {}  # by head or form
         self._is_harmless: bool | None = None  # whether the schema allows batches (see _is_hazard); None until checked
         self._alone = 0  # this many of the next statements must run one by one
-        self._counters: Counters | None = None  # of the session
 
     def ran(self, statement: Statement, session: Session, seconds: float) -> None:
         """Learn from a statement that was run alone, and has taken this long.
@@ -120,7 +116,6 @@ class Combiner:
         A change of rows makes its kind known. All kinds are forgotten when the transaction ends, and after any other
         statement that is no read, because that may have changed the schema.
         """
-        self._counters = session.counters
         if not session.transaction.is_open:
             self._kinds.clear()
             self._is_harmless = None
@@ -239,7 +234,7 @@ class Combiner:
             kind.can_join = can_join(session, kind.target)
         return bool(kind.can_join)
 
-    def run(self, batch: CombinedStatements, run: Run, transaction: Transaction) -> None:
+    def run(self, batch: CombinedStatements, run: Run, session: Session) -> None:
         """Send the batch with the function `run`.
 
         If the batch fails, its statements are marked to be run one by one. But if the failure is an interrupt, or has
@@ -247,16 +242,15 @@ class Combiner:
         """
         begun = clock.monotonic()
         try:
-            run(Statement(batch.text), OneRequest(batch.texts))
+            run(Statement(batch.statements[0].text), OneRequest(batch.texts))
         except TransactionLost:  # it says what became of the transaction
             raise
         except Error as error:
-            if isinstance(error, Interrupted) or not transaction.is_open:
+            if isinstance(error, Interrupted) or not session.transaction.is_open:
                 raise error.amended(Effect.TRANSACTION_ROLLED_BACK) from None
             batch.done = 0
             self._alone = len(batch.statements)
-            if self._counters is not None:
-                self._counters.batch_failed(error)
+            session.counters.batch_failed(error)
             return
         batch.done = len(batch.statements)
         self._adjust_sizes(batch, clock.monotonic() - begun)

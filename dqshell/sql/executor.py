@@ -27,7 +27,6 @@ from ..errors.classes import Cancelled, interrupted
 from ..errors.facts import CUT_SHORT, Effect
 from ..output.console import Console, SeenEnough
 from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
-from ..output.report import InputPlace
 from ..render.renderer import Page, Renderer
 from ..sqltext.parameters import parameter_names
 from ..sqltext.statement import Statement, parsed
@@ -36,6 +35,7 @@ from ..system.environment import OutputFailed
 from ..system.interrupts import note
 from ..wire.values import Value
 from .pipeline import Pipeline
+from .position import InputPosition
 from .script import FAILED_DUMP, Item
 
 if TYPE_CHECKING:
@@ -100,7 +100,8 @@ class RunOptions:
 class Executor:
     """Runs statements on a session one after another, and shows their results. Raises their errors.
 
-    in_script        nobody reads an answer before the next statement, so the next queries can be sent in advance
+    position         how far the input has come. In a script, nobody reads an answer before the next statement, so the
+                     next queries can be sent in advance
     options          the switches such as .echo and .timer
     recent           remembers the outcome of the last statements
     one_transaction  the transaction around all statements, if there is one
@@ -111,9 +112,9 @@ class Executor:
         self,
         session: Session,
         console: Console,
+        position: InputPosition,
         application: ApplicationHints,
         *,
-        in_script: bool,
         keep_going: bool,
         one_transaction: bool,
     ) -> None:
@@ -125,7 +126,7 @@ class Executor:
         self.ran: Statement | None = None
         self._console = console
         self._application = application
-        self._in_script = in_script
+        self._position = position
         self._parameters: Parameters | None = None
         self._pipeline = Pipeline()
         self._was_quick = False  # whether the last answer came within _QUICK_ANSWER_SECONDS
@@ -134,7 +135,7 @@ class Executor:
         if one_transaction:
             from .one_transaction import OneTransaction
 
-            self.one_transaction = OneTransaction(lambda: self.session, console)
+            self.one_transaction = OneTransaction(session, console)
 
     @property
     def parameters(self) -> Parameters:
@@ -144,21 +145,12 @@ class Executor:
             self._parameters = Parameters()
         return self._parameters
 
-    def run_statement(
-        self,
-        sql: str,
-        params: Sequence[Value] | None,
-        place: InputPlace | None,
-        *,
-        is_typed: bool,
-        behind: Sequence[Item],
-    ) -> None:
+    def run_statement(self, sql: str, params: Sequence[Value] | None, behind: Sequence[Item]) -> None:
         """Run one statement, with these values or the stored ones for its parameters. Raises Error.
 
-        place     its position in the input, for errors under --transaction
-        is_typed  it does not come from a script
-        behind    the items that follow it, of which some may be sent in advance
+        `behind`: the items that follow it, of which some may be sent in advance.
         """
+        is_typed = not self._position.reads_script
         sent = self._pipeline.take(sql)  # the parsed statement if it was itself sent in advance; otherwise None
         statement = sent or _parse(sql)
         if statement.verb == "DELETE" and self._console.has_footer:
@@ -180,7 +172,7 @@ class Executor:
 
         done = RecentStatement(statement, self._console.clock)
         try:
-            result = self._send(statement, params, place, along)
+            result = self._send(statement, params, along)
             self._report(statement, result, done, was_sent_ahead=sent is not None)
         except Error as error:
             done.failed(error)
@@ -204,7 +196,7 @@ class Executor:
         time would be wrong. Nothing is sent in advance either after a slow answer, with --transaction, or while any
         parameter has a stored value.
         """
-        if not self._in_script or self.options.keeps_going:
+        if not self._position.in_script or self.options.keeps_going:
             return False
         return self._was_quick and not (self.one_transaction or self._parameters or self.options.timer)
 
@@ -250,11 +242,9 @@ class Executor:
 
     # The statement.
 
-    def _send(
-        self, statement: Statement, params: Sequence[Value], place: InputPlace | None, along: Sequence[Statement]
-    ) -> Result:
+    def _send(self, statement: Statement, params: Sequence[Value], along: Sequence[Statement]) -> Result:
         if self.one_transaction is not None:
-            return self.one_transaction.run(statement, params, place)
+            return self.one_transaction.run(statement, params, self._position.place)
         if statement.deletes_database and statement.verb == "PRAGMA":  # not EXPLAIN; the user has agreed in `_admits`
             result = self.session.delete_database()
         else:
@@ -290,7 +280,7 @@ class Executor:
             return error.amended(Effect.TRANSACTION_LOST)
         if self.session.transaction.in_progress:
             # At the prompt, the transaction goes on. A script is resumed at its beginning.
-            return error.amended(Effect.IN_OPEN_TRANSACTION, stays=not self._in_script)
+            return error.amended(Effect.IN_OPEN_TRANSACTION, stays=not self._position.in_script)
         return error.amended(Effect.APPLIED, stays=True, statement=statement.sql)
 
     def after_bug(self, error: Exception, sql: str | None) -> Error:
@@ -307,7 +297,7 @@ class Executor:
 
     def _after_success(self, statement: Statement, done: RecentStatement) -> None:
         in_transaction = self.session.transaction.is_open
-        if self._combiner is None and self._in_script and statement.changes_rows and in_transaction:
+        if self._combiner is None and self._position.in_script and statement.changes_rows and in_transaction:
             from .batches import Combiner
 
             self._combiner = Combiner()
@@ -324,15 +314,17 @@ class Executor:
             return None
         return self._combiner.next(items, begin, self.session)
 
-    def run_together(self, batch: CombinedStatements, place: InputPlace | None) -> None:
+    def run_together(self, batch: CombinedStatements) -> None:
         """Run a batch. Raises Error.
 
         Afterwards, `batch.done` is the number of its statements that were run. It is 0 if the batch has failed without
         ending the transaction. The statements are then run again one by one, as ordinary items.
         """
         assert self._combiner is not None
-        run = partial(self.one_transaction.run, place=place) if self.one_transaction else self.session.run
-        self._combiner.run(batch, run, self.session.transaction)
+        run = (
+            partial(self.one_transaction.run, place=self._position.place) if self.one_transaction else self.session.run
+        )
+        self._combiner.run(batch, run, self.session)
         self.options.is_behind = True  # the counts lack this batch, so `.changes on` must ask the server
         # Only the last ones are recorded, because `recent` would forget the others at once.
         for statement in batch.statements[: batch.done][-MAX_KEPT_STATEMENTS:]:
@@ -388,7 +380,7 @@ class Executor:
         return len(rows)
 
     def _write_pages(self, statement: Statement, result: Result, renderer: Renderer) -> int | None:
-        relabel = None if self._in_script else self._application.labels(statement)
+        relabel = None if self._position.reads_script else self._application.labels(statement)
         pages = map(relabel, result.pages) if relabel else result.pages_made_by(renderer.form)
         count = 0
         is_counted = True
@@ -423,7 +415,7 @@ class Executor:
             return
         price = "the transaction" if session.transaction.is_open else "temporary objects"
         begun, shown = clock.monotonic(), 0
-        is_limited = self._in_script and session.may_never_end  # at the prompt, the user decides with Ctrl-C
+        is_limited = self._position.in_script and session.may_never_end  # at the prompt, the user decides with Ctrl-C
         for _ in result.pages:
             seconds = clock.monotonic() - begun
             if is_limited and seconds > session.limits.discard:

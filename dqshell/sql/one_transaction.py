@@ -12,7 +12,7 @@ Then a script is applied completely or not at all. The executor sends each state
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from ..driver import Result, Session
 from ..driver.bulk.pack import OneRequest
@@ -52,21 +52,26 @@ class OneTransaction:
     - A command has called `run_only_once` (see commands/sql/resumable.py).
     """
 
-    def __init__(self, session: Callable[[], Session], console: Console) -> None:
-        self._session = session  # a function, because the session may be replaced until the transaction begins
+    def __init__(self, session: Session, console: Console) -> None:
+        self._session = session
         self._console = console
         self.has_begun = False
         self._has_tried_commit = False
         self._has_noted_skip = False
         # The input so far, for a second attempt; None if there can be none.
-        self._kept: list[Run] | None = [] if session().exactly_once else None
-        self._kept_for = session()  # the session on which that input was run
+        self._kept: list[Run] | None = [] if session.exactly_once else None
         self._size = 0  # characters of SQL so far
         self.failed_at: InputPlace | None = None  # the place of an earlier statement that failed in the second attempt
 
     @property
     def is_committed(self) -> bool:
-        return self._has_tried_commit and not self._session().transaction.in_progress
+        return self._has_tried_commit and not self._session.transaction.in_progress
+
+    def use(self, session: Session) -> None:
+        """Continue with another session, which is possible until the transaction begins."""
+        self._session = session
+        if self._kept:  # these PRAGMAs were for the former session
+            self._kept.clear()
 
     def run_only_once(self) -> None:
         """Rule out a second attempt, because something was done that it would not repeat exactly."""
@@ -92,7 +97,7 @@ class OneTransaction:
             return True
         name, value = statement.pragma or ("", None)
         turns_off = name == "foreign_keys" and not turns_on(value or "on")
-        if self.has_begun and turns_off and self._session().run("PRAGMA foreign_keys").fetchall() == [(1,)]:
+        if self.has_begun and turns_off and self._session.run("PRAGMA foreign_keys").fetchall() == [(1,)]:
             raise InterfaceError(  # rows would be deleted by a cascade that should be off
                 "PRAGMA foreign_keys=OFF has no effect inside the one transaction that --transaction makes",
                 advice="Make the PRAGMA the first statement of the input. dqshell then runs it before it starts the "
@@ -111,15 +116,12 @@ class OneTransaction:
         The statement is also kept for a second attempt. If `params` is a `OneRequest`, it holds several statements that
         are sent together. A PRAGMA of _PRAGMAS_WITH_RULES rules the second attempt out.
         """
-        if self._kept and self._kept_for is not self._session():  # the kept PRAGMAs were for another session
-            self._kept.clear()
-        self._kept_for = self._session()
-        attempts = Attempts(self._session().retry_rule)
+        attempts = Attempts(self._session.retry_rule)
         try:
-            result = self._session().run(statement, params)
+            result = self._session.run(statement, params)
         except TransactionLost as error:
             self._run_again(error, attempts)
-            return self._session().run(statement, params)
+            return self._session.run(statement, params)
         except Error:
             self._kept = None  # with `.bail off`, a second attempt would go on as if this statement had not failed
             raise
@@ -142,14 +144,14 @@ class OneTransaction:
         effects = tuple(effect for effect in error.effects if effect is not Effect.NOT_RUN)
         loss = describe(error.context, error.reason, error.details, effects, error.partial)
         self._console.notice(f"{loss}. dqshell is running the whole transaction again")
-        if self._session().transaction.is_lost:
-            self._session().run(ROLLBACK)
-        self._session().temporary.forget()  # the second attempt makes the temporary objects again
-        self._session().counters.forget()
+        if self._session.transaction.is_lost:
+            self._session.run(ROLLBACK)
+        self._session.temporary.forget()  # the second attempt makes the temporary objects again
+        self._session.counters.forget()
         # The loop sets `failed_at`, so that it names the statement if that raises an error.
         for statement, params, self.failed_at in kept:
             try:
-                self._session().run(statement, params)
+                self._session.run(statement, params)
             except Error as failure:
                 if isinstance(params, OneRequest):
                     raise failure.amended(
@@ -165,6 +167,6 @@ class OneTransaction:
         if ok:
             self._has_tried_commit = True
             self.run(Statement(COMMIT), ())
-        elif self._session().transaction.is_open:
-            self._session().run(ROLLBACK)
+        elif self._session.transaction.is_open:
+            self._session.run(ROLLBACK)
             self._console.caveat("the transaction was rolled back: nothing of the input was applied")

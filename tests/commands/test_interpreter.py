@@ -287,7 +287,7 @@ def test_nothing_is_sent_ahead(why: str, ahead: tuple[Shell, Recording]) -> None
     elif why == "slow":
         interpreter._executor._was_quick = False
     else:
-        interpreter._executor._in_script = False
+        interpreter.position.in_script = False
     text = "SELECT 1;\nSELECT 2;\n" if why != "slow" else "SELECT 1;\n"
     assert script(shell, text).startswith("1\n")
     assert session.sent == []

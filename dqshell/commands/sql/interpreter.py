@@ -73,15 +73,15 @@ class Interpreter:
         first: int = 1,
         in_script: bool = False,
     ) -> None:
+        self.position = InputPosition(first, in_script)
         self._executor = Executor(
-            session, console, self, in_script=in_script, keep_going=keep_going, one_transaction=one_transaction
+            session, console, self.position, self, keep_going=keep_going, one_transaction=one_transaction
         )
         self.chosen = chosen or ChosenSettings(CLUSTER)
         self.console = console
         self.options = self._executor.options
         self.recent = self._executor.recent
         self._one_transaction = self._executor.one_transaction
-        self.position = InputPosition(first, in_script)
         self.resuming = ResumeTracker(self, skips_transactions=one_transaction)
         self.failures = Failures(self._executor, console, self.position, self.resuming)
         self.ending = InputEnd(self._executor, console, self.position, self.failures)
@@ -91,7 +91,6 @@ class Interpreter:
         self.is_on_files = False  # the database was opened from files, and not on a cluster
         self._guard = KubernetesGuard(console)
         self.has_read_text = False  # whether there was any input, if only a comment
-        self._had_unconfirmed_reads = False  # results from before the current item may be stale reads
 
     @property
     def session(self) -> Session:
@@ -140,6 +139,8 @@ class Interpreter:
         self.ending.has_changed |= self.session.has_committed
         self.session.close()
         self._executor.session = session
+        if self._one_transaction is not None:
+            self._one_transaction.use(session)
         self.console.environment.choices.opened = session.database
         self.console.attend(session)
         if self.failures.count > failures:  # even with --keep-going, so that the exit code covers all that was run
@@ -238,7 +239,7 @@ class Interpreter:
         session = self.session
         place = self.position.begin(file, item.line, bool(behind), session.transaction.in_progress)
         self._executor.ran = None  # the statement that this item has completed
-        self._had_unconfirmed_reads = session.reads.is_open  # see `_with_lost_reads`
+        had_unconfirmed_reads = session.reads.is_open  # results from before this item may be stale reads
         session.load.is_running = self.reads_script  # a script may load much data (see large_loads.py)
         interrupts = times_interrupted()
         may_be_cut_off = isinstance(item, DotCommand) and not behind and self.ending.may_be_cut_off()
@@ -251,7 +252,9 @@ class Interpreter:
             goes_on = self._fail_or_hold(reason, place, behind) and not cancelled.doubt
         except Error as error:
             failed_at = self._one_transaction and self._one_transaction.failed_at  # an earlier statement, run again
-            goes_on = self._fail_or_hold(self._with_lost_reads(error), failed_at or place, behind)
+            goes_on = self._fail_or_hold(
+                self._with_lost_reads(error, had_unconfirmed_reads), failed_at or place, behind
+            )
         except SeenEnough:  # the reader of the result needs no more of it, as after leaving the pager
             pass
         except OutputFailed as error:
@@ -296,7 +299,7 @@ class Interpreter:
         if _is_of_mysql(item.text):
             return self._run_as_statement(item.text, lambda: self._run_translation(item.text))
         if batch is not None:
-            self._executor.run_together(batch, place)
+            self._executor.run_together(batch)
         else:
             self.execute(item.text, behind=behind)
         return True
@@ -376,8 +379,7 @@ class Interpreter:
         try:
             if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:
                 session.retry_rule.check_next(Statement(sql), session.transaction.has_changes)
-            is_typed = not self.reads_script
-            self._executor.run_statement(sql, params, self.position.place, is_typed=is_typed, behind=behind)
+            self._executor.run_statement(sql, params, behind)
         except (Error, Cancelled) as error:
             is_unsent = self.recent.latest is before
             if is_unsent:
@@ -403,8 +405,6 @@ class Interpreter:
 
     def labels(self, statement: Statement) -> Callable[[Page], Page] | None:
         """A function that describes Kubernetes' binary values in a result; None if they are shown as they are."""
-        if self.reads_script:
-            return None
         return labels(statement, self.console)
 
     # Failures.
@@ -417,7 +417,7 @@ class Interpreter:
         is_declined = isinstance(error, Declined) and not self.position.in_script  # at the prompt, "no" ends a paste
         return goes_on and not is_declined
 
-    def _with_lost_reads(self, error: Error) -> Error:
+    def _with_lost_reads(self, error: Error, had_unconfirmed_reads: bool) -> Error:
         """Add to the error about a lost connection that earlier results may be stale, so that no notice has to follow.
 
         A read is unconfirmed until it is known that the node which answered it was still the leader.
@@ -429,7 +429,7 @@ class Interpreter:
         reads = self.session.reads
         if error.survives or not (reads.lost and self.session.was_cut_off):
             return error
-        if not self._had_unconfirmed_reads:
+        if not had_unconfirmed_reads:
             reads.take_lost()  # only the result that this error has cut off is unconfirmed
         elif not self.console.must_be_fresh:
             reads.take_lost()
