@@ -8,7 +8,6 @@ session. An argument LINE takes the rest of the line as it is.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Sequence
 from copy import copy
 from fnmatch import fnmatchcase
@@ -27,7 +26,7 @@ from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
 from .help_topics import MANUAL
 from .other_shells import columns_query, is_of_mysql
-from .psql_words import path_of, plain, psql_words, schema_and_name
+from .psql_words import beside, path_of, plain, psql_words, schema_and_name
 from .watching import watch
 
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
@@ -222,10 +221,7 @@ def _include(shell: Shell, file: str) -> bool:
 
 @_command("ir include_relative", "FILE")
 def _include_relative(shell: Shell, file: str) -> bool:
-    path = path_of(file)
-    if path != "-" and not path.startswith("|") and not shell.position.script.startswith("|"):
-        path = os.path.join(os.path.dirname(shell.position.script), path)
-    return _dot("read", shell, path)
+    return _dot("read", shell, beside(shell.position.script, path_of(file)))
 
 
 @_command("o out", "[FILE]")

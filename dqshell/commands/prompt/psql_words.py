@@ -56,6 +56,13 @@ def path_of(word: str) -> str:
     return os.path.expanduser(plain(word))
 
 
+def beside(script: str, path: str) -> str:
+    r"""The file that `\ir PATH` means in this script. Either may be a |COMMAND, which has no folder."""
+    if path == "-" or path.startswith("|") or script.startswith("|"):
+        return path
+    return os.path.join(os.path.dirname(script), path)
+
+
 def schema_and_name(text: str) -> tuple[str, str]:
     """The parts of `orders`, `temp.ord*` or `main."my orders"`. PostgreSQL's usual schema counts as none."""
     match = re.fullmatch(r'(\w+|"\w+")\.(.+)', text)

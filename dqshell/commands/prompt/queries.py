@@ -45,6 +45,10 @@ def directory() -> Path:
     return Path(directories.data(), "queries")
 
 
+def file_of(name: str) -> Path:
+    return directory() / f"{name}.sql"
+
+
 def names(preferences: Preferences, quietly: bool = False) -> list[str]:
     """The names of all queries, configured or saved. Raises InterfaceError, unless `quietly`."""
     files = []
@@ -58,7 +62,7 @@ def names(preferences: Preferences, quietly: bool = False) -> list[str]:
 
 def find(name: str, preferences: Preferences) -> str:
     """The SQL of a query. A saved one takes precedence. Raises InterfaceError."""
-    path = Path(directories.newest(directory() / f"{name}.sql")) if _NAME.fullmatch(name) else None
+    path = Path(directories.newest(file_of(name))) if _NAME.fullmatch(name) else None
     if path is not None and os.path.exists(path):
         try:
             return small_files.read(path, small_files.MAX_FILE_WITH_SQL_BYTES).decode("utf-8")
@@ -81,7 +85,7 @@ def save(name: str, sql: str) -> Path:
             f"{name!r}: a query's name can have only letters, digits, - and _",
             advice="Unlike in sqlite3, .save saves a statement. To save the database, use `.backup FILE`.",
         )
-    path = directory() / f"{name}.sql"
+    path = file_of(name)
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with open(os.open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:

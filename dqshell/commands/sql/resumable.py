@@ -26,6 +26,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
 from typing import TYPE_CHECKING
@@ -44,7 +45,7 @@ from ..framework.dot_command import DotCommandSpec, Shell, find, on_off
 from ..framework.parsing import Values
 from ..prompt import queries
 from ..prompt.data import destination, send_results
-from ..prompt.psql_words import path_of
+from ..prompt.psql_words import beside, path_of
 
 if TYPE_CHECKING:
     from ...sql.one_transaction import OneTransaction
@@ -62,6 +63,7 @@ class Treatment(Enum):
     REFUSE = auto()  # none of the above is known to give the same result as an uninterrupted run
 
 
+@dataclass
 class CommandUse:
     """One use of a command, which an entry of the list describes to the ledger.
 
@@ -74,19 +76,16 @@ class CommandUse:
     runs_shell_command  it runs a shell command whose effects are unknown
     """
 
-    def __init__(
-        self, shell: Shell, ledger: Ledger, command: DotCommandSpec, words: Sequence[str], script: str
-    ) -> None:
-        self.shell = shell
-        self.ledger = ledger
-        self.command = command
-        self.words = words
-        self.script = script
-        self.nested: NestedInput | None = None
-        self.files: list[str] = []
-        self.data_file = ""
-        self.pipe = ""
-        self.runs_shell_command = False
+    shell: Shell
+    ledger: Ledger
+    command: DotCommandSpec
+    words: Sequence[str]
+    script: str
+    nested: NestedInput | None = None
+    files: Sequence[str] = ()
+    data_file: str = ""
+    pipe: str = ""
+    runs_shell_command: bool = False
 
     def given(self) -> tuple[Values, Sequence[str]]:
         """The options and the arguments. Raises InterfaceError."""
@@ -258,12 +257,8 @@ def _save(use: CommandUse) -> Treatment:
     _, (name, *statement) = use.given()
     if not statement:
         use.ledger.uses_last_statement()
-    use.ledger.writes(_query_file(name))
+    use.ledger.writes(str(queries.file_of(name)))
     return Treatment.SKIP
-
-
-def _query_file(name: str) -> str:
-    return str(queries.directory() / f"{name}.sql")
 
 
 def _reconnect(use: CommandUse) -> Treatment:
@@ -310,14 +305,14 @@ def _parameter(use: CommandUse) -> Treatment:
     ledger = use.ledger
     match use.words:
         case ["set", name, expression] if literal(expression)[0]:  # the value is a literal
-            ledger.forgets_parameter(name)
+            ledger.computed.unset(name)
             ledger.repeat(use.run)
         case ["set", name, expression]:
             is_fixed = is_constant(expression)
             ledger.sets_parameter(name, expression, is_fixed, use.run)
             return Treatment.REPEAT if is_fixed else Treatment.RECOMPUTE
         case ["unset", name]:
-            ledger.forgets_parameter(name)
+            ledger.computed.unset(name)
             ledger.repeat(use.run)
         case ["clear", *_]:
             ledger.computed.clear()
@@ -368,8 +363,8 @@ def _read(use: CommandUse) -> Treatment:
     _, (path,) = use.given()
     if name != "read":
         path = path_of(path)
-    if name in ("\\ir", "\\include_relative") and not (path.startswith("|") or use.script.startswith("|")):
-        path = os.path.join(os.path.dirname(use.script), path)
+    if name in ("\\ir", "\\include_relative"):
+        path = beside(use.script, path)
     use.nested = NestedInput(path)
     files = shell_lines.files_printed(path[1:]) if path.startswith("|") else [path]
     if files is None:
@@ -392,7 +387,7 @@ def _run(use: CommandUse) -> Treatment:
     sql = queries.find(name, use.shell.console.preferences)
     if not arguments:
         use.nested = NestedInput(text=sql)
-        return _enters(use, [_query_file(name)])
+        return _enters(use, [str(queries.file_of(name))])
     use.ledger.runs(Statement(sql))
     return Treatment.SKIP
 

@@ -28,6 +28,7 @@ class ComputedValues:
         self.needs = needs
         self._fresh: dict[str, str] = {}  # the name of each fresh parameter, and its description for messages
         self._fresh_items: list[int] = []  # the numbers of the items that have set them
+        self._was_set = False  # most scripts compute no parameter, and their statements need not be read
 
     @property
     def names(self) -> list[str]:
@@ -47,6 +48,7 @@ class ComputedValues:
           can be repeated until `end_freshness`.
         - Any other value is constant, so the item can always be repeated.
         """
+        self._was_set = True
         keys = _keys(expression)
         for key in keys:
             uses_state |= self.needs.use((_KIND, key), state.made_at)
@@ -60,6 +62,7 @@ class ComputedValues:
         return not uses_state
 
     def unset(self, name: str) -> None:
+        """An item unsets a parameter, or gives it another value. Its earlier value no longer matters."""
         for key in name, name[1:]:
             self._fresh.pop(key, None)
             self.needs.states.pop((_KIND, key), None)
@@ -70,7 +73,7 @@ class ComputedValues:
 
     def use(self, sql: str, number: int) -> bool:
         """An item runs this statement. Returns whether it uses a fresh parameter."""
-        keys = _keys(sql)
+        keys = _keys(sql) if self._was_set else []
         for key in keys:
             self.needs.use((_KIND, key), number)
         return not self._fresh.keys().isdisjoint(keys)

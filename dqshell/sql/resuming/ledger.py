@@ -20,7 +20,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterable
 from copy import copy
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 
 from ...driver.sessions.counters import set_by
 from ...output.report import InputPlace
@@ -28,9 +28,7 @@ from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, called_by, counters_cal
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
 from .computed import ComputedValues
 from .needs import Key, Needs, ProcessState
-
-if TYPE_CHECKING:
-    from .temporary import TemporaryTracker
+from .temporary import TemporaryTracker
 
 _T = TypeVar("_T")
 
@@ -77,6 +75,7 @@ class Ledger:
     output      the file or command that gets the results; None for stdout
     reports     the dot-commands that are switched on, and write something about each statement, such as "changes"
     needs       the ProcessStates so far, and which items use them (see needs.py)
+    computed    the parameters whose values were computed
 
     These are numbers of items, or 0:
 
@@ -93,6 +92,7 @@ class Ledger:
         self.number = 0
         self.repeats: dict[int, Replay] = {}
         self.needs = Needs()
+        self.computed = ComputedValues(self.needs)
         self.output: OutputTarget | None = None
         self.obstacle = ""
         self.obstacle_at = 0
@@ -105,9 +105,7 @@ class Ledger:
         self._first = first
         self._skips_transactions = skips_transactions  # --transaction ignores the script's BEGIN and COMMIT
         self._savepoints: list[str] = []  # the names of the open savepoints, with "" for a BEGIN
-        # Few scripts need these, so they are made on first use.
-        self._temporary: TemporaryTracker | None = None
-        self._computed: ComputedValues | None = None
+        self._temporary = TemporaryTracker(self.needs)
         # The item that has set PRAGMA defer_foreign_keys. That setting ends with the transaction, and the item is then
         # removed from `repeats`.
         self._deferred_at = 0
@@ -118,12 +116,9 @@ class Ledger:
         """An independent copy, to which items can be described before they run."""
         other = _copied(self)
         other.needs = _copied(self.needs)
-        if self._temporary is not None:
-            other._temporary = _copied(self._temporary)
-            other._temporary.needs = other.needs
-        if self._computed is not None:
-            other._computed = _copied(self._computed)
-            other._computed.needs = other.needs
+        other.computed = _copied(self.computed)
+        other._temporary = _copied(self._temporary)
+        other.computed.needs = other._temporary.needs = other.needs
         return other
 
     @property
@@ -187,8 +182,8 @@ class Ledger:
         elif statement.control:
             self._note_control(statement)
         elif statement.makes_temporary:
-            self._temporary_objects().create(statement, self.number, self.where())
-        elif self._temporary is not None and statement.verb in ("ALTER", "DETACH", "DROP"):
+            self._temporary.create(statement, self.number, self.where())
+        elif statement.verb in ("ALTER", "DETACH", "DROP"):
             self._temporary.remove(statement)
         if statement.writes:
             self.changes(set_by(statement))
@@ -225,12 +220,12 @@ class Ledger:
 
     def names(self, text: str, only_reads: bool = True) -> bool:
         """The item works on the tables that this text names. Returns whether it may use a temporary object."""
-        return self._temporary is not None and self._temporary.use(text, self.number, only_reads)
+        return self._temporary.use(text, self.number, only_reads)
 
     def _note_uses(self, statement: Statement) -> None:
         """Record which states the statement uses, such as computed parameters, counters and temporary objects."""
         sql, needs = statement.sql, self.needs
-        if self._computed is not None and self._computed.use(sql, self.number):
+        if self.computed.use(sql, self.number):
             self._end_freshness()
         for counter in called_by(statement):
             needs.use((_COUNTER, counter), self.number)
@@ -260,44 +255,29 @@ class Ledger:
         """Follow BEGIN, COMMIT, ROLLBACK and savepoints, to know which item has begun the open transaction."""
         control, savepoints, temporary = statement.control, self._savepoints, self._temporary
         self._end_freshness()
-        if control == ROLLBACK_TO and temporary is not None:
+        if control == ROLLBACK_TO:
             temporary.roll_back_partly()
         if self._skips_transactions:
             return
         if control in (BEGIN, SAVEPOINT) and not savepoints:
             self.began = self.number
             savepoints.append(statement.savepoint)
-            if temporary is not None:
-                temporary.transaction_begins()
+            temporary.transaction_begins()
         elif control == SAVEPOINT:
             savepoints.append(statement.savepoint)
-        elif control == ROLLBACK and savepoints and temporary is not None:
+        elif control == ROLLBACK and savepoints:
             temporary.roll_back()
         del savepoints[_savepoints_left(savepoints, statement) :]
         if not savepoints:
             self.began = 0
 
-    def _temporary_objects(self) -> TemporaryTracker:
-        if self._temporary is None:
-            from .temporary import TemporaryTracker
-
-            self._temporary = TemporaryTracker(self.needs)
-        return self._temporary
-
     def connects(self) -> None:
         """The item replaces the connection."""
         self.needs.end(_COUNTER, _PENDING_PRAGMA[0])
         self.repeats.pop(self._deferred_at, None)
-        if self._temporary is not None:
-            self._temporary.disconnected()
+        self._temporary.disconnected()
 
     # Parameters.
-
-    @property
-    def computed(self) -> ComputedValues:
-        if self._computed is None:
-            self._computed = ComputedValues(self.needs)
-        return self._computed
 
     def sets_parameter(self, name: str, expression: str, is_constant: bool, set_again: Callable[[], object]) -> None:
         """The item gives a parameter the value of an expression.
@@ -314,11 +294,6 @@ class Ledger:
         if self.computed.set(name, expression, state, is_constant, uses_state):
             self.repeat(set_again)
 
-    def forgets_parameter(self, name: str) -> None:
-        """The item unsets a parameter, or gives it a literal value. Its earlier value no longer matters."""
-        if self._computed is not None:
-            self._computed.unset(name)
-
     def lists_parameters(self) -> None:
         self.shows()
         self._end_freshness()
@@ -330,9 +305,8 @@ class Ledger:
         A parameter that was computed from the data is "fresh" until a statement uses it, or anything is changed. After
         that, computing it again might give another value (see computed.py).
         """
-        if self._computed is not None:
-            for number in self._computed.end_freshness(self.number):
-                self.repeats.pop(number, None)
+        for number in self.computed.end_freshness(self.number):
+            self.repeats.pop(number, None)
 
     # Files.
 

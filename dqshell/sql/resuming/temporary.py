@@ -35,12 +35,14 @@ class TemporaryTracker:
         self._trigger_tables: dict[str, str] = {}  # for each temporary trigger, the table that it is on
         self._before_transaction: dict[Key, ProcessState] = {}
         self._dropped: dict[Key, ProcessState] = {}  # in the open transaction
+        self._was_created = False  # most scripts create no such object, and their statements need not be read
 
     def create(self, statement: Statement, number: int, where: str) -> None:
         """Follow the CREATE of a temporary object, or an ATTACH, which has no `target`.
 
         `number` is the number of the item in the script, and `where` is its place in words, for messages.
         """
+        self._was_created = True
         states, target = self.needs.states, statement.target
         if target is None:
             *_, name = tokens(statement.sql)
@@ -81,6 +83,8 @@ class TemporaryTracker:
 
         Returns whether it may use one of the objects.
         """
+        if not self._was_created:
+            return False
         used = [(_NAMED, name) for name in self.needs.names(_NAMED) if _has_name(text, name)]
         idle = self._trigger_tables if only_reads else {}  # the triggers to leave out, because a query fires none
         used += [(_UNNAMED, name) for name in self.needs.names(_UNNAMED) if name not in idle]
