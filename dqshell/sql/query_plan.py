@@ -14,9 +14,10 @@ from collections.abc import Iterator, Sequence
 
 from ..driver import Session
 from ..sqltext.quoting import quoted
-from ..sqltext.schema import MAIN_AND_TEMP, SchemaReader
+from ..sqltext.schema import MAIN_AND_TEMP
 from ..wire.values import Value
 from .reading import ask
+from .schema import schema_if_readable
 
 _LARGE_TABLE_ROWS = 100_000  # while an old server scans them, it answers nobody, and may lose the leadership
 
@@ -53,7 +54,7 @@ def explained(session: Session, sql: str, params: Sequence[Value]) -> Iterator[s
 
 def _is_large_table(session: Session, name: str) -> bool:
     """Whether a stored table has that many rows. To count all of them would be the very scan that we warn of."""
-    table = SchemaReader(lambda sql, params: ask(session, sql, params) or [], MAIN_AND_TEMP).find(name, "table", "view")
+    table = schema_if_readable(session, MAIN_AND_TEMP).find(name, "table", "view")
     if table is None or not table.is_stored_table:
         return False
     return bool(ask(session, f"SELECT 1 FROM {quoted(name)} LIMIT 1 OFFSET {_LARGE_TABLE_ROWS - 1}"))

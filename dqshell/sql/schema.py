@@ -29,12 +29,12 @@ def schema_of(session: Session, schema: str = "main") -> SchemaReader:
     return SchemaReader(lambda sql, params: session.run(sql, params).fetchall(), schema)
 
 
-def schema_if_readable(session: Session) -> SchemaReader:
+def schema_if_readable(session: Session, schema: str = "main") -> SchemaReader:
     """A reader that finds nothing where the server refuses a query, as for a broken view.
 
     It still raises Error if the connection is lost.
     """
-    return SchemaReader(lambda sql, params: ask(session, sql, params) or ())
+    return SchemaReader(lambda sql, params: ask(session, sql, params) or (), schema)
 
 
 def table_lines(session: Session, pattern: str = "%") -> Iterator[str]:

@@ -202,7 +202,7 @@ def test_small_statements_take_few_requests_and_open_no_temporary_database(sql, 
         local.execute("CREATE TABLE t (x)")
         sent = []
         query = one_by_one(lambda sql, params: sent.append(sql) or local.execute(sql, params).fetchall())
-        huge_work(query, Statement(sql))
+        huge_work(query, Statement(sql), (), ["main"])
         assert len(sent) == requests
         assert len(local.execute("PRAGMA database_list").fetchall()) == 1
 

@@ -41,16 +41,14 @@ _MAX_VALUE_CHARACTERS = 1000
 
 
 class Estimate(NamedTuple):
-    """The work of a statement.
+    """The work of a statement that may run for long, and does far more than read each of its tables once.
 
-    rows     the combinations of rows that it examines; below half a million, this may be only an upper bound
-    joined   the name and size of each table in its costliest nest of loops, except those looked up by primary key
-    is_huge  it may run for long, and does far more work than reading each of its tables once
+    rows    the combinations of rows that it examines
+    joined  the name and size of each table in its costliest nest of loops, except those looked up by primary key
     """
 
     rows: float
-    joined: tuple[tuple[str, int], ...] = ()
-    is_huge: bool = False
+    joined: tuple[tuple[str, int], ...]
 
 
 def may_be_huge(statement: Statement) -> bool:
@@ -67,7 +65,7 @@ def may_be_huge(statement: Statement) -> bool:
 
 
 def huge_work(
-    queries: Queries, statement: Statement, params: Sequence[Value] = (), schemas: Sequence[str] = ("main",)
+    queries: Queries, statement: Statement, params: Sequence[Value], schemas: Sequence[str]
 ) -> Estimate | None:
     """The estimate of a statement's work if that is huge; otherwise None. Raises what `queries` raises.
 
@@ -81,14 +79,13 @@ def huge_work(
         outline = QueryOutline(reading_part(statement), Catalog(queries, schemas))
         if len(outline.sources) < 2:
             return None
-        result = _judge(queries, outline)
+        return _judge(queries, outline)
     except (TooComplex, RecursionError):
         return None
-    return result if result.is_huge else None
 
 
-def _judge(queries: Queries, outline: QueryOutline) -> Estimate:
-    """The estimate for the parts that can be judged, by the two rules in the module's docstring.
+def _judge(queries: Queries, outline: QueryOutline) -> Estimate | None:
+    """The estimate for the parts that can be judged; None unless it meets both rules in the module's docstring.
 
     A *nest* is a series of loops, each inside the one before. `work.nest` is the costliest one, and `work.peak` the
     number of rows that the costliest loop examines. `outline.sources` has the items of all FROM clauses, each under a
@@ -114,7 +111,7 @@ def _judge(queries: Queries, outline: QueryOutline) -> Estimate:
         len(loops) > 1 and max(work.sorted, work.result) > _MAX_KEPT_COMBINATIONS
     )
     multiplies = work.peak > 3 * max(rows.values(), default=0)
-    return Estimate(work.examined, tuple(joined), is_long and multiplies)
+    return Estimate(work.examined, tuple(joined)) if is_long and multiplies else None
 
 
 def _literal(value: Value) -> str:
