@@ -10,7 +10,7 @@ says what the user probably meant:
     SELCT * FROM t    Did you mean SELECT?
 
 `mistaken_words` does the same if a word follows that is no SQL, and `unknown_at_prompt` for the first word of a line at
-the prompt.
+the prompt. `check_words` refuses the words of sqlite3 and psql that click would take for other options of ours.
 """
 
 from __future__ import annotations
@@ -19,13 +19,16 @@ import os
 import re
 from collections.abc import Collection, Iterable, Sequence
 
+import click
+
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...shell_command import shell_command
 from ...wording import similar
 from .catalog import ALIASES, COMMANDS
 from .options import VERBS, is_address, is_to_be_run
-from .other_tools import FOREIGN_COMMANDS, LEADING_WORDS
+from .other_tools import ECHO_OF_PSQL, FOREIGN_COMMANDS, LEADING_WORDS, SQL_OPTION_HINTS
+from .parsing import option_words
 
 _DIGITS = "0123456789"
 _CLAUSES = {"*", "=", "FROM", "INTO", "WHERE"}
@@ -45,6 +48,8 @@ _HINTS = {
     "source": "Did you mean .read? It runs a script.",
     **dict.fromkeys(("ls", "dir", "list"), "Did you mean .tables or .nodes? .help lists the commands."),
 }
+
+_SETTINGS_OF_PSQL = ("AUTOCOMMIT", "ECHO", "FETCH_COUNT", "ON_ERROR_", "QUIET", "SHOW_CONTEXT", "VERBOSITY")  # prefixes
 
 
 def probable_command(word: str) -> str:
@@ -218,3 +223,47 @@ def _advice_at_prompt(word: str, commands: Collection[str]) -> str:
     if command:
         return f"Did you mean .{command}? .help lists the commands."
     return "Commands begin with a dot, and .help lists them. SQL ends with a semicolon."
+
+
+def check_words(command: click.Command, name: str, words: Sequence[str]) -> None:
+    """Raise InterfaceError for a word with one dash that is not meant as short options. `name` is for the message.
+
+    sqlite3's options are whole words after one dash. Click takes such a word for several short options, the last of
+    which gets the rest as its value. So it would run something else:
+
+        -echo     -e cho     runs the statement "cho"
+        -stats    -s tats    looks for the server "tats"
+
+    Real values may still be attached, as in -fcsv or -e'SELECT 1'.
+
+    Three forms are left to click: known or single options, words with two dashes, and -c, -k or -s with the name of an
+    existing file attached. `-vNAME=VALUE` is psql's way to set a variable, but `-vC...` is our -v followed by -C.
+    """
+    flags = {flag for param in command.params for flag in param.opts}
+    runs_sql = "--execute" in flags
+    for place, word, _ in option_words(command.params, words):
+        next_word = "".join(words[place + 1 : place + 2])
+        if runs_sql and word == "-e" and re.fullmatch(r"-\w+", next_word):
+            raise InterfaceError(f"-e needs SQL, not the option {next_word}", advice=ECHO_OF_PSQL)
+        flag = word.partition("=")[0]
+        is_attached_file = word[1] in "cks" and os.path.isfile(word[2:])
+        if flag in flags or len(flag) == 2 or word.startswith("--") or is_attached_file:
+            continue
+        if f"-{flag}" in flags:
+            raise InterfaceError(f"{name} has no option {flag}", advice=f"Write it with two dashes: `-{flag}`.")
+        if runs_sql and re.match(r"-v(?!C)\w+=", word):
+            raise variable_error(word[2:])
+        if runs_sql and flag in SQL_OPTION_HINTS:
+            raise InterfaceError(f"{name} has no option {flag}", advice=SQL_OPTION_HINTS[flag])
+        if flag in SQL_OPTION_HINTS or (runs_sql and re.fullmatch("-e[a-z-]+", word) and is_no_sql(word[2:])):
+            raise InterfaceError(f"{name} has no option {flag}", advice=f"`{name} --help` lists all options.")
+
+
+def variable_error(assignment: str) -> InterfaceError:
+    """The error for psql's `-v NAME=VALUE`."""
+    name = assignment.partition("=")[0]
+    if name.startswith(_SETTINGS_OF_PSQL):
+        advice = "Leave out -v and the variable. Options such as `--keep-going` and `--transaction` control a script."
+    else:
+        advice = f"Use `{shell_command('--param', assignment)}`, and write :{name} in the SQL, without quotes."
+    return InterfaceError(f"-v means --verbose here, so it does not set psql's variable {assignment}", advice=advice)

@@ -12,18 +12,19 @@ from __future__ import annotations
 from functools import partial
 
 from ...cluster.status.target import Target
+from ...config import servers
 from ...config.schema import CLUSTER, ONLY_IN_FILE, SHELL, Setting
 from ...driver.routing.database_names import which_databases
 from ...errors import InterfaceError
 from ...sql.parameters import argument
 from ...sqltext.parameters import parameter_names
 from ...wording import counted
-from ..framework.call import run_at_prompt
+from ..framework.call import Call, run_at_prompt
 from ..framework.dot_command import Shell, check_no_transaction, dot_command
-from ..framework.options import choose
+from ..framework.options import choose, sql_options
+from ..framework.parsing import options_of, read
 from ..framework.words import on_or_off
 from . import queries
-from .connecting import connect_to
 from .database import is_known, known_names
 from .recent_statements import show_recent
 from .watching import watch
@@ -32,6 +33,8 @@ _command = partial(dot_command, "Session")
 
 # `.set` lists these settings first, in this fixed order. All other settings follow them.
 _FIRST_SETTINGS = ("confirm", "exactly_once", "history", "idle_timeout", "keys", "mode", "pager", "theme", "toolbar")
+
+_TIME_LIMITS = ("timeout", "wait", "busy_timeout", "idle_timeout")
 
 
 @_command("show", short="sho", offline=True)
@@ -143,8 +146,84 @@ def _connect(shell: Shell, cluster: str | None = None, database: str | None = No
     """
     if cluster is not None:
         check_no_transaction(shell)
-        connect_to(shell, cluster, database)
+        _connect_to(shell, cluster, database)
     shell.session.connect()
+
+
+def _connect_to(shell: Shell, target: str, database: str | None) -> None:
+    """Replace the session. At the prompt, the old one stays if the new one cannot connect. Raises Error.
+
+    The two forms differ in the settings, such as the certificates, that the new session gets:
+
+        .connect prod            those of [clusters.prod] in the configuration file
+        .connect 10.0.0.1:9001   those of the present cluster
+
+    Both also update `environment.choices`, so that the commands which later messages suggest go to the new cluster.
+    """
+    if ":" not in target and target in shell.console.preferences.clusters:
+        _connect_by_name(shell, target, database)
+    else:
+        _connect_by_address(shell, target, database)
+
+
+def _connect_by_address(shell: Shell, addresses: str, database: str | None) -> None:
+    """Go to other servers, which may be a DSN, with the settings of the present cluster."""
+    given: dict[str, Setting] = {"servers": servers.with_file_scheme(addresses)}
+    if addresses.startswith(servers.SCHEME):
+        given = servers.read_dsn(addresses, ".connect")
+    if others := given.keys() - {"servers", "database"}:
+        raise InterfaceError(
+            ".connect keeps the present cluster's settings, so the URL cannot set "
+            f"{', '.join(map(repr, sorted(others)))}",
+            advice="To use this URL, start another dqshell, and give the URL with -s.",
+        )
+    if database is None:
+        database = str(given.get("database", shell.session.database))
+    session = shell.session.elsewhere(database, servers.read(str(given["servers"])).addresses)
+    if not shell.reads_script:  # if a failure went unnoticed, the following statements would go to the old cluster
+        session.connect()
+    shell.use(session)
+    choices = shell.console.environment.choices
+    choices.connected = ",".join(session.addresses)
+    if shell.console.cluster:  # its settings still apply, but -s would override a name in the environment
+        choices.options["cluster"] = shell.console.cluster
+    # The name and the colour in the prompt belong to the old cluster.
+    shell.console.cluster = ""
+    shell.console.prompt_color = "none"
+
+
+def _connect_by_name(shell: Shell, name: str, database: str | None) -> None:
+    """Go to a configured cluster with its own settings, as -C does. Options such as --readonly stay in force.
+
+    This makes the Call that `dqshell sql -C NAME` would get, and takes the session from it. `call.session` also
+    switches the console to the new cluster, so the console must be switched back if the connection fails.
+    """
+    console, old = shell.console, shell.session
+    values = read(options_of(sql_options), [f"--cluster={name}"]).params
+    values.update(readonly=old.readonly, exactly_once=old.exactly_once, fresh=console.must_be_fresh)
+    values["statement_timeout"] = old.limits.statement
+    typed = shell.chosen.typed
+    values["no_create"] = typed.get("create") is False
+    values.update({limit: typed.get(limit) for limit in _TIME_LIMITS})
+    call = Call(console.environment, values)
+    call.console = console
+    before = console.listed, console.must_be_fresh
+    try:
+        session = call.session(database or call.database or old.database)
+        if not shell.reads_script:
+            session.connect()
+    except BaseException:  # also Ctrl-C
+        console.listed, console.must_be_fresh = before
+        console.attend(old)
+        raise
+    choices = console.environment.choices
+    choices.options.update(values)
+    choices.connected, choices.settings = None, call.chosen
+    shell.use(session)
+    shell.chosen = call.chosen
+    console.cluster = name
+    console.prompt_color = call.chosen.text("prompt_color") or "none"
+    console.usual_database = ""
 
 
 @_command("timeout MS", short="timeo", offline=True)

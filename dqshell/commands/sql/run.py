@@ -64,6 +64,7 @@ from ..framework.unknown_words import (
     mistaken_words,
     probable_command,
     resembles_sql,
+    variable_error,
 )
 from .interpreter import Interpreter
 
@@ -169,8 +170,6 @@ def _check_for_a_variable(call: Call, words: Sequence[str]) -> None:
     """
     for flag, word in pairwise(call.values["typed"]):
         if flag == "-v" and word in words and re.match(r"\w+=", word):
-            from ..framework.other_options import variable_error
-
             may_be_database = word == words[0] and not any(map(is_no_sql, words[1:2]))
             if not (may_be_database and (call.named or _is_offline(call, words))):
                 raise variable_error(word)

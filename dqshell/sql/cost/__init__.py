@@ -4,8 +4,8 @@ dqlite cannot cancel a statement, so the prompt asks before one that would exami
 sql/long_statements.py). Begin with estimate.py, which uses the other modules in this order:
 
     catalog       looks up the tables and views that the statement names
-    outline       reads its conditions, groups and limits; origins.py follows columns through subqueries
+    outline       reads its conditions, groups and limits, and follows columns through subqueries
     plan          reads the server's EXPLAIN QUERY PLAN
     table_sizes   counts the rows of each table
-    nests         adds up the work of the plan; loops.py estimates a single loop, from samples.py if necessary
+    nests         adds up the work of the plan, loop by loop, from samples.py if necessary
 """

@@ -26,8 +26,7 @@ from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from ...wire.values import Value
 from .catalog import Catalog, Queries
-from .loops import is_lookup
-from .nests import CostModel
+from .nests import CostModel, is_lookup
 from .outline import QueryOutline, TooComplex
 from .plan import read_plan
 from .samples import Samples

@@ -6,9 +6,9 @@ each, this plan examines 51,000 rows:
     SCAN authors                                      runs once, and visits 1,000 rows
     SEARCH books USING INDEX by_author (author=?)     runs 1,000 times, and visits 50 rows each time
 
-loops.py estimates one run of a loop. A correlated subquery is multiplied by the rows that reach it, and any other
-counts once. A LIMIT cuts the work short, unless the rows are sorted or grouped, or must pass a condition whose effect
-is unknown. estimate.py judges the result, which is `CostModel.work`.
+A correlated subquery is multiplied by the rows that reach it, and any other counts once. A LIMIT cuts the work short,
+unless the rows are sorted or grouped, or must pass a condition whose effect is unknown. estimate.py judges the result,
+which is `CostModel.work`.
 
 The plan does not show limits and conditions, so they come from the outline of the query (outline.py). The outline calls
 each item of a FROM clause a source, and gives it a unique alias, its label. The steps of the plan name these labels.
@@ -17,14 +17,14 @@ each item of a FROM clause a source, and gives it a unique alias, its label. The
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from math import inf, prod, sqrt
+from typing import NamedTuple
 
 from ...sqltext.conditions import ColumnName, Condition
 from .catalog import StoredTable
-from .loops import GUESSED_ROWS, Loop, LoopContext, measured, rows_per_value, upper_bound
 from .outline import QueryOutline, QuerySource, Select
 from .plan import PlanStep
 from .samples import Samples
@@ -32,6 +32,24 @@ from .samples import Samples
 _SMALL_TABLES = frozenset("json_each json_tree jsonb_each jsonb_tree sqlite_temp_master sqlite_temp_schema".split())
 _CONSTANT_ROWS = re.compile(r"SCAN (?:CONSTANT ROW|(\d+)(?: CONSTANT ROWS?|-ROW VALUES CLAUSE))")
 _MAX_ESTIMATED_ROWS = 1e30  # keeps products finite
+
+_GUESSED_ROWS = 10  # rows for a value where nothing can be measured; SQLite assumes the same
+
+
+class _Loop(NamedTuple):
+    """One run of a loop."""
+
+    visited: float  # rows that it looks at
+    passed: float  # those that are left after the tests of its table
+    answered: int = 0  # the number of join conditions, which involve other tables, that its index answers
+
+
+class _LoopContext(NamedTuple):
+    """The surroundings of a loop: how often it `runs`, the `sources` of the outer loops, and the join `conditions`."""
+
+    runs: float = 1
+    sources: tuple[QuerySource, ...] = ()
+    conditions: tuple[Condition, ...] = ()
 
 
 @dataclass
@@ -65,7 +83,7 @@ class _Nest:
     repeated: QueryCost = field(default_factory=QueryCost)  # the part that a LIMIT can cut short
     for_each_result: QueryCost = field(default_factory=QueryCost)  # subqueries among the result columns
 
-    def enter(self, loop: Loop) -> None:
+    def enter(self, loop: _Loop) -> None:
         """Add a loop inside the others: it runs once for each of the `rows` so far."""
         visited = max(loop.visited, 1)  # even a search that finds nothing is work
         self.repeated.add(QueryCost(visited, peak=visited), max(self.rows, 1), self.loops)
@@ -87,9 +105,9 @@ class CostModel:
         self._samples = samples
         self._makers = {step.label: step for step in plan.walk() if step.makes_table}  # each runs a FROM subquery
         self._made: dict[str, QueryCost] = {}  # the cost of each of those subqueries, by its label
-        self.work = self._query(plan, LoopContext(), inf)
+        self.work = self._query(plan, _LoopContext(), inf)
 
-    def _query(self, parent: PlanStep, context: LoopContext, wanted: float) -> QueryCost:
+    def _query(self, parent: PlanStep, context: _LoopContext, wanted: float) -> QueryCost:
         """The work of the steps below `parent`, if no more than `wanted` rows are taken from them."""
         if any(step.is_loop for step in parent.steps):
             return self._nest(parent, context, wanted)
@@ -112,10 +130,10 @@ class CostModel:
         work = QueryCost(result=rounds)
         for step in parent.steps:
             times = rounds if step.text == "RECURSIVE STEP" else 1
-            work.add(self._query(step, LoopContext(times), inf), times)
+            work.add(self._query(step, _LoopContext(times), inf), times)
         return work
 
-    def _nest(self, parent: PlanStep, outside: LoopContext, wanted: float) -> QueryCost:
+    def _nest(self, parent: PlanStep, outside: _LoopContext, wanted: float) -> QueryCost:
         """The work of the join below `parent`, if no more than `wanted` rows are taken from it.
 
         `filters` counts the conditions that may reject rows, and that no index has answered so far. `step.says(X)`
@@ -131,7 +149,7 @@ class CostModel:
 
         nest = _Nest(is_grouped=any(select.groups for select in selects))
         for step, following in pairwise([*parent.steps, PlanStep("")]):
-            context = LoopContext(outside.runs * nest.rows, outside.sources + nest.sources, conditions)
+            context = _LoopContext(outside.runs * nest.rows, outside.sources + nest.sources, conditions)
             if step.is_loop:
                 self._prepare(step, nest, context, wanted if may_stop and not filters else inf)
                 loop = self._loop(step, following, context)
@@ -149,20 +167,20 @@ class CostModel:
         work.add(nest.for_each_result, result if sorts else work.result, nest.loops)
         return work
 
-    def _add_subquery(self, step: PlanStep, nest: _Nest, context: LoopContext) -> None:
+    def _add_subquery(self, step: PlanStep, nest: _Nest, context: _LoopContext) -> None:
         """Add a subquery in an expression. It runs once, for each row of the result, or for each row of the loops."""
         if not step.says("CORRELATED"):
-            nest.once.add(self._subquery(step, LoopContext()))
+            nest.once.add(self._subquery(step, _LoopContext()))
         elif any(select.is_in_result for select in self._selects(step)):
             # After GROUP BY, it runs once even for a frequent value. So the skew of the outer tables must not count.
             nest.for_each_result.add(self._subquery(step, context._replace(sources=()) if nest.is_grouped else context))
         else:
             nest.repeated.add(self._subquery(step, context), nest.rows, nest.loops)
 
-    def _subquery(self, step: PlanStep, context: LoopContext) -> QueryCost:
+    def _subquery(self, step: PlanStep, context: _LoopContext) -> QueryCost:
         return self._query(step, context, 1 if step.says("SCALAR") else inf)
 
-    def _prepare(self, step: PlanStep, nest: _Nest, context: LoopContext, wanted: float) -> None:
+    def _prepare(self, step: PlanStep, nest: _Nest, context: _LoopContext, wanted: float) -> None:
         """Add the work that precedes the loop `step`, and note the loop in `nest.loops` and `nest.sources`.
 
         That work is to build an automatic index, to run the subqueries in the branches of an OR, or to run the subquery
@@ -194,7 +212,7 @@ class CostModel:
             nest.loops += tuple(self._made[label].nest)
         nest.sources += self._ungrouped_sources(label)
 
-    def _loop(self, step: PlanStep, following: PlanStep, context: LoopContext) -> Loop:
+    def _loop(self, step: PlanStep, following: PlanStep, context: _LoopContext) -> _Loop:
         """Estimate one run of the loop `step`. The `following` step may be the subquery of its IN.
 
         A loop has `branches` if it searches an index for each side of an OR.
@@ -202,19 +220,19 @@ class CostModel:
         source = self._outline.sources.get(step.label)
         if step.branches:
             rows = sum(self._loop(branch, PlanStep(""), context).visited for branch in step.branches)
-            return Loop(rows, rows, 1)
+            return _Loop(rows, rows, 1)
         if source is None or source.table is None:
             rows = self._other_rows(step, source, context)
-            loop = Loop(rows, rows, len(step.terms))
+            loop = _Loop(rows, rows, len(step.terms))
         elif self._samples is None:
-            loop = upper_bound(step, source, self._sizes[source.table], context)
+            loop = _upper_bound(step, source, self._sizes[source.table], context)
         else:
             size = self._sizes[source.table]
-            loop = measured(step, source, size, self._samples, context, self._listed(following, size))
+            loop = _measured(step, source, size, self._samples, context, self._listed(following, size))
         if source and step.says("EXISTS"):  # from SQLite 3.51 on, a loop that ends at its first match
             # An early match is assumed only with samples, and if the index answers all conditions that may reject rows.
             may_stop = self._samples and _filters(source.select.conditions) <= loop.answered
-            return Loop(loop.visited / max(loop.passed, 1) if may_stop else loop.visited, 1)
+            return _Loop(loop.visited / max(loop.passed, 1) if may_stop else loop.visited, 1)
         if step.says("LEFT-JOIN"):  # it yields a row even if nothing matches
             return loop._replace(passed=max(loop.passed, 1))
         return loop
@@ -224,11 +242,11 @@ class CostModel:
         if not step.says("LIST SUBQUERY"):
             return otherwise
         made = dict(self._made)  # restored below, so that the subquery's work is still added in its own turn
-        rows = self._subquery(step, LoopContext()).result
+        rows = self._subquery(step, _LoopContext()).result
         self._made = made
         return rows
 
-    def _other_rows(self, step: PlanStep, source: QuerySource | None, context: LoopContext) -> float:
+    def _other_rows(self, step: PlanStep, source: QuerySource | None, context: _LoopContext) -> float:
         """The rows of a loop that reads no stored table, but constant rows, a subquery's result, or a virtual table."""
         if constant := _CONSTANT_ROWS.match(step.text):
             return int(constant[1] or 1)
@@ -237,16 +255,16 @@ class CostModel:
             rows = self._made[label].result
             return self._searched(step, label, context) if step.terms and self._samples else rows
         name = source.name if source else ""
-        return GUESSED_ROWS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
+        return _GUESSED_ROWS if name in _SMALL_TABLES or name.startswith("pragma_") else 1
 
-    def _searched(self, step: PlanStep, label: str, context: LoopContext) -> float:
+    def _searched(self, step: PlanStep, label: str, context: _LoopContext) -> float:
         """The rows that one search in the result of a subquery finds; 1 if its columns lead to no stored table."""
         assert self._samples is not None
         for source in self._ungrouped_sources(label):
             columns = [source.outer_names.get(ColumnName(step.label, name), "") for name, _ in step.terms]
             if source.table and all(columns):
                 size = max(self._sizes[source.table], 1)
-                return rows_per_value(source, columns, size, self._samples, context) * self._made[label].result / size
+                return _rows_per_value(source, columns, size, self._samples, context) * self._made[label].result / size
         return 1
 
     def _grouped(self, rows: float, selects: list[Select]) -> float:
@@ -307,3 +325,129 @@ def _filters(conditions: Sequence[Condition]) -> int:
     """
     doubtful = [each for each in conditions if not (each.other and each.operator in ("<>", "!="))]
     return sum(2 if condition.operator == "BETWEEN" else 1 for condition in doubtful)
+
+
+# A single loop over a stored table, such as:
+#
+#     SELECT ... FROM authors a JOIN books b ON b.author = a.id WHERE b.year > 2000
+#     SEARCH b USING INDEX by_author (author=?)
+#
+# With 50 books for each author, one run of this loop visits 50 rows. If a tenth of all books is that new, 5 pass.
+#
+# The terms of a step are what its index is searched for, here `author=?`. The tests of a table are the conditions that
+# need no other table, here `b.year > 2000`. An index answers a condition if its search finds only rows that meet it.
+# `_upper_bound` needs only the size of the table, and `_measured` uses samples of it.
+
+
+def is_lookup(step: PlanStep, table: StoredTable) -> bool:
+    """Whether the loop searches for a whole primary key."""
+    equal = {column for column, operator in step.terms if operator == "="}
+    return "rowid" in equal or (bool(table.key) and equal.issuperset(table.key))
+
+
+def _upper_bound(step: PlanStep, source: QuerySource, size: int, context: _LoopContext) -> _Loop:
+    """The most rows that the loop can find: one for a lookup by primary key, and otherwise the whole table.
+
+    A lookup finds more than one row if it is for a list of keys. A condition whose operator is "" was not understood,
+    so it may have such a list.
+    """
+    assert source.table is not None
+    may_have_list = any(condition.operator in ("IN", "") for condition in (*context.conditions, *source.tests))
+    rows = 1 if is_lookup(step, source.table) and not may_have_list else max(size, 1)
+    return _Loop(rows, rows)
+
+
+def _measured(
+    step: PlanStep, source: QuerySource, size: int, samples: Samples, context: _LoopContext, listed: float
+) -> _Loop:
+    """The rows that one run of the loop is likely to find, according to samples.
+
+    `size` is the number of rows in the table. If the index is searched for an IN, `listed` is the number of its values.
+
+    `samples.found` and `samples.passing` both estimate how many rows of the table meet some tests. The estimate has
+    three steps:
+
+    found    the rows that meet the `literal` tests, for which the index is searched, as in `b.year = 2000`
+    visited  those of them that also meet the `joined` terms, whose values come from outer loops, as in `author=?`
+    share    the part of the visited rows that passes the table's remaining tests
+    """
+    table = source.table
+    assert table is not None
+    # The index is searched for literal values, which can be tried out, or for values from other loops.
+    literal: list[Condition] = []
+    joined = []
+    for column, operator in step.terms:
+        tests = [test for test in source.tests if len(test.columns) == 1 and _answers(table, column, operator, test)]
+        literal += [test for test in tests if test not in literal]
+        if not tests:
+            joined.append((column, operator))
+
+    visited = found = samples.found(table, literal)
+    equal = [column for column, operator in joined if operator == "="]
+    if equal:
+        if is_lookup(step, table) and not literal:
+            visited = 1
+        else:
+            visited = _rows_per_value(source, equal, size, samples, context) * found / max(size, 1)
+        lists = [condition for condition in context.conditions if condition.operator == "IN"]
+        if any(_answers(table, column, "=", condition) for column in equal for condition in lists):
+            visited *= listed
+    visited = min(_within_range(visited, len(joined) - len(equal)), found)
+    share = 1.0
+    if len(source.tests) > len(literal) and "<expr>" not in equal:  # an index on an expression may answer the tests
+        share = samples.passing(table, source.tests) / (samples.passing(table, literal) or 1)
+    return _Loop(visited, visited * share, len(joined))
+
+
+def _within_range(rows: float, bounds: int) -> float:
+    """The rows that are left by comparisons such as `x > ?`, whose values are unknown.
+
+    This is a guess: one bound leaves half of the rows, and two leave their square root.
+    """
+    return sqrt(rows) if bounds > 1 else rows / (1 + bounds)
+
+
+def _answers(table: StoredTable, column: str, operator: str, condition: Condition) -> bool:
+    """Whether a term of the plan, given as its `column` and `operator`, may stand for this condition.
+
+    A plan writes each term with "=", "<" or ">", whichever operator the query has. It calls an INTEGER PRIMARY KEY
+    "rowid".
+    """
+    names = (column, *table.key) if column == "rowid" else (column,)
+    operators = {
+        "=": ("=", "==", "IS", "IN"),
+        "<": ("<", "<=", "BETWEEN", "LIKE", "GLOB"),
+        ">": (">", ">=", "BETWEEN", "LIKE", "GLOB", "ISNOT"),
+    }
+    return condition.column is not None and condition.column.name in names and condition.operator in operators[operator]
+
+
+def _rows_per_value(
+    source: QuerySource, columns: list[str], size: int, samples: Samples, context: _LoopContext
+) -> float:
+    """How many rows a search of these columns finds, for values that come from the loops around it.
+
+    `spread.average` is the number of rows for an average value. A value that is taken from a random row tends to be a
+    frequent one, and has `spread.skew` times as many rows. The skew is 1 if all values are equally frequent.
+    """
+    assert source.table is not None
+    if not all(map(source.table.has, columns)):
+        return _GUESSED_ROWS  # an index on an expression
+    spread = samples.spread(source.table, columns)
+    # If both sides of a join have very frequent values, those are probably the same, so most searches find many rows.
+    skew = 1.0
+    if spread.skew > 1.5:
+        skews = [samples.spread(table, [name]).skew for table, name in _partners(source, columns, context)]
+        skew = min(spread.skew, max(skews, default=1))
+    # If the loop runs rarely, each run may hit a frequent value, but all runs together find at most the whole table.
+    return max(spread.average * skew, min(spread.average * spread.skew, size / max(context.runs, 1)))
+
+
+def _partners(searched: QuerySource, columns: list[str], context: _LoopContext) -> Iterator[tuple[StoredTable, str]]:
+    """The columns of the outer loops, each with its table, that a join condition compares with one of `columns`."""
+    pairs = [(each.column, each.other) for each in context.conditions if each.column and each.other]
+    for one, other in [*pairs, *(pair[::-1] for pair in pairs)]:
+        if searched.stored_column(one) in columns:
+            for source in context.sources:
+                if source.table and (name := source.stored_column(other)):
+                    yield source.table, name

@@ -14,19 +14,27 @@ with the plan, to estimate the work.
 The query is read as a tree (sqltext/tree.py), and changed in place into its copy. A node whose text is GROUP stands for
 a pair of parentheses, with the nodes between them `inside`; it has nothing to do with the keyword "GROUP". A common
 table is one that WITH defines.
+
+The columns of a subquery or view are traced back to the stored columns whose values they pass on, so that the estimate
+of a join with a view can tell how many rows share a value. A name alone does not tell. In this view, `name` has far
+more different values than the stored column `copy.name`:
+
+    SELECT copy.id, disk.name || '/' || copy.name AS name FROM disk JOIN copy ...
+
+So `id` has an origin, of which samples can be taken, and `name` has none.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
 from math import inf
+from typing import NamedTuple
 
 from ...sqltext.conditions import ColumnName, Condition, column_name, conditions
 from ...sqltext.tree import GROUP, TreeNode, items, read_tree, split, word_at, written
 from .catalog import Catalog, StoredTable
-from .origins import TracedColumn, renamed, traced_compound, traced_result
 
 _CLAUSES = frozenset("SELECT VALUES FROM WHERE GROUP HAVING WINDOW ORDER LIMIT".split())
 _JOIN_KINDS = frozenset("NATURAL LEFT RIGHT FULL OUTER INNER CROSS".split())
@@ -40,6 +48,13 @@ _MAX_SOURCES = 1000  # views of views can multiply without bounds
 
 class TooComplex(Exception):
     """The query has too many parts to be judged."""
+
+
+class TracedColumn(NamedTuple):
+    """A column of a table or result. Each of its `origins` is a stored column, with the label of its table."""
+
+    name: str
+    origins: tuple[ColumnName, ...] = ()
 
 
 @dataclass(eq=False)
@@ -137,9 +152,9 @@ class QueryOutline:
                 _replace_min_or_max(clauses)
             selects.append(self._select(clauses, scope.inner(), label))
             sources = {source.label: source.columns for source in selects[-1].sources}
-            results.append(traced_result(clauses.get("SELECT", []), sources))
+            results.append(_traced_result(clauses.get("SELECT", []), sources))
             group.inside += _joined([(operator, []), *clauses.items()])
-        self._results[label] = traced_compound(results)
+        self._results[label] = _traced_compound(results)
         compares_rows = any(word_at(part, 0) != "ALL" for _, part in parts[1:])  # every operator but UNION ALL does
         for select in selects:
             select.limit = selects[-1].limit  # the LIMIT of a compound query stands in its last SELECT
@@ -157,7 +172,7 @@ class QueryOutline:
             self._query(definition[-1], scope, label)
             if word_at(definition, 1) == GROUP:
                 names = [name[0].name for name in items(definition[1].inside)]
-                self._results[label] = renamed(self._results[label], names)
+                self._results[label] = _renamed(self._results[label], names)
 
     def _select(self, clauses: dict[str, list[TreeNode]], scope: _Scope, label: str) -> Select:
         """Read one SELECT from its clauses, and change them into their copies.
@@ -338,3 +353,40 @@ def _groups(clauses: dict[str, list[TreeNode]]) -> list[ColumnName | None]:
     known |= {column["AS"][0].name: column[""] for column in columns if column.get("AS")}
     terms = items(clauses["GROUP"][1:])
     return [column_name(known.get(term[0].name, term) if len(term) == 1 else term) for term in terms]
+
+
+def _traced_result(clause: Sequence[TreeNode], sources: Mapping[str, Sequence[TracedColumn]]) -> list[TracedColumn]:
+    """The columns that follow the word SELECT. `sources` has those of each item of FROM, by its label."""
+    columns: list[TracedColumn] = []
+    for item in items(clause[1:] if word_at(clause, 0) in ("DISTINCT", "ALL") else clause):
+        if item[-1].text == "*":
+            table = item[-3].name if len(item) > 2 else ""  # the item is `table.*`, or a bare `*`
+            columns += _columns_in(table, sources)
+            continue
+        # Only a plain column has origins. It may be followed by an alias: `a`, `a AS b` or `a b`.
+        alias_length = 2 if word_at(item, len(item) - 2) == "AS" else 1
+        plain = column_name(item) or column_name(item[:-alias_length])
+        found = [one.origins for one in _columns_in(plain.table, sources) if one.name == plain.name] if plain else []
+        columns.append(TracedColumn(item[-1].name, found[0] if found else ()))
+    return columns
+
+
+def _traced_compound(results: Sequence[Sequence[TracedColumn]]) -> list[TracedColumn]:
+    """The columns of SELECTs that UNION or a similar operator connects. They have the names of the first one."""
+    first = results[0]
+    fitting = [result for result in results if len(result) == len(first)]  # a `*` may stand for unknown columns
+    return [
+        TracedColumn(column.name, tuple(origin for result in fitting for origin in result[place].origins))
+        for place, column in enumerate(first)
+    ]
+
+
+def _renamed(columns: Sequence[TracedColumn], names: Sequence[str]) -> list[TracedColumn]:
+    """The same columns under the names that a view or a common table lists."""
+    if len(names) != len(columns):
+        return []
+    return [column._replace(name=name) for column, name in zip(columns, names, strict=True)]
+
+
+def _columns_in(label: str, sources: Mapping[str, Sequence[TracedColumn]]) -> list[TracedColumn]:
+    return [column for each, columns in sources.items() if label in ("", each) for column in columns]

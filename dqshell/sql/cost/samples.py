@@ -1,6 +1,6 @@
 """Tell from samples of a table how many rows share a value, or pass a test.
 
-The estimate of a statement's work (loops.py, nests.py) needs both figures, but must not scan a large table for them. So
+The estimate of a statement's work (nests.py) needs both figures, but must not scan a large table for them. So
 the server examines the first and the last rows, and for `spread` also some from all over the table. For 50,000 books
 that are spread evenly over 1,000 authors, `spread(books, ["author"])` is Spread(values=1000, average=50, skew=1).
 

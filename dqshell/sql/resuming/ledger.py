@@ -26,9 +26,7 @@ from ...driver.sessions.counters import set_by
 from ...output.report import InputPlace
 from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, called_by, counters_called
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
-from .computed import ComputedValues
-from .needs import Key, Needs, ProcessState
-from .temporary import TemporaryTracker
+from .needs import ComputedValues, Key, Needs, ProcessState, TemporaryTracker
 
 _T = TypeVar("_T")
 
@@ -303,7 +301,7 @@ class Ledger:
         """The computed parameters can no longer be computed again, so the items that set them are not repeated.
 
         A parameter that was computed from the data is "fresh" until a statement uses it, or anything is changed. After
-        that, computing it again might give another value (see computed.py).
+        that, computing it again might give another value (see needs.py).
         """
         for number in self.computed.end_freshness(self.number):
             self.repeats.pop(number, None)
