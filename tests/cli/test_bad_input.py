@@ -304,15 +304,3 @@ def test_the_options_of_sqlite3_mean_what_they_mean_there(
     assert within("-s", cluster.addresses[0], database, "CREATE TABLE t (a)").code == 0
     done = within("-s", cluster.addresses[0], *options, database, "SELECT 1 AS a, 'x' AS b")
     assert (done.code, done.stdout) == (0, shown), done
-
-
-def test_options_that_mean_something_else_here_are_explained(cluster: Sandbox) -> None:
-    servers = ("-s", cluster.addresses[0], "library")
-    for words, hint in (
-        (("-c", "select 1"), "-e in place of -c"),
-        (("-f", "file.sql"), "--read FILE"),
-        (("-separator", ";"), "-e '.separator X'"),
-        (("-F", ";"), "Replace X with"),
-    ):
-        done = within(*servers, *words)
-        assert (done.code, hint in done.stderr) == (2, True), done

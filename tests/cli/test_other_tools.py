@@ -117,6 +117,8 @@ def test_the_hint_names_our_word(line, meant):
         ("shop -f mig.sql", ["--read FILE", "ON_ERROR_STOP"]),
         ("shop -tAc 'SELECT 1'", ["-f list", "-e in place of -c"]),
         ("-h a.invalid -p 9001 shop", ["-s HOST:PORT", "-e in place of -c"]),
+        ("shop -separator ';'", ["-e '.separator X'"]),
+        ("shop -F ';'", ["Replace X with"]),
         ("-U admin shop", ["no users"]),
         ("-h localhost shop", ["-s HOST:PORT"]),
         ("shop backup x.db", ["backup --help"]),

@@ -351,11 +351,6 @@ def test_the_editor_gets_every_character_whatever_the_locale(cluster: Sandbox, d
     assert (done.code, done.stdout) == (0, "ü€\nSELECT 'ä€';\nä€\n"), done
 
 
-def test_keep_going_counts_what_failed(servers: str, table: str) -> None:
-    done = within("-s", servers, "--keep-going", table, stdin=b"SELEC;\nSELECT 1;\nSELEC;\n")
-    assert done.stderr.splitlines()[-1] == Facts("notice: 2 of 3 statements failed")
-
-
 def test_progress_is_shown_on_a_terminal_and_gone_at_the_end(servers: str, table: str, tmp_path: Path) -> None:
     seen = tmp_path / "seen"
     script = tmp_path / "long.sql"

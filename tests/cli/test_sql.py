@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.addresses import NOBODY, NOBODY_ELSE
-from tests.cli.program import MANY, command, dqshell, surroundings, within
+from tests.cli.program import MANY, Running, command, dqshell, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT
 
@@ -63,11 +63,19 @@ def test_headers_are_off_unless_asked_for(servers: str, database: str) -> None:
     assert within("-s", servers, database, query, "--headers", "--format=csv").bytes == b"one,two\r\n1,2\r\n"
 
 
-@pytest.mark.parametrize("name", ["nodes", "leader", "transfer", "sql", "sandbox"])
+@pytest.mark.parametrize("name", ["nodes", "history", "leader", "transfer", "sql", "sandbox"])
 def test_a_database_may_be_called_like_a_command(name: str, servers: str) -> None:
     done = within("-s", servers, "sql", name, "CREATE TABLE IF NOT EXISTS t (a)", "SELECT count(*) FROM t")
     assert (done.stdout, done.stderr, done.code) == ("0\n", "", 0)
     assert within("sql", "-s", servers, name, ".tables").stdout == "t\n"
+
+
+def test_a_command_does_not_wait_for_an_open_pipe_although_a_database_has_its_name(cluster, tmp_path):
+    variables = {"DQSHELL_SERVERS": cluster.addresses[0], "XDG_STATE_HOME": str(tmp_path)}
+    for sql in "CREATE TABLE IF NOT EXISTS t (a)", "SELECT * FROM t":
+        assert dqshell("sql", "report", sql, **variables).code == 0
+    with Running("report", **variables) as run:
+        assert run.stdout.readline().startswith(b"# dqshell report")
 
 
 def test_a_strange_name_is_just_a_name(servers: str) -> None:

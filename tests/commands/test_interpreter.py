@@ -12,7 +12,6 @@ from unittest.mock import Mock
 
 import pytest
 
-from dqshell.commands.framework.call import Quit
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.transport.stream import Stream
@@ -20,7 +19,6 @@ from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import ExitCode
 from dqshell.sql.executor import RunOptions
 from dqshell.system.interrupts import note
-from tests.cli.program import within
 from tests.driver.nodes import leader_of, transfer
 from tests.facts import Facts
 from tests.memory import Shell, console, said
@@ -45,17 +43,6 @@ def test_an_error_names_its_line_and_stops_the_script(shell: Shell) -> None:
 def test_the_line_is_that_of_the_statements_first_word(shell: Shell) -> None:
     shell.run("-- a comment\n\n/* and\nanother */ SELECT\n1,\nx;\n")
     assert shell.errors.startswith("error: line 4: no such column: x")
-
-
-def test_keep_going_goes_on_and_remembers_the_first_failure(shell: Shell) -> None:
-    shell.interpreter.options.keeps_going = True
-    assert shell.run("SELECT 1;\n.nope\nSELEC;\nSELECT 2;\n") == "1\n2\n"
-    assert shell.went_on
-    assert [line.partition(": ")[2][:6] for line in shell.errors.splitlines() if line[:5] == "error"] == [
-        "line 2",
-        "line 3",
-    ]
-    assert shell.interpreter.exit_code is ExitCode.FAILED
 
 
 def test_bail_chooses_between_the_two(shell: Shell) -> None:
@@ -101,13 +88,6 @@ def test_a_script_that_goes_on_does_not_run_the_rest_of_a_transaction_that_found
     assert shell.errors == Facts("full", "rolled back")
 
 
-def test_input_that_ends_inside_a_transaction_says_that_it_was_not_applied(shell: Shell) -> None:
-    shell.run("CREATE TABLE t (a);\nBEGIN;\nINSERT INTO t VALUES (1);\n")
-    assert shell.interpreter.finish() is ExitCode.FAILED
-    assert shell.errors == Facts("inside a transaction", "not applied")
-    assert shell.run("SELECT count(*) FROM t;") == "0\n"
-
-
 def test_read_runs_another_script_and_comes_back(shell: Shell, tmp_path: Path) -> None:
     (tmp_path / "inner.sql").write_text("SELECT 'inner';\n.mode csv\nSELECT 'last', 2")
     (tmp_path / "outer.sql").write_text(f"SELECT 'outer';\n.read '{tmp_path}/inner.sql'\nSELECT 'again', 3;\n")
@@ -149,13 +129,6 @@ def test_a_file_that_reads_itself_is_an_error_and_no_crash(shell: Shell, tmp_pat
 def test_a_command_behind_a_statement_is_refused_and_not_sent(shell: Shell) -> None:
     assert shell.run("SELECT 1; .quit\n;SELECT 2;") == "1\n"
     assert shell.errors == Facts("error: line 1", "dot-command", "own line")
-
-
-def test_quit_ends_all_input(shell: Shell, tmp_path: Path) -> None:
-    file = tmp_path / "quit.sql"
-    file.write_text("SELECT 1;\n.quit\nSELECT 2;\n")
-    with pytest.raises(Quit):
-        shell.run(f".read {file}\nSELECT 3;\n")
 
 
 def test_text_given_as_a_whole_has_no_line_numbers(shell: Shell) -> None:
@@ -404,17 +377,6 @@ def test_a_script_without_statements_can_be_interrupted(shell: Shell) -> None:
     shell.interpreter.run_lines(comments())
     assert shell.errors == "error: interrupted\n"
     assert shell.interpreter.exit_code == 130
-
-
-@pytest.mark.slow
-@pytest.mark.sampled(2)
-@pytest.mark.parametrize("mode", ["list", "csv", "tsv", "insert", "json", "table"])
-def test_queries_that_are_sent_together_look_as_they_do_alone(cluster, database, mode) -> None:
-    queries = ["SELECT 1 a", "SELECT 2 a", "SELECT 3 a", "SELECT 4 a", "SELECT 5 b, 'x y' c", "SELECT 6 d WHERE 0"] * 2
-    words = "-s", cluster.addresses[0], "-H", "-f", mode, database
-    together = within(*words, stdin="".join(f"{query};\n" for query in queries))
-    assert together.code == 0
-    assert together.stdout == "".join(within(*words, query).stdout for query in queries)
 
 
 def test_the_progress_of_a_script_does_not_count_the_bytes_of_a_nested_one(

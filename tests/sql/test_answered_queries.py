@@ -16,9 +16,10 @@ INSERT INTO t SELECT x, CASE x % 4 WHEN 0 THEN 'a,' || x WHEN 1 THEN x / 8.0 WHE
 RARE = ["SELECT id, a FROM t", "SELECT born FROM t WHERE id = {}", "SELECT 1 WHERE 0", "SELECT 'x' AS other, {}"]
 
 
-@pytest.mark.sampled(1)
-@pytest.mark.parametrize("options", [["-f", "list"], ["-f", "csv", "-H"], ["-f", "quote"]])
-def test_the_output_is_that_of_one_query_after_another(options, cluster, database):
+@pytest.mark.sampled(3)
+@pytest.mark.parametrize("mode", ["list", "quote", "list -H", "csv -H", "tsv -H", "insert -H", "json -H", "table -H"])
+def test_the_output_is_that_of_one_query_after_another(mode, cluster, database):
+    options = ["-f", *mode.split()]
     chance = random.Random(42)
     texts = [chance.choice(RARE) if chance.random() < 0.05 else "SELECT id, a FROM t WHERE id = {}" for _ in range(600)]
     script = "".join(f"{text.format(number)};\n" for number, text in enumerate(texts)) + "SELECT nothing FROM t;\n"

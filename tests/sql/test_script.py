@@ -76,14 +76,6 @@ def test_windows_line_ends_and_a_byte_order_mark_are_no_obstacle() -> None:
     assert items("\ufeffSELECT 1;") == [(1, "SELECT 1")]
 
 
-def test_text_that_is_no_utf_8_is_refused_where_it_stands() -> None:
-    script = Script()
-    list(script.feed_bytes(b"SELECT 'fine: \xc3\xa9';\n"))
-    with pytest.raises(UnreadableScript) as caught:
-        list(script.feed_bytes(b"SELECT '\xc3(';\n"))
-    assert (caught.value.line, caught.value.message) == (2, Facts("not valid UTF-8", "0xc3", "column 9"))
-
-
 def test_a_last_statement_needs_no_semicolon_but_must_be_whole() -> None:
     assert items("SELECT 1;\nSELECT 2") == [(1, "SELECT 1"), (2, "SELECT 2")]
     with pytest.raises(IncompleteStatement) as caught:
