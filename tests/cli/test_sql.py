@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, BinaryIO
 
 import pytest
 
@@ -128,6 +128,18 @@ def test_results_and_everything_else_never_mix(servers: str, database: str) -> N
     assert done.code == 1
 
 
+def writing_to(output: BinaryIO, *arguments: str) -> subprocess.CompletedProcess[bytes]:
+    return subprocess.run(
+        command(*arguments),
+        stdin=subprocess.DEVNULL,
+        stdout=output,
+        stderr=subprocess.PIPE,
+        env=surroundings(),
+        check=False,
+        timeout=LIMIT,
+    )
+
+
 def test_an_output_that_nobody_reads_on_ends_it_silently(servers: str, database: str) -> None:
     words = command("-s", servers, database, MANY + "SELECT n, 'some more text' FROM c")
     with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=surroundings()) as process:
@@ -140,30 +152,15 @@ def test_an_output_that_nobody_reads_on_ends_it_silently(servers: str, database:
         reader, writer = os.pipe()
         os.close(reader)  # before the program starts, so that its first write fails
         with open(writer, "wb") as output:
-            done = subprocess.run(
-                command("-s", servers, *arguments),
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=subprocess.PIPE,
-                env=surroundings(),
-                check=False,
-                timeout=LIMIT,
-            )
+            done = writing_to(output, "-s", servers, *arguments)
         assert (done.returncode, done.stderr) == (-13, b""), arguments
 
 
 def test_an_output_that_is_full_is_an_error_and_not_silence(servers: str, database: str) -> None:
-    for arguments in ([database, "SELECT 1"], [database, MANY + "SELECT n FROM c"], ["nodes"], ["--help"]):
+    commands = [database, "SELECT 1"], [database, MANY + "SELECT n FROM c"], ["nodes"]
+    for arguments in (*(["-s", servers, *words] for words in commands), ["--help"]):
         with open("/dev/full", "wb") as full:
-            done = subprocess.run(
-                command("-s", servers, *arguments) if arguments != ["--help"] else command("--help"),
-                stdin=subprocess.DEVNULL,
-                stdout=full,
-                stderr=subprocess.PIPE,
-                env=surroundings(),
-                check=False,
-                timeout=LIMIT,
-            )
+            done = writing_to(full, *arguments)
         assert (done.returncode, done.stderr) == (1, b"error: cannot write standard output: no space left on device\n")
 
 

@@ -50,10 +50,20 @@ def test_a_whole_name_wins_over_longer_ones() -> None:
         (".mode list --nonsense", ".mode has no option --nonsense", "Options: --wrap N, --wordwrap on|off, "),
         (".mode box --wrap wide", "--wrap: expected a number, not 'wide'", None),
         (".width 5 wide", "'wide': expected a number", None),
+        (".help nope", ".nope is not a command", None),
+        (".parameter nonsense", "'nonsense': expected init, list, set, unset or clear", None),
+        (".schema --nosuch", ".schema has no option --nosuch", None),
+        (".timeout soon", "'soon': expected milliseconds", None),
+        (".watch 0 SELECT 1", "'0': expected a number of seconds", None),
+        (".save ../../etc SELECT 1", "'../../etc': a query's name can have only letters", None),
+        (".set exactly_once perhaps", "exactly_once: expected true or false", None),
+        (".set nonsense 1", "there is no setting 'nonsense'. The settings are: confirm, exactly_once, ", None),
+        (".set '' 1", "there is no setting ''", None),
+        (".set keys nano", "keys: expected emacs or vi, not 'nano'", None),
     ],
 )
 def test_a_mistake_is_named_and_the_way_out_is_shown(line: str, error: str, hint: str | None, shell: Shell) -> None:
-    shell.run(line)
+    assert shell.run(line) == ""
     first, _, second = shell.errors.partition("\n")
     assert first.startswith(f"error: line 1: {error}")
     assert hint is None or hint in second
@@ -137,11 +147,6 @@ def test_a_statement_at_the_end_is_taken_as_it_was_typed() -> None:
     command = DotCommandSpec("watch SECONDS STATEMENT", "", lambda shell, arguments: None)
     assert command.words("  2   SELECT 'a  b',  \"c\\n\"; ") == ["2", "SELECT 'a  b',  \"c\\n\";"]
     assert command.words("2") == ["2"]
-
-
-def test_help_about_nothing_is_an_error(shell: Shell) -> None:
-    shell.run(".help nope\n")
-    assert shell.errors.startswith("error: line 1: .nope is not a command\n")
 
 
 @pytest.mark.parametrize("line", [".quit", ".exit", ".q", ".ex"])

@@ -75,8 +75,6 @@ def test_timeout_is_how_long_another_writer_is_waited_for(shell: Shell) -> None:
         shell.run(".timeout 10\nINSERT INTO t VALUES (1);")
         assert time.monotonic() - begun < AT_ONCE
     assert "database is locked" in shell.errors
-    shell.run(".timeout soon")
-    assert "'soon': expected milliseconds" in shell.errors
 
 
 def test_a_transaction_is_not_left_behind(shell: Shell) -> None:
@@ -157,15 +155,7 @@ def test_settings_are_shown_and_changed(shell: Shell) -> None:
     assert shell.run(".set confirm off\n.set confirm\n") == "     confirm: off\n"
     assert shell.run(".set exactly_once on\n.set exactly_once\n") == "exactly_once: on\n"
     assert shell.interpreter.session.exactly_once
-    shell.run(".set exactly_once perhaps\n")
-    assert "expected true or false" in shell.errors
     assert shell.run(".set exactly_once off\n.set exactly_once\n") == "exactly_once: off\n"
-    shell.run(".set nonsense 1\n")
-    assert "no setting 'nonsense'. The settings are: confirm, exactly_once, " in shell.errors
-    shell.run(".set '' 1\n")
-    assert "no setting ''" in shell.errors
-    shell.run(".set keys nano\n")
-    assert "keys: expected emacs or vi, not 'nano'" in shell.errors
 
 
 def test_a_query_is_saved_and_run_with_arguments(shell: Shell, data: Path) -> None:
@@ -179,8 +169,6 @@ def test_a_query_is_saved_and_run_with_arguments(shell: Shell, data: Path) -> No
     said(shell.interpreter.console.environment.stderr)
     shell.run(".run nothing\n")
     assert "there is no query 'nothing'. The saved queries are: 'add', 'plain'" in shell.errors
-    shell.run(".save ../../etc SELECT 1\n")
-    assert "a query's name can have only letters" in shell.errors
 
 
 def test_an_argument_that_is_missing_is_not_null(shell: Shell, data: Path) -> None:
@@ -211,8 +199,6 @@ def test_watch_goes_on_until_it_fails(shell: Shell) -> None:
     addresses, database = shell.interpreter.session.addresses, shell.interpreter.session.database
 
     def drop_it() -> None:
-        from dqshell.driver import Session
-
         stdout = shell.interpreter.console.environment.stdout
         assert isinstance(stdout, StringIO)
         wait_until(lambda: stdout.getvalue().count("row|0") >= 2, "it has not looked twice")
@@ -225,8 +211,6 @@ def test_watch_goes_on_until_it_fails(shell: Shell) -> None:
     dropping.join()
     assert (len(lines) >= 2, set(lines)) == (True, {"row|0"})
     assert "no such table" in shell.errors
-    shell.run(".watch 0 SELECT 1\n")
-    assert "expected a number of seconds" in shell.errors
 
 
 @pytest.mark.parametrize("mode", ["list", "csv", "tsv", "json", "jsonl", "insert", "html"])

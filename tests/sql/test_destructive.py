@@ -59,14 +59,12 @@ def test_what_is_affected_as_a_whole_is_seen(sql: str, kind: str, name: str) -> 
 @pytest.mark.parametrize(
     "sql",
     [
-        *(
-            "DELETE FROM t WHERE a",
-            "UPDATE t SET a = 1 where b",
-            "SELECT 1",
-            "INSERT INTO t SELECT 1",
-            "DELETE",
-            "DROP",
-        ),
+        "DELETE FROM t WHERE a",
+        "UPDATE t SET a = 1 where b",
+        "SELECT 1",
+        "INSERT INTO t SELECT 1",
+        "DELETE",
+        "DROP",
         "DELETE FROM t WHERE",
         "DELETE FROM t WHERE main.t.a = 1.5",
         "DELETE FROM t WHERE ? = ?",
@@ -160,9 +158,10 @@ def test_the_question_names_a_column_that_is_compared_with_itself(session: Sessi
     assert question("DELETE FROM users WHERE 1 = 1", session) == "This empties 'users', which has 3 rows"
 
 
-def test_nothing_is_asked_where_nothing_can_be_lost(session: Session) -> None:
+def test_nothing_is_asked_where_nothing_can_be_lost_or_if_it_is_switched_off(session: Session) -> None:
     for sql in ("DELETE FROM empty", "DROP TABLE empty", "DELETE FROM nowhere", "SELECT 1"):
         assert question(sql, session) == ""
+    assert question("DELETE FROM users", session, confirm="off") == ""
 
 
 @pytest.mark.parametrize(("in_script", "columns"), [(False, 2), (True, 1)])
@@ -224,10 +223,6 @@ def test_a_cascade_is_told_once(cluster: Sandbox, database: str, confirm: str) -
     with Session(cluster.addresses, database, listener=output, create=True) as session:
         Interpreter(session, output, in_script=False).run(f"{LIBRARY}; DROP TABLE books;")
     assert said(output.environment.stderr).count("loans") == 1
-
-
-def test_it_can_be_switched_off(session: Session) -> None:
-    assert question("DELETE FROM users", session, "off") == ""
 
 
 def test_a_database_is_deleted_only_after_a_question_that_names_it(session: Session) -> None:

@@ -167,6 +167,16 @@ def huge(query, sql, params=()):
     return huge_work(one_by_one(query), Statement(sql), params, ["main", "temp"])
 
 
+@pytest.fixture
+def local():
+    with closing(sqlite3.connect(":memory:")) as connection:
+        yield connection
+
+
+def huge_in(local, sql):
+    return huge(lambda *request: local.execute(*request).fetchall(), sql)
+
+
 @pytest.mark.parametrize("sql", HUGE)
 def test_huge_work_is_seen(query, sql):
     assert may_be_huge(Statement(sql))
@@ -197,40 +207,27 @@ def test_sizes_of_tables(query):
 
 
 @pytest.mark.parametrize(("sql", "requests"), [("SELECT * FROM t", 1), ("SELECT * FROM t a, t b", 3)])
-def test_small_statements_take_few_requests_and_open_no_temporary_database(sql, requests):
-    with closing(sqlite3.connect(":memory:")) as local:
-        local.execute("CREATE TABLE t (x)")
-        sent = []
-        query = one_by_one(lambda sql, params: sent.append(sql) or local.execute(sql, params).fetchall())
-        huge_work(query, Statement(sql), (), ["main"])
-        assert len(sent) == requests
-        assert len(local.execute("PRAGMA database_list").fetchall()) == 1
+def test_small_statements_take_few_requests_and_open_no_temporary_database(local, sql, requests):
+    local.execute("CREATE TABLE t (x)")
+    sent = []
+    query = one_by_one(lambda sql, params: sent.append(sql) or local.execute(sql, params).fetchall())
+    huge_work(query, Statement(sql), (), ["main"])
+    assert len(sent) == requests
+    assert len(local.execute("PRAGMA database_list").fetchall()) == 1
 
 
 @pytest.mark.parametrize("rowid", ["i * 1000", "iif(i = 1, 1 << 60, i)", "i + (i % 2 << 40)"])
-def test_gaps_in_the_ids_do_not_inflate_a_large_table(rowid):
-    with closing(sqlite3.connect(":memory:")) as local:
-        local.executescript(f"CREATE TABLE t (id INTEGER PRIMARY KEY); {filling('t', 120_000, rowid)}")
-        assert table_rows(lambda *request: local.execute(*request).fetchall(), "t") == pytest.approx(120_000, 0.01)
+def test_gaps_in_the_ids_do_not_inflate_a_large_table(local, rowid):
+    local.executescript(f"CREATE TABLE t (id INTEGER PRIMARY KEY); {filling('t', 120_000, rowid)}")
+    assert table_rows(lambda *request: local.execute(*request).fetchall(), "t") == pytest.approx(120_000, 0.01)
 
 
-def test_a_large_table_is_not_read_and_a_join_by_its_key_is_not_huge():
-    with closing(sqlite3.connect(":memory:")) as local:
-        local.executescript(f"CREATE TABLE t (id INTEGER PRIMARY KEY, x); {filling('t', 2_000_000, 'i, i')}")
-        thousands = []
-        local.set_progress_handler(lambda: thousands.append(1), 1000)
-        assert huge_in(local, "SELECT * FROM t a JOIN t b ON a.x = b.id WHERE a.x > 0 ORDER BY b.x") is None
+def test_a_large_table_is_not_read_and_a_join_by_its_key_is_not_huge(local):
+    local.executescript(f"CREATE TABLE t (id INTEGER PRIMARY KEY, x); {filling('t', 2_000_000, 'i, i')}")
+    thousands = []
+    local.set_progress_handler(lambda: thousands.append(1), 1000)
+    assert huge_in(local, "SELECT * FROM t a JOIN t b ON a.x = b.id WHERE a.x > 0 ORDER BY b.x") is None
     assert len(thousands) < 2000  # fewer instructions than the table has rows
-
-
-@pytest.fixture
-def local():
-    with closing(sqlite3.connect(":memory:")) as connection:
-        yield connection
-
-
-def huge_in(local, sql):
-    return huge(lambda *request: local.execute(*request).fetchall(), sql)
 
 
 @pytest.mark.parametrize(("rows", "length"), [(5000, 2000), (300, 100_000)])

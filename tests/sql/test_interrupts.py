@@ -32,6 +32,12 @@ if TYPE_CHECKING:
     from tests.conftest import ClusterFactory
 
 
+@pytest.fixture
+def session(cluster: Sandbox, database: str) -> Iterator[Session]:
+    with Session(cluster.addresses, database, create=True) as session:
+        yield session
+
+
 def test_a_script_that_was_interrupted_is_resumed_where_it_ended(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(1)  # which is fast
     file = tmp_path / "rows"
@@ -80,12 +86,11 @@ def test_of_one_transaction_the_exit_code_tells_what_became_of_it(fresh_cluster:
 
 
 def test_an_interrupt_among_what_is_passed_over_changes_nothing_about_where_to_go_on(
-    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
+    session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with Session(cluster.addresses, database, create=True) as session:
-        shell = Shell(Interpreter(session, console(), in_script=True, first=4))
-        monkeypatch.setattr(session, "run", Mock(side_effect=Interrupted("interrupted")))
-        shell.run("SELECT 1;\nPRAGMA foreign_keys=OFF;\nINSERT INTO t VALUES (1);\nINSERT INTO t VALUES (2);\n")
+    shell = Shell(Interpreter(session, console(), in_script=True, first=4))
+    monkeypatch.setattr(session, "run", Mock(side_effect=Interrupted("interrupted")))
+    shell.run("SELECT 1;\nPRAGMA foreign_keys=OFF;\nINSERT INTO t VALUES (1);\nINSERT INTO t VALUES (2);\n")
     errors = shell.errors
     assert "line 2: interrupted" in errors
     assert "`--resume-from 4`" in errors
@@ -93,33 +98,31 @@ def test_an_interrupt_among_what_is_passed_over_changes_nothing_about_where_to_g
 
 @pytest.mark.slow
 def test_behind_an_import_that_was_interrupted_a_script_goes_on_after_the_rest_of_that(
-    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "f").write_text("1\n" * (MAX_BATCH_ROWS + 1))
-    with Session(cluster.addresses, database, create=True) as session:
-        run, begun = session.run, count(1)
+    run, begun = session.run, count(1)
 
-        def interrupted(statement: Any, *more: Any, **named: Any) -> object:
-            if statement == "BEGIN IMMEDIATE" and next(begun) == 2:
-                raise Interrupted("interrupted")
-            return run(statement, *more, **named)
+    def interrupted(statement: Any, *more: Any, **named: Any) -> object:
+        if statement == "BEGIN IMMEDIATE" and next(begun) == 2:
+            raise Interrupted("interrupted")
+        return run(statement, *more, **named)
 
-        monkeypatch.setattr(session, "run", interrupted)
-        shell = Shell(Interpreter(session, console(), in_script=True))
-        shell.run(f"CREATE TABLE t (n);\n.import {tmp_path}/f t\nINSERT INTO t VALUES ('behind');\n")
+    monkeypatch.setattr(session, "run", interrupted)
+    shell = Shell(Interpreter(session, console(), in_script=True))
+    shell.run(f"CREATE TABLE t (n);\n.import {tmp_path}/f t\nINSERT INTO t VALUES ('behind');\n")
     assert shell.errors == Facts(f"--skip {MAX_BATCH_ROWS}", "--resume-from 3")
 
 
 def test_an_interrupt_that_comes_too_late_makes_no_success_of_an_import_that_left_rows_out(
-    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "f").write_text("1\n1\n2\n")
-    with Session(cluster.addresses, database, create=True) as session:
-        shell = Shell(Interpreter(session, console(), in_script=True))
-        shell.run("CREATE TABLE t (n UNIQUE);\n")
-        monkeypatch.setattr(ProgressLine, "finish", Mock(side_effect=Cancelled("interrupted")))
-        shell.run(f".import {tmp_path}/f t\n")
-        assert shell.interpreter.finish() == ExitCode.INTERRUPTED
+    shell = Shell(Interpreter(session, console(), in_script=True))
+    shell.run("CREATE TABLE t (n UNIQUE);\n")
+    monkeypatch.setattr(ProgressLine, "finish", Mock(side_effect=Cancelled("interrupted")))
+    shell.run(f".import {tmp_path}/f t\n")
+    assert shell.interpreter.finish() == ExitCode.INTERRUPTED
     assert shell.errors == Facts("f:2: INSERT failed", "interrupted", "2 rows were imported", "--skip 3")
 
 
@@ -163,36 +166,28 @@ def _ctrl_c_between_rounds(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("_ctrl_c_between_rounds")
-def test_at_the_prompt_only_quit_follows_a_watch_in_a_script(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+def test_at_the_prompt_only_quit_follows_a_watch_in_a_script(shell: Shell, tmp_path: Path) -> None:
     script = tmp_path / "script"
-    with Session(cluster.addresses, database, create=True) as session:
-        shell = Shell(Interpreter(session, console()))
-        script.write_text(".watch 1 SELECT 1\n.print ran\n")
-        assert "ran" not in shell.run(f".read {script}\n")
-        assert shell.errors == Facts("interrupted", "not run")
-        script.write_text(".bail off\n.watch 1 SELECT 1\n.quit abc\n.print ran\n")
-        assert "ran" not in shell.run(f".read {script}\n")
-        assert shell.errors == Facts("not an exit code", "interrupted", "not run")
-        script.write_text(".watch 1 SELECT 1\n")
+    script.write_text(".watch 1 SELECT 1\n.print ran\n")
+    assert "ran" not in shell.run(f".read {script}\n")
+    assert shell.errors == Facts("interrupted", "not run")
+    script.write_text(".bail off\n.watch 1 SELECT 1\n.quit abc\n.print ran\n")
+    assert "ran" not in shell.run(f".read {script}\n")
+    assert shell.errors == Facts("not an exit code", "interrupted", "not run")
+    script.write_text(".watch 1 SELECT 1\n")
+    shell.run(f".read {script}\n")
+    assert "error" not in shell.errors
+    assert shell.run(".print typed\n") == "typed\n"
+    script.write_text(".watch 1 SELECT 1\n.quit\n")
+    with pytest.raises(Quit):
         shell.run(f".read {script}\n")
-        assert "error" not in shell.errors
-        assert shell.run(".print typed\n") == "typed\n"
-        script.write_text(".watch 1 SELECT 1\n.quit\n")
-        with pytest.raises(Quit):
-            shell.run(f".read {script}\n")
 
 
 @pytest.mark.usefixtures("_ctrl_c_between_rounds")
 @pytest.mark.parametrize("end", ["the pipe is closed", ".quit"])
-def test_ctrl_c_in_a_watch_commits_a_transaction_whose_input_was_complete(
-    end: str, cluster: Sandbox, database: str
-) -> None:
+def test_ctrl_c_in_a_watch_commits_a_transaction_whose_input_was_complete(end: str, session: Session) -> None:
     reading, writing = os.pipe()
-    with (
-        Session(cluster.addresses, database, create=True) as session,
-        open(reading, "rb") as pipe,
-        open(writing, "wb", buffering=0) as writer,
-    ):
+    with open(reading, "rb") as pipe, open(writing, "wb", buffering=0) as writer:
         writer.write(b"CREATE TABLE t (a);\n.watch 1 SELECT 1\n")
         if end == ".quit":
             writer.write(b".quit\n")
@@ -202,21 +197,20 @@ def test_ctrl_c_in_a_watch_commits_a_transaction_whose_input_was_complete(
         with suppress(Quit):
             interpreter.run_lines(pipe)
         assert interpreter.finish() == ExitCode.OK
-    with Session(cluster.addresses, database, create=True) as other:
+    with session.elsewhere(session.database) as other:
         assert other.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]
 
 
 @pytest.mark.usefixtures("_ctrl_c_between_rounds")
 @pytest.mark.parametrize(("text", "tables"), [("", [("t",)]), (".quit\n", [("t",)]), ("SELECT 2;\n", [])])
 def test_after_a_watch_the_next_file_decides_about_the_transaction(
-    text: str, tables: list[tuple[str]], cluster: Sandbox, database: str, tmp_path: Path
+    text: str, tables: list[tuple[str]], session: Session, tmp_path: Path
 ) -> None:
     (tmp_path / "script").write_text(text)
-    with Session(cluster.addresses, database, create=True) as session:
-        interpreter = Interpreter(session, console(), in_script=True, one_transaction=True)
-        assert interpreter.run("CREATE TABLE t (a);\n.watch 1 SELECT 1")
-        with suppress(Quit):
-            interpreter.run_file(str(tmp_path / "script"))
-        assert interpreter.finish() == (ExitCode.OK if tables else ExitCode.INTERRUPTED)
-    with Session(cluster.addresses, database, create=True) as other:
+    interpreter = Interpreter(session, console(), in_script=True, one_transaction=True)
+    assert interpreter.run("CREATE TABLE t (a);\n.watch 1 SELECT 1")
+    with suppress(Quit):
+        interpreter.run_file(str(tmp_path / "script"))
+    assert interpreter.finish() == (ExitCode.OK if tables else ExitCode.INTERRUPTED)
+    with session.elsewhere(session.database) as other:
         assert other.run("SELECT name FROM sqlite_schema").fetchall() == tables

@@ -49,6 +49,11 @@ def typed(session, *lines, answers="n\n", in_script=False, assume_yes=False):
     return said(output.environment.stdout), said(output.environment.stderr)
 
 
+def another_client_inserts_2(session):
+    with session.elsewhere(session.database) as other:
+        other.run("INSERT INTO t VALUES (2)")
+
+
 @pytest.mark.parametrize(("answers", "result"), [("y\n", "42\n"), ("n\n", ""), ("\n", ""), ("", "")])
 def test_it_runs_only_after_a_yes(session, answers, result):
     assert typed(session, LONG, answers=answers) == (
@@ -96,8 +101,7 @@ def test_the_first_write_of_a_transaction_survives_a_commit_during_the_question(
     session.run("BEGIN")
     long_statements.ask_if_long(write, (), session, output)
     assert "[y/N]" in said(output.environment.stderr)
-    with session.elsewhere(session.database) as other:
-        other.run("INSERT INTO t VALUES (2)")
+    another_client_inserts_2(session)
     assert session.run(write).rows_affected == 1
 
 
@@ -114,8 +118,7 @@ def test_a_no_leaves_no_snapshot(session, before, declined):
         with suppress(ProgrammingError):
             session.run(sql)
     assert typed(session, declined) == ("", Facts("[y/N]"))
-    with session.elsewhere(session.database) as other:
-        other.run("INSERT INTO t VALUES (2)")
+    another_client_inserts_2(session)
     assert session.run("INSERT INTO t VALUES (3)").rows_affected == 1
     assert session.run("PRAGMA defer_foreign_keys").fetchall() == [(DEFER in before,)]
     session.run("ROLLBACK TO b" if "SAVEPOINT b" in before else "ROLLBACK")
@@ -125,16 +128,14 @@ def test_a_no_leaves_no_snapshot(session, before, declined):
 @pytest.mark.parametrize("then", [[], ["SAVEPOINT a"], ["INSERT INTO typo VALUES (1)"]], ids=" ".join)
 def test_a_transaction_that_has_read_keeps_its_snapshot(session, then):
     typed(session, "BEGIN", "SELECT count(*) FROM t", *then)
-    with session.elsewhere(session.database) as other:
-        other.run("INSERT INTO t VALUES (2)")
+    another_client_inserts_2(session)
     assert typed(session, LONG, "SELECT count(*) FROM t") == ("1000\n", Facts("[y/N]"))
 
 
 def test_an_estimate_that_fails_leaves_the_transaction_open_and_no_snapshot(session):
     typed(session, "BEGIN")
     long_statements.ask_if_long(Statement("SELECT a.typo FROM t a, t b"), (), session, console(""))
-    with session.elsewhere(session.database) as other:
-        other.run("INSERT INTO t VALUES (2)")
+    another_client_inserts_2(session)
     lines = ["INSERT INTO t VALUES (3)", "ROLLBACK", "SELECT x FROM t WHERE x > 1"]
     assert typed(session, *lines)[0] == "2\n"
 
@@ -159,12 +160,8 @@ def test_the_loss_of_a_temporary_table_is_told_once_and_about_the_users_statemen
     session.run("CREATE TEMP TABLE mine (x)")
     session.reconnect("a test")
     results, messages = typed(session, sql, answers="y\n")
-    assert (results, messages.count("were lost"), "could not estimate" in messages, sql in messages) == (
-        "",
-        1,
-        False,
-        True,
-    )
+    assert (results, messages.count("were lost"), "could not estimate" in messages) == ("", 1, False)
+    assert sql in messages
     assert session.temporary.lost
 
 

@@ -153,11 +153,6 @@ def test_they_are_bound_where_rows_are_changed(shell: Shell) -> None:
     assert "usage: .parameter" in shell.errors
 
 
-def test_an_unknown_word_is_an_error_that_lists_the_known_ones(shell: Shell) -> None:
-    shell.run(".parameter nonsense\n")
-    assert "init, list, set, unset or clear" in shell.errors
-
-
 def test_a_column_may_give_a_parameter_its_value_whatever_it_is_declared(shell: Shell) -> None:
     shell.run("CREATE TABLE d (at DATETIME); INSERT INTO d VALUES (NULL);\n")
     assert shell.run(".parameter set :at '(SELECT at FROM d)'\nSELECT :at, typeof(:at);\n") == "|null\n"

@@ -89,11 +89,6 @@ def test_it_is_what_sqlite3_prints(command: str, ours: Shell, theirs: Path) -> N
     assert ours.errors == ""
 
 
-def test_an_option_that_there_is_not_is_no_pattern(ours: Shell) -> None:
-    assert ours.run(".schema --nosuch\n") == ""
-    assert ".schema has no option --nosuch\n" in ours.errors
-
-
 @needs_sqlite3
 def test_what_schema_prints_makes_the_schema_again(ours: Shell, tmp_path: Path) -> None:
     script = ours.run(".schema\n")

@@ -29,14 +29,28 @@ def items(text: str) -> list[tuple[int, str]]:
     return [(item.line, item.text) for item in [*found, *script.finish()]]
 
 
-def test_statements_and_commands_come_in_order_with_their_lines() -> None:
-    assert items("SELECT 1;\n.mode csv\n\nSELECT\n2; SELECT 3;\n.quit") == [
-        (1, "SELECT 1"),
-        (2, ".mode csv"),
-        (4, "SELECT\n2"),
-        (5, "SELECT 3"),
-        (6, ".quit"),
-    ]
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (
+            "SELECT 1;\n.mode csv\n\nSELECT\n2; SELECT 3;\n.quit",
+            [(1, "SELECT 1"), (2, ".mode csv"), (4, "SELECT\n2"), (5, "SELECT 3"), (6, ".quit")],
+        ),
+        # A command may follow a comment, and may be indented. Inside a comment, it is text.
+        ("-- a comment\n.mode csv\n \t .mode list \n", [(2, ".mode csv"), (3, ".mode list")]),
+        ("/* a comment\n.help\n*/\n.show\n", [(4, ".show")]),
+        # Behind a statement, it is no command.
+        (
+            "SELECT 1; .mode csv\n;.mode list\nSELECT 2;",
+            [(1, "SELECT 1"), (1, ".mode csv\n"), (2, ".mode list\nSELECT 2")],
+        ),
+        # The line ends of Windows, and a byte order mark.
+        ("\ufeff.mode csv\r\nSELECT 1;\r\n.quit\r\n", [(1, ".mode csv"), (2, "SELECT 1"), (3, ".quit")]),
+        ("\ufeffSELECT 1;", [(1, "SELECT 1")]),
+    ],
+)
+def test_statements_and_commands_come_in_order_with_their_lines(text: str, expected: list[tuple[int, str]]) -> None:
+    assert items(text) == expected
 
 
 @pytest.mark.parametrize(
@@ -53,27 +67,6 @@ def test_statements_and_commands_come_in_order_with_their_lines() -> None:
 )
 def test_a_dot_inside_a_statement_is_text(text: str) -> None:
     assert items(text) == [(1, text)]
-
-
-def test_a_dot_inside_a_comment_between_statements_is_text() -> None:
-    assert items("/* a comment\n.help\n*/\n.show\n") == [(4, ".show")]
-
-
-def test_a_command_may_follow_a_comment_and_may_be_indented() -> None:
-    assert items("-- a comment\n.mode csv\n \t .mode list \n") == [(2, ".mode csv"), (3, ".mode list")]
-
-
-def test_a_command_does_not_swallow_the_statement_behind_it() -> None:
-    assert items("SELECT 1; .mode csv\n;.mode list\nSELECT 2;") == [
-        (1, "SELECT 1"),
-        (1, ".mode csv\n"),
-        (2, ".mode list\nSELECT 2"),
-    ]
-
-
-def test_windows_line_ends_and_a_byte_order_mark_are_no_obstacle() -> None:
-    assert items("\ufeff.mode csv\r\nSELECT 1;\r\n.quit\r\n") == [(1, ".mode csv"), (2, "SELECT 1"), (3, ".quit")]
-    assert items("\ufeffSELECT 1;") == [(1, "SELECT 1")]
 
 
 def test_a_last_statement_needs_no_semicolon_but_must_be_whole() -> None:
@@ -97,6 +90,8 @@ def test_a_last_statement_needs_no_semicolon_but_must_be_whole() -> None:
         ("SELECT 'a;", False),
         ("/* comment", False),
         ("-- comment", True),
+        ("select 1;\n.tables\n", True),
+        (".tables\nselect 1", False),
         ("CREATE TRIGGER t AFTER INSERT ON t BEGIN SELECT 1;", False),
         ("CREATE TRIGGER t AFTER INSERT ON t BEGIN SELECT 1; END;", True),
     ],
@@ -210,8 +205,3 @@ def test_a_command_that_is_too_long_does_not_end_in_sql(letter: str) -> None:
     data = f" .print {letter * script_file.PIECE_BYTES}; DROP TABLE t;\n".encode()
     with pytest.raises(UnreadableScript):
         list(every_item(pieces(BytesIO(data))))
-
-
-def test_pasted_input_that_ends_with_a_command_is_complete() -> None:
-    assert is_complete("select 1;\n.tables\n")
-    assert not is_complete(".tables\nselect 1")
