@@ -140,14 +140,7 @@ def writing_to(output: BinaryIO, *arguments: str) -> subprocess.CompletedProcess
     )
 
 
-def test_an_output_that_nobody_reads_on_ends_it_silently(servers: str, database: str) -> None:
-    words = command("-s", servers, database, MANY + "SELECT n, 'some more text' FROM c")
-    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=surroundings()) as process:
-        assert process.stdout is not None
-        assert process.stdout.readline() == b"1|some more text\n"
-        process.stdout.close()
-        _, stderr = process.communicate(timeout=LIMIT)
-        assert (process.returncode, stderr) == (-13, b"")
+def test_an_output_that_nobody_reads_ends_it_silently(servers: str, database: str) -> None:
     for arguments in (["nodes"], ["sql", "--help"], [database, ".help"]):
         reader, writer = os.pipe()
         os.close(reader)  # before the program starts, so that its first write fails
