@@ -33,41 +33,57 @@ def watch(shell: Shell, seconds: str, sql: str, values: Sequence[Value] | None =
         pause = 0.0  # refused below
     if not 0.1 <= pause <= 1e6:
         raise InterfaceError(f"{seconds!r}: expected a number of seconds, 0.1 or more")
+    watched = WatchedStatement(shell, sql.rstrip().rstrip(";"), values)
     shell.console.is_watching = True
     try:
-        with suppress(Interrupted):
-            _repeat(shell, sql.rstrip().rstrip(";"), values, pause)
+        while True:
+            shell.console.narrate(strftime("-- %H:%M:%S"))
+            try:
+                watched.run_once()
+            except Interrupted:
+                return
+            shell.console.done()
+            shell.console.flush()  # the reader of a pipe gets the result before the pause
+            clock.sleep(pause)
     except Cancelled:
         shell.console.say("")  # the terminal shows ^C
     finally:
         shell.console.is_watching = False
 
 
-def _repeat(shell: Shell, sql: str, values: Sequence[Value] | None, pause: float) -> None:
-    """Show each result, or an error that the next round may not meet. Raises any other Error.
+class WatchedStatement:
+    """One statement that is run again and again."""
 
-    A statement during which its node went away (`may_have_crashed`) is repeated only if it has succeeded before.
-    """
-    console = shell.console
-    attempts = Attempts(shell.session.retry_rule)  # since the last success
-    has_succeeded = False
-    while True:
-        console.narrate(strftime("-- %H:%M:%S"))
+    def __init__(self, shell: Shell, sql: str, values: Sequence[Value] | None = None) -> None:
+        self._shell = shell
+        self._values = values
+        self._sql = sql
+        self._attempts = Attempts(shell.session.retry_rule)  # since its last success
+        self._has_succeeded = False
+
+    def run_once(self) -> None:
+        """Show the result, or an error that the next round may not meet. Raises any other Error."""
         try:
             # Check that the statement may be sent again. After its last failure, there may have been no leader to ask.
-            if objection := attempts.objection():
+            if objection := self._attempts.objection():
                 raise Refused(".watch has stopped", advice=objection)
-            shell.execute(sql, values)
+            self._shell.execute(self._sql, self._values)
         except Error as error:
-            if error.exit_code is ExitCode.NOT_APPLIED and (has_succeeded or not error.may_have_crashed):
-                with suppress(NoLeader):
-                    attempts.failed(error)  # raises it after too many failures, or if it may have hung the node
-            elif error.exit_code is not ExitCode.NO_LEADER:
-                raise
-            console.error(error)
+            self._raise_if_final(error)
+            self._shell.console.error(error)
         else:
-            attempts = Attempts(shell.session.retry_rule)
-            has_succeeded = True
-        console.done()
-        console.flush()  # the reader of a pipe gets the result before the pause
-        clock.sleep(pause)
+            self._attempts = Attempts(self._shell.session.retry_rule)
+            self._has_succeeded = True
+
+    def _raise_if_final(self, error: Error) -> None:
+        """Raise the error if it ends the watch.
+
+        A statement during which its node went away (`may_have_crashed`) is repeated only if it has succeeded before.
+        `Attempts.failed` raises the error, too, after too many failures, or if the statement may have hung the node.
+        """
+        if error.exit_code is ExitCode.NO_LEADER:
+            return
+        if error.exit_code is not ExitCode.NOT_APPLIED or (error.may_have_crashed and not self._has_succeeded):
+            raise error
+        with suppress(NoLeader):
+            self._attempts.failed(error)

@@ -91,6 +91,7 @@ class Interpreter:
         self.is_on_files = False  # the database was opened from files, and not on a cluster
         self._guard = KubernetesGuard(console)
         self.has_read_text = False  # whether there was any input, if only a comment
+        self._had_unconfirmed_reads = False  # results from before the current item may be stale reads
 
     @property
     def session(self) -> Session:
@@ -239,7 +240,7 @@ class Interpreter:
         session = self.session
         place = self.position.begin(file, item.line, bool(behind), session.transaction.in_progress)
         self._executor.ran = None  # the statement that this item has completed
-        had_unconfirmed_reads = session.reads.is_open  # results from before this item may be stale reads
+        self._had_unconfirmed_reads = session.reads.is_open  # see `_with_lost_reads`
         session.load.is_running = self.reads_script  # a script may load much data (see large_loads.py)
         interrupts = times_interrupted()
         may_be_cut_off = isinstance(item, DotCommand) and not behind and self.ending.may_be_cut_off()
@@ -252,9 +253,7 @@ class Interpreter:
             goes_on = self._fail_or_hold(reason, place, behind) and not cancelled.doubt
         except Error as error:
             failed_at = self._one_transaction and self._one_transaction.failed_at  # an earlier statement, run again
-            goes_on = self._fail_or_hold(
-                self._with_lost_reads(error, had_unconfirmed_reads), failed_at or place, behind
-            )
+            goes_on = self._fail_or_hold(self._with_lost_reads(error), failed_at or place, behind)
         except SeenEnough:  # the reader of the result needs no more of it, as after leaving the pager
             pass
         except OutputFailed as error:
@@ -417,7 +416,7 @@ class Interpreter:
         is_declined = isinstance(error, Declined) and not self.position.in_script  # at the prompt, "no" ends a paste
         return goes_on and not is_declined
 
-    def _with_lost_reads(self, error: Error, had_unconfirmed_reads: bool) -> Error:
+    def _with_lost_reads(self, error: Error) -> Error:
         """Add to the error about a lost connection that earlier results may be stale, so that no notice has to follow.
 
         A read is unconfirmed until it is known that the node which answered it was still the leader.
@@ -429,7 +428,7 @@ class Interpreter:
         reads = self.session.reads
         if error.survives or not (reads.lost and self.session.was_cut_off):
             return error
-        if not had_unconfirmed_reads:
+        if not self._had_unconfirmed_reads:
             reads.take_lost()  # only the result that this error has cut off is unconfirmed
         elif not self.console.must_be_fresh:
             reads.take_lost()
