@@ -14,9 +14,10 @@ logs have then "parted" (see parting.py), and each "side" has its own newest dir
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 
 from ...applications import Application
@@ -26,7 +27,7 @@ from ...data_directory.damage import DELETED, FileFinding
 from ...data_directory.description import DataDirectory, LogPosition, Snapshot
 from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
-from ...data_directory.names import LOCK
+from ...data_directory.names import LOCK, open_segments
 from ...data_directory.pages import SizeCollector
 from ...data_directory.start import PredictedStart
 from ...driver import SPARE
@@ -44,6 +45,8 @@ from .disk import space_needed
 from .packed import PackedFolder
 from .parting import Parting, describe_own_part, find_parting
 from .spares import why_left_behind
+
+_MAX_READINGS = 3  # of a directory that changes meanwhile
 
 
 @dataclass
@@ -81,10 +84,39 @@ def inspect(
     cluster: str | None = None,
 ) -> Inspection:
     """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the
-    application that the user named.
+    application that the user named. Raises OSError if the directory cannot be read.
+
+    A node that starts shortens, renames and deletes its open segments, which would look like damage. So a directory
+    that has changed is read again. The files of a node that runs already may change, because they are held open.
+    """
+    if not place.path or isinstance(place.files, PackedFolder):  # no node starts in a tar file or an archive
+        return _inspect_once(place, library, progress, cluster)
+    for _ in range(_MAX_READINGS):
+        before = _shape(place.path)
+        inspection = _inspect_once(place, library, progress, cluster)
+        if inspection.running or _shape(place.path) == before:
+            return inspection
+    if inspection.damage:
+        raise OSError(errno.EBUSY, "its files keep changing, as if the node were starting again and again", place.path)
+    return inspection  # an older node has no lock, and so may run unnoticed
+
+
+def _shape(directory: str) -> tuple[int, dict[str, int]]:
+    """When a name in the directory has last changed, and the size of each open segment. Raises OSError."""
+    sizes = {}
+    for name in open_segments(os.listdir(directory)):
+        with suppress(OSError):  # it is gone by now, or the reading reports it
+            sizes[name] = os.path.getsize(os.path.join(directory, name))
+    return os.stat(directory).st_mtime_ns, sizes
+
+
+def _inspect_once(
+    place: DataPlace, library: Callable[[], str], progress: ReportProgress, cluster: str | None
+) -> Inspection:
+    """Read the directory once, and explain the findings. Raises OSError.
 
     In the code, `reason` says why a node seems to be running on the directory, and `left_behind` why its node has
-    stopped getting changes. Each is "" if nothing shows that. Raises OSError if the directory cannot be read.
+    stopped getting changes. Each is "" if nothing shows that.
 
     `owner` is the node that the application's files name, and `owner.roles` has the roles in the application's list. A
     node that is left behind, but is still in that list, is shown as a spare. `PredictedStart(file)` means that the

@@ -1,25 +1,30 @@
-"""Read the directory of a node that keeps writing."""
+"""Read the directory of a node that keeps writing, or that starts meanwhile."""
 
 from __future__ import annotations
 
+import fcntl
+import os
 import sqlite3
 import threading
+from collections.abc import Callable, Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import BinaryIO
 
 import pytest
 
+from dqshell.data_directory.names import LOCK, closed_name
+from dqshell.data_directory.source import ByteSource
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups.backup import extract
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import inspect
+from tests.cli.program import within
 from tests.conftest import LATENCY_MS, reserved_ports
+from tests.data_directory.build import Home, entries, flip
+from tests.facts import Facts
 from tests.snapshots import launcher as with_snapshots
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 SIZE = 250_000  # so a segment has some thirty rows
 ROUNDS = 5
@@ -80,3 +85,52 @@ def test_a_backup_has_all_that_was_confirmed(writer: Writer, tmp_path: Path) -> 
         assert inspected.running
         assert not inspected.damage + inspected.notes
     assert writer.confirmed > ROUNDS
+
+
+@pytest.fixture
+def home(tmp_path: Path) -> Path:
+    """The directory of a node that was killed, so that zeros follow the last entry of its open segment."""
+    home = Home(tmp_path)
+    home.snapshot(4)
+    home.opened(1, 5, 7)
+    (tmp_path / LOCK).touch()
+    return tmp_path
+
+
+def while_reading(monkeypatch: pytest.MonkeyPatch, change: Callable[[], object]) -> None:
+    """Make a change each time that a reader has opened a file larger than the entries 5 to 7, and noted its size."""
+    note_size = ByteSource.__init__
+
+    def note_size_and_change(source: ByteSource, file: BinaryIO) -> None:
+        note_size(source, file)
+        if source.size > len(entries(5, 7, 1)):
+            change()
+
+    monkeypatch.setattr(ByteSource, "__init__", note_size_and_change)
+
+
+@pytest.mark.parametrize("has_lock", [False, True])
+@pytest.mark.parametrize("is_renamed", [False, True])
+def test_a_segment_that_a_starting_node_closes_is_no_damage(home: Path, monkeypatch, has_lock, is_renamed) -> None:
+    def close_segment() -> None:
+        os.truncate(home / "open-1", len(entries(5, 7, 1)))
+        if is_renamed:
+            (home / "open-1").rename(home / closed_name(5, 7))
+
+    while_reading(monkeypatch, close_segment)
+    with (home / LOCK).open() as lock:
+        if has_lock:  # the node has taken it before the inspection began
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        done = within("inspect", str(home))
+    assert (done.code, done.stdout) == (0, Facts("no damage found", "last entry  7"))
+
+
+@pytest.mark.parametrize(
+    ("is_damaged", "code", "said"), [(False, 0, "no damage found"), (True, 1, "its files keep changing")]
+)
+def test_files_that_keep_changing_are_not_called_damaged(home: Path, monkeypatch, is_damaged, code, said) -> None:
+    if is_damaged:
+        flip(home / "open-1", 100)
+    while_reading(monkeypatch, lambda: os.truncate(home / "open-1", (home / "open-1").stat().st_size + 8))
+    done = within("inspect", str(home))
+    assert (done.code, done.stdout + done.stderr, "DAMAGE" in done.stdout) == (code, Facts(said), False)
