@@ -36,13 +36,12 @@ from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import explained
 from ...system.deadline import Deadline
-from ...tools.archive.accepted_gaps import accept
 from ...tools.archive.checking import ArchiveProblems, check_archive
 from ...tools.archive.copying import CopyReport, copy_new
 from ...tools.archive.member import FlawedMember, LiveMember, MemberNotes, notes_on_flaws
 from ...tools.archive.retention import remove_old, why_too_seldom
 from ...tools.archive.store import MOVE_IT, ArchiveStore, note_run
-from ...tools.archive.summary import ArchiveSummary, summarize_archive
+from ...tools.archive.summary import ArchiveSummary, accept, summarize_archive
 from ...tools.history.log import caveats_about
 from ...tools.history.reach import shown_time
 from ...tools.recovery.data_places import find_data

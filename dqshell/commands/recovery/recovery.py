@@ -60,8 +60,7 @@ from ...tools.recovery.node_directory import (
 )
 from ...tools.recovery.other_members import MemberAnswers, ask_members
 from ...tools.recovery.placing import copy_data, folder_for_replaced
-from ...tools.recovery.plan_lines import Urgency, plan_lines
-from ...tools.recovery.planning import plan
+from ...tools.recovery.planning import Urgency, plan, plan_lines
 from ...tools.recovery.recovery import Recovery, carry_out
 from ...tools.recovery.recovery_steps import next_steps
 from ...wording import on_one_line

@@ -9,9 +9,8 @@ the code that reads a node's directory reads an archive, too (see recovery/packe
     setbacks       decides which of those are damaged, and must not replace the saved ones
     store          writes, merges and removes the files of an archive
     retention      whether runs are frequent enough, and what --keep removes
-    summary        tells what an archive has and lacks
+    summary        tells what an archive has and lacks, and which gaps no longer count as a failure
     checking       proves that every moment can be rebuilt
-    accepted_gaps  remembers the gaps that no longer count as a failure
 
 These situations are recognised, because a backup must neither lose nor mix anything:
 

@@ -26,8 +26,7 @@ from ..recovery.diagnosis import UNCHECKED
 from ..recovery.inspect import read_and_check
 from ..recovery.packed import SUFFIX, PackedFolder
 from ..recovery.saved_member import application_in
-from .accepted_gaps import accepted_among
-from .summary import part_of
+from .summary import accepted_among, part_of
 
 
 @dataclass

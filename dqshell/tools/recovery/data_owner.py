@@ -10,7 +10,9 @@ other files, which the program around dqlite writes:
     applications      see `Application.own_address` and `Application.local_members`
 
 A node counts as running if its lock file is locked, if a process has one of its open segments open, or if a program
-listens at its address.
+listens at its address. A running node has its lock file open from dqlite 1.16.5 on, and an open segment once it has
+written. /proc shows these files, but only root can see those of other users' processes. A `process` is a folder such as
+/proc/1234.
 """
 
 from __future__ import annotations
@@ -20,17 +22,16 @@ import json
 import os
 import socket
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ... import applications
 from ...applications import PLAIN, Application
 from ...data_directory.files import Folder, HeldFolder
-from ...data_directory.names import LOCK
+from ...data_directory.names import LOCK, open_segments
 from ...system import small_files
 from ...system.atomic_file import lock
-from .processes import open_files, process_ids
 
 if TYPE_CHECKING:
     from ...data_directory.description import DataDirectory
@@ -224,3 +225,30 @@ def _bind_error(address: str) -> int | None:
     except OSError as error:
         return error.errno
     return None
+
+
+def process_ids() -> list[int]:
+    """The ids of all processes, in rising order. Raises OSError."""
+    return sorted(map(int, filter(str.isdigit, os.listdir("/proc"))))
+
+
+def open_files(process: str) -> dict[str, str]:
+    """The open files of a process, by the path of their descriptors."""
+    files = {}
+    with suppress(OSError), os.scandir(f"{process}/fd") as descriptors:
+        for descriptor in descriptors:
+            with suppress(FileNotFoundError):  # it was closed in the meantime
+                files[descriptor.path] = os.readlink(descriptor.path)
+    return files
+
+
+def directories_in_use(process: str) -> list[str]:
+    """The directories in which a process has dqlite's lock file or an open segment open."""
+    directories = set()
+    for descriptor, path in open_files(process).items():
+        directory, name = os.path.split(path)
+        with suppress(OSError):
+            # In a container, the path may mean another file than it does for us. `samefile` rules that out.
+            if (name == LOCK or open_segments([name])) and os.path.samefile(descriptor, path):
+                directories.add(directory)
+    return sorted(directories)

@@ -19,8 +19,7 @@ from contextlib import suppress
 from ...cluster.status.node import View
 from ...data_directory.files import Folder
 from ...driver import ServerInfo
-from .data_owner import INFO, Owner, owner_of
-from .processes import directories_in_use
+from .data_owner import INFO, Owner, directories_in_use, owner_of
 
 
 def likely_directories(servers: str) -> list[str]:

@@ -18,6 +18,9 @@ Two more markers tell the next run that the process was killed after the exchang
     UNREPORTED             in DIR, until the application's files are corrected and the user has the next steps
     UNDOING.before-TIME    put into the recovered directory before an undo. If it is found in DIR.before-TIME, the
                            exchange has happened, and that directory must only be renamed to DIR.undone-TIME
+
+`recover` often runs as root, while the node runs as another user. So each new file gets the owner and the mode of a
+`model`, which is a file of the old directory. Each file is also synced before the exchange.
 """
 
 from __future__ import annotations
@@ -28,21 +31,24 @@ import logging
 import os
 import re
 import shutil
+import stat
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from time import gmtime, strftime
+from typing import BinaryIO
 
 from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
 from ...data_directory.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
 from ...data_directory.recovery import RecoveredLog, find_flaw
+from ...data_directory.source import PIECE_BYTES
 from ...errors import Error, Interrupted, Refused
 from ...errors.classes import Cancelled, reason_of
 from ...errors.facts import Effect
 from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import cannot, explained, lock, sync_directory
-from .file_copies import NOT_SUPPORTED, copy_access, copy_all, copy_content, copy_owner, link, write_new
+from ...system.interrupts import raise_if_interrupted
 from .packed import SUFFIX, is_packed
 from .placing import COPIED, REPLACED, copy_data, folder_for_replaced
 
@@ -59,6 +65,7 @@ Texts = Mapping[str, str | bytes | None]
 
 _RENAME_EXCHANGE = 2
 _AT_FDCWD = -100
+_NOT_SUPPORTED = (errno.EINVAL, errno.ENOSYS, errno.ENOTSUP)  # the errors of a file system that lacks a feature
 
 
 def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> str:
@@ -318,7 +325,7 @@ def exchange(path: str, other: str) -> None:
         code = errno.ENOSYS
     elif renameat2(_AT_FDCWD, os.fsencode(path), _AT_FDCWD, os.fsencode(other), _RENAME_EXCHANGE) != 0:
         code = ctypes.get_errno()
-    if code in NOT_SUPPORTED:
+    if code in _NOT_SUPPORTED:
         _exchange_in_steps(path, other)
     elif code:
         raise OSError(code, os.strerror(code), path)
@@ -348,7 +355,7 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
     directory `is_packed` if it is an archive.
     """
     os.mkdir(new, 0o700)
-    write_new(os.path.join(new, UNFINISHED), b"", None)
+    _write_new(os.path.join(new, UNFINISHED), b"", None)
     names = os.listdir(directory)
     data = _data_files(names)
     first = min(data, key=lambda name: (not name.startswith("metadata"), name), default=None)
@@ -356,21 +363,21 @@ def _make(new: str, directory: str, source: Folder, log: RecoveredLog, texts: Te
     model = os.path.join(directory, first) if first else None
     for name in names:
         if name not in data and name not in texts and not name.startswith(_MARKER_FILES):
-            copy_all(os.path.join(directory, name), os.path.join(new, name))
+            _copy_all(os.path.join(directory, name), os.path.join(new, name))
     for name, text in texts.items():
         if isinstance(text, bytes):
-            write_new(os.path.join(new, name), text, model)
+            _write_new(os.path.join(new, name), text, model)
             os.chmod(os.path.join(new, name), 0o600)  # nobody else can enter the directory yet
         elif text is not None:
             old = os.path.join(directory, name)
             own_model = old if os.path.exists(old) else model
-            write_new(os.path.join(new, name), text.encode(), own_model)
+            _write_new(os.path.join(new, name), text.encode(), own_model)
     _write_log(new, directory, source, log, model)
     with_new_content = [name for name, text in texts.items() if text]
     for name in [*_data_files(os.listdir(new)), *with_new_content]:
         if _has_wrong_owner(path := os.path.join(new, name), directory):
-            copy_owner(path, directory)
-    copy_access(new, directory)
+            _copy_owner(path, directory)
+    _copy_access(new, directory)
     if is_packed(directory):  # an archive's modes depend on how it was last copied, so they are no model
         for name in _data_files(os.listdir(new)):
             os.chmod(os.path.join(new, name), 0o600)
@@ -397,12 +404,12 @@ def _write_log(new: str, directory: str, source: Folder, log: RecoveredLog, mode
     for kept in log.kept:
         old, path = os.path.join(directory, kept.source), os.path.join(new, kept.name)
         # A whole file can be shared by a hard link, which needs no space.
-        if is_same_directory and not kept.size and not _has_wrong_owner(old, directory) and link(old, path):
+        if is_same_directory and not kept.size and not _has_wrong_owner(old, directory) and _link(old, path):
             continue
         with source.open(kept.source) as file:
-            copy_content(file, path, old if is_same_directory else model, kept.size)
+            _copy_content(file, path, old if is_same_directory else model, kept.size)
     for name, content in log.written.items():
-        write_new(os.path.join(new, name), content, model)
+        _write_new(os.path.join(new, name), content, model)
 
 
 def _verify(new: str, log: RecoveredLog) -> None:
@@ -436,3 +443,71 @@ def _unused_name(directory: str, infix: str) -> str:
         number += 1
         end = f"{first}-{number}"
     return directory + end
+
+
+def _link(old: str, new: str) -> bool:
+    """Give a file a second name. Returns False if the file system does not allow that."""
+    try:
+        os.link(old, new)
+    except OSError as error:
+        if error.errno in (errno.EPERM, errno.EXDEV, errno.EMLINK, *_NOT_SUPPORTED):
+            return False
+        raise
+    return True
+
+
+def _copy_all(old: str, new: str) -> None:
+    """Copy a file that is not dqlite's, with owner and mode. Skip sockets and pipes, which programs recreate."""
+    mode = os.lstat(old).st_mode
+    if stat.S_ISLNK(mode):
+        os.symlink(os.readlink(old), new)
+        _copy_owner(new, old)
+    elif stat.S_ISDIR(mode):
+        os.mkdir(new)
+        for name in os.listdir(old):
+            _copy_all(os.path.join(old, name), os.path.join(new, name))
+        _copy_access(new, old)
+        sync_directory(new)
+    elif stat.S_ISREG(mode):
+        with open(old, "rb") as source:
+            _copy_content(source, new, old)
+
+
+def _copy_content(source: BinaryIO, new: str, model: str | None, size: int | None = None) -> None:
+    """Copy a file, or its first `size` bytes. Owner, mode and times are taken from `model`."""
+    with open(new, "xb") as target:
+        end = size or source.seek(0, os.SEEK_END)
+        source.seek(0)
+        while (left := end - source.tell()) > 0:
+            raise_if_interrupted()
+            piece = source.read(min(left, PIECE_BYTES))
+            if not piece:
+                raise OSError(errno.EIO, "a file became shorter", new)
+            target.write(piece)
+        target.flush()
+        if model:
+            _copy_access(new, model)
+        os.fsync(target.fileno())
+
+
+def _write_new(path: str, content: bytes, model: str | None) -> None:
+    """Write a new file, and sync it. It gets the owner and mode of `model`."""
+    with open(path, "xb") as file:
+        file.write(content)
+        file.flush()
+        if model:
+            _copy_access(path, model)
+            os.utime(path)  # the times of the model were copied, too
+        os.fsync(file.fileno())
+
+
+def _copy_access(path: str, model: str) -> None:
+    """Copy owner, mode, access lists and labels from another file or directory."""
+    _copy_owner(path, model)
+    shutil.copystat(model, path)
+
+
+def _copy_owner(path: str, model: str) -> None:
+    status = os.lstat(model)
+    if (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
+        os.chown(path, status.st_uid, status.st_gid, follow_symlinks=False)

@@ -26,9 +26,8 @@ from ...cluster.status.node import Node, View
 from ...cluster.status.this_machine import is_on_this_machine
 from ...data_directory.names import METADATA
 from ...driver.transport.dial import split_address
-from .data_owner import why_running
+from .data_owner import directories_in_use, open_files, process_ids, why_running
 from .local_directories import directory_of_application, folder_of_servers, owner_at
-from .processes import directories_in_use, open_files, process_ids
 
 _LISTENING = "0A"  # a state in /proc/net/tcp
 

@@ -13,7 +13,7 @@ from dqshell.errors.facts import ExitCode
 from dqshell.tools.recovery import node_directory, planning, recovery
 from dqshell.tools.recovery.data_owner import APP, BARE, Owner
 from dqshell.tools.recovery.node_directory import NodeDirectory
-from dqshell.tools.recovery.plan_lines import plan_lines
+from dqshell.tools.recovery.planning import plan_lines
 from dqshell.tools.recovery.recovery_steps import next_steps
 from dqshell.tools.recovery.saved_member import MEMBER
 from tests.facts import Facts
