@@ -44,6 +44,7 @@ _PAIRS = {
 class Juju(Application):
     """A controller of Juju, which lists its members in the table controller_node."""
 
+    description = "a Juju controller"
     database = "controller"
     data = "dqlite"
     files = MemberFiles(
@@ -77,10 +78,6 @@ class Juju(Application):
         "remembers how far it has read its table 'change_log'. A restore sets that table back, so Juju would overlook "
         "later changes"
     )
-
-    @property
-    def description(self) -> str:
-        return "a Juju controller"
 
     def find_settings(self, directory: str) -> dict[str, Setting]:
         nodes = f"{directory}/dqlite/cluster.yaml"

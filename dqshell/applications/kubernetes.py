@@ -34,15 +34,9 @@ class Kubernetes(Application):
 
     database = "k8s"
     signs = (frozenset(["kine"]),)  # the tables by which its database is recognised
+    transport = "tls"
+    lock_effect = "Kubernetes' writes fail after 0.6 s, so it can neither change objects nor renew its leases"
     control_plane: tuple[str, ...]  # the snap's services with k8s-dqlite and with the API server
-
-    @property
-    def transport(self) -> str:
-        return "tls"
-
-    @property
-    def lock_effect(self) -> str:
-        return "Kubernetes' writes fail after 0.6 s, so it can neither change objects nor renew its leases"
 
     def find_settings(self, directory: str) -> dict[str, Setting]:
         """The settings from the files in the data directory. Nodes and clients share one certificate."""
@@ -109,6 +103,7 @@ class _MicroK8s(Kubernetes):
 
 
 class _Canonical(Kubernetes):
+    folder = "k8s-dqlite"
     control_plane = ("k8s.k8s-dqlite", "k8s.kube-apiserver")
     files = MemberFiles(
         public=app_files(),
@@ -118,10 +113,6 @@ class _Canonical(Kubernetes):
         elsewhere="the data of the service k8sd (a separate dqlite cluster), /etc/kubernetes, the services' "
         "arguments, and the contents of volumes and images",
     )
-
-    @property
-    def folder(self) -> str:
-        return "k8s-dqlite"
 
     def _whole_snap(self) -> Service:
         effect = "The stop also ends the kubelet and the API server on the machine, so nothing looks after its pods."

@@ -22,7 +22,7 @@ import os
 import re
 import shutil
 from collections.abc import Collection, Iterator, Sequence
-from typing import Any
+from typing import Any, ClassVar
 
 from ..config.profiles import NotInstalled, demand, exists, member_pair
 from ..config.schema import Setting
@@ -48,6 +48,7 @@ class Microcluster(Application):
     """An application that is made with the library microcluster."""
 
     database = "db.bin"
+    transport = "microcluster"
     upgrade = UpgradeRequest(("/core/internal/database", "/cluster/internal/database"), checks_host=True)
     data = "database"
     beside = f"../{_DAEMON}"
@@ -73,9 +74,9 @@ class Microcluster(Application):
     # A removal ends with calls to all members in the truststore. If a call fails, the next heartbeat cleans up.
     about_several_removals = "Each removal works even if it ends with an error about another lost member."
 
-    @property
-    def transport(self) -> str:
-        return "microcluster"
+    # The words after `tool` in the commands that add and remove a member.
+    add_words: ClassVar[tuple[str, ...]] = ("cluster", "add", "NAME")
+    remove_words: ClassVar[tuple[str, ...]] = ("cluster", "remove")
 
     def find_settings(self, directory: str) -> dict[str, Setting]:
         nodes = f"{directory}/database/cluster.yaml"
@@ -124,23 +125,16 @@ class Microcluster(Application):
         )
 
     def service(self, directory: str) -> Service:
+        """The snap's service with the node. Its other services are the workloads, such as OSDs or a switch."""
         if not self.name:  # we do not know which application it is
             return Service()
-        return Service.snap(self._daemon())
-
-    def _daemon(self) -> str:
-        """The snap's service with the node. Its other services are the workloads, such as OSDs or a switch."""
-        return f"{self.name}.daemon"
+        return Service.snap(f"{self.name}.daemon")
 
     def add_command(self) -> str:
-        return tool_command(self.tool, "cluster", "add", "NAME")
+        return tool_command(self.tool, *self.add_words)
 
     def remove_command(self, name: str, address: str, is_lost: bool) -> str:
-        return tool_command(*self._remove_words(), *force_if(is_lost), "--", name or "NAME")
-
-    def _remove_words(self) -> tuple[str, ...]:
-        """The first words of the command that removes a member."""
-        return self.tool, "cluster", "remove"
+        return tool_command(self.tool, *self.remove_words, *force_if(is_lost), "--", name or "NAME")
 
     def about_roles(self) -> str:
         return f"To take a member down for a while, run:\n  {self.dqshell('drain', 'NAME')}"
@@ -270,25 +264,19 @@ class Microcluster(Application):
 
 
 class _MicroCloud(Microcluster):
-    def add_command(self) -> str:
-        return tool_command("microcloud", "add")
-
-    def _remove_words(self) -> tuple[str, ...]:
-        return "microcloud", "remove"
+    add_words = ("add",)
+    remove_words = ("remove",)
 
     def recover_command(self, directory: str) -> str:
         return tool_command("microcloud", "cluster", "recover")
 
 
 class _K8sd(Microcluster):
-    def _daemon(self) -> str:
-        return "k8s.k8sd"
+    add_words = ("get-join-token", "NAME")
+    remove_words = ("remove-node",)
 
-    def add_command(self) -> str:
-        return tool_command("k8s", "get-join-token", "NAME")
-
-    def _remove_words(self) -> tuple[str, ...]:
-        return "k8s", "remove-node"
+    def service(self, directory: str) -> Service:
+        return Service.snap("k8s.k8sd")
 
     def recover_command(self, directory: str) -> str:
         """The command of k8sd for a recovery, with the options of the installed release."""

@@ -27,6 +27,8 @@ DELETED = "deleted-database"
 class Damaged(Exception):
     """These bytes are not as a node wrote them."""
 
+    missing_bytes = 0  # see CutOff
+
     def __init__(self, what: str, at: int, kind: str = "corrupt") -> None:
         super().__init__(what)
         self.what = what  # the problem, in words
@@ -44,9 +46,6 @@ class CutOff(Damaged):
     def __init__(self, what: str, at: int, missing_bytes: int = 0) -> None:
         super().__init__(what, at, "cut-off")
         self.missing_bytes = missing_bytes  # how many bytes the last batch of entries in a segment lacks
-
-    def shifted(self, offset: int) -> CutOff:
-        return CutOff(self.what, offset + self.at, self.missing_bytes)
 
 
 @dataclass(frozen=True)
@@ -151,8 +150,6 @@ def finding(file: str, error: Damaged | OSError, first: int = 0, last: int = 0) 
     """The finding for an error in a file. An error that `is_about_this_process` is raised again instead."""
     if is_about_this_process(error):
         raise error
-    if isinstance(error, CutOff):
-        return FileFinding(file, error.kind, error.what, error.at, first, last, missing_bytes=error.missing_bytes)
     if isinstance(error, Damaged):
-        return FileFinding(file, error.kind, error.what, error.at, first, last)
+        return FileFinding(file, error.kind, error.what, error.at, first, last, missing_bytes=error.missing_bytes)
     return FileFinding(file, "unreadable", error.strerror or str(error), None, first, last)

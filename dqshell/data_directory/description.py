@@ -102,6 +102,11 @@ class DataDirectory:
         return self.snapshots[-1]
 
     @property
+    def covered(self) -> int:
+        """The index up to which the `snapshot` contains everything; 0 if there is none."""
+        return self.snapshot.index if self.snapshot else 0
+
+    @property
     def has_all_pages(self) -> bool:
         """Whether a node could start from its snapshot, or needs none."""
         return self.snapshot is None or self.snapshot.sound
@@ -121,6 +126,11 @@ class DataDirectory:
         """Those of `left_out` that are in damaged files. The rest of `left_out` is in files that were put aside."""
         damaged = {finding.file for finding in self.damage}
         return [left_out for left_out in self.left_out if left_out.file in damaged]
+
+    def is_foreign_to(self, other: DataDirectory) -> bool:
+        """Whether both directories know their members, and have no address in common."""
+        ours, theirs = ({member.address for member in one.members} for one in (self, other))
+        return bool(ours and theirs) and ours.isdisjoint(theirs)
 
     def term_at(self, index: int) -> int | None:
         """The term of an entry; None if neither a segment nor the snapshot's name has it."""

@@ -126,8 +126,8 @@ class _FirstPages(Collector):
 class _DirectoryReader:
     """One attempt to read a directory. Its steps fill in `directory`.
 
-    The step `read_log` also sets `covered`, and `reader`, which is the LogReader that later steps ask for the lost
-    entries.
+    The step `read_log` also sets `covered`, the index up to which a snapshot contains everything, and `reader`, which
+    is the LogReader that later steps ask for the lost entries.
     """
 
     def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str], to_start: bool) -> None:
@@ -137,7 +137,6 @@ class _DirectoryReader:
         self.stale = stale  # the open segments to leave out, each with the reason
         self.to_start = to_start
         self.names = files.names()
-        self.covered = 0  # the index up to which a snapshot contains everything
 
     def read(self) -> DataDirectory:
         self.read_metadata()
@@ -278,8 +277,8 @@ class _DirectoryReader:
     def read_log(self) -> Sequence[ClosedSegment]:
         """Read the log. Returns the *strays*: closed segments that overlap it, and are used in part or not at all."""
         snapshot = self.directory.snapshot
+        self.covered = self.directory.covered
         if snapshot:
-            self.covered = snapshot.index
             self.directory.last = LogPosition(snapshot.term, snapshot.index)
             self.directory.configuration = snapshot.configuration
         chosen = chain(self.files, self.covered)
@@ -408,7 +407,7 @@ class _DirectoryReader:
         except Damaged as error:
             if not is_latest:
                 return
-            raise Damaged(error.what, entry.at + error.at, error.kind) from None
+            raise error.shifted(entry.at) from None
         # `step` is how far the term has risen since the previous entry.
         step = entry.term - (directory.terms[-1] if directory.terms else directory.last).term
         begins_term_alone = step > 0 and len(new.voters) == 1

@@ -54,10 +54,9 @@ class MisplacedFiles:
         self._headers = headers
         self._read = read
         self._comparison = LogComparison(directory.entries, directory.snapshot)
-        covered = directory.snapshot.index if directory.snapshot else 0
         # `_needed_entries` are the indexes at which a missing closed segment would continue the log: after the last
         # readable entry, or after the last closed segment.
-        closed = max([covered, *(part.last for part in directory.segments if part.closed)])
+        closed = max([directory.covered, *(part.last for part in directory.segments if part.closed)])
         self._needed_entries = {directory.last.index + 1, closed + 1}
         self.end = 0  # the last entry of a snapshot or compressed segment that the log needs
 
@@ -98,7 +97,7 @@ class MisplacedFiles:
         for folder, paths in folders.items():
             try:
                 other = self._read(Subfolder(self._files, folder, paths))
-                if self._is_of_another_cluster(other):
+                if other.is_foreign_to(self._directory):
                     self._note(f"{folder}/", ASIDE, "this subfolder has data of a cluster with other members")
                 elif any(basename(path) in METADATA for path in paths):
                     self._check_copy(f"{folder}/", other)
@@ -122,10 +121,6 @@ class MisplacedFiles:
                 return is_compressed(source) or int.from_bytes(source.read(0, FIRST_BATCH_OFFSET), "little") == FORMAT
         except (Damaged, OSError):
             return False
-
-    def _is_of_another_cluster(self, other: DataDirectory) -> bool:
-        ours, theirs = ({member.address for member in one.members} for one in (self._directory, other))
-        return bool(ours and theirs) and ours.isdisjoint(theirs)
 
     def _check_copy(self, folder: str, other: DataDirectory) -> None:
         """Add a note that says whether the data directory `other`, in a subfolder, has more than the log."""
@@ -205,13 +200,14 @@ class MisplacedFiles:
         directory.left_out.append(left_out)
         # If this segment continues the log, the next missing segment must begin after it.
         if segment and is_needed:
-            self._needed_entries = {
-                index for index in self._needed_entries if not segment.first <= index <= segment.last
-            }
+            self._needed_entries -= self._needed_in(segment)
             self._needed_entries.add(segment.last + 1)
             self._report(name, f"the file has {entries(segment.first, segment.last)}", original_name(name) or "")
         elif "/" in name:  # a file in the data directory itself is already listed in `foreign`
             self._note(name, ASIDE, "this file is a segment of a log, but nodes do not read subfolders")
+
+    def _needed_in(self, segment: ClosedSegment) -> set[int]:
+        return {index for index in self._needed_entries if segment.first <= index <= segment.last}
 
     def _check_packed(self, segment: ClosedSegment) -> None:
         """Go by the name of a segment that was compressed, for example to make room on a full disk.
@@ -234,7 +230,7 @@ class MisplacedFiles:
         older term than the entry before it. `items` has the segment's entries by index, with None for a damaged one.
         """
         directory = self._directory
-        index = min((index for index in self._needed_entries if segment.first <= index <= segment.last), default=0)
+        index = min(self._needed_in(segment), default=0)
         if not index:
             return False
         for number, item in items.items():

@@ -138,25 +138,24 @@ def find_flaw(log: RecoveredLog, new: DataDirectory) -> str:
             return f"{finding.file}: {finding.what}"
     if (new.last, new.members) != (log.last, log.members):
         return f"it ends with entry {new.last.index} instead of {log.last.index}"
-    covered = new.snapshot.index if new.snapshot else 0
-    for index in range(covered + 1, old.last.index + 1):
+    for index in range(new.covered + 1, old.last.index + 1):
         if new.entries.get(index) != old.entries.get(index):
             return f"entry {index} differs"
-    return _unannounced_loss(old, new, covered)
+    return _unannounced_loss(old, new)
 
 
-def _unannounced_loss(old: DataDirectory, new: DataDirectory, covered: int) -> str:
+def _unannounced_loss(old: DataDirectory, new: DataDirectory) -> str:
     """Say which transactions of an old file the new log lacks, beyond the losses that the user was told of; or "".
 
     Each old file is read by itself, so this check does not depend on how the segments of the log were chosen. The user
     was told of `old.left_out`, the transactions in files that are no part of the log, and of `old.lost`, those from the
-    first damaged entry on. `covered` is the last entry in the new directory's snapshot.
+    first damaged entry on.
 
     `old_entries` has those entries of the old log that the new directory keeps. `comparison.left_out` returns the
     transactions of a file that are not among them, or None.
     """
     old_entries = {index: entry for index, entry in new.entries.items() if index <= old.last.index}
-    old_entries |= {index: entry for index, entry in old.entries.items() if index <= covered}  # in the snapshot
+    old_entries |= {index: entry for index, entry in old.entries.items() if index <= new.covered}  # in the snapshot
     comparison = LogComparison(old_entries, new.snapshot)
     announced = {left_out.file: left_out.transactions for left_out in old.left_out}
     # The name of an open segment does not tell the index of its first entry.

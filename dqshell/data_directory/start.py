@@ -90,9 +90,8 @@ def _first_wrong(loaded: Mapping[int, Fingerprint], snapshot: int, directory: Da
     `snapshot` is the index of the snapshot that the node loads. A fingerprint identifies the content of an entry.
     Entries that a snapshot covers and the directory's log lacks cannot be compared, and count as right.
     """
-    known = directory.snapshot.index if directory.snapshot else 0  # up to there, the log need not have the entries
     for index, fingerprint in loaded.items():
-        is_only_in_snapshot = index <= known and index not in directory.entries
+        is_only_in_snapshot = index <= directory.covered and index not in directory.entries
         if index <= snapshot or is_only_in_snapshot:
             continue
         if directory.entries.get(index) != fingerprint:

@@ -27,7 +27,6 @@ from ...sandbox.node import installed_version
 from ...shell_command import shell_command
 from ...system.atomic_file import cannot
 from ...tools.history.reach import LogReach, reach_of
-from ...tools.recovery.data_owner import application_of, owner_of
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.diagnosis import Diagnosis
 from ...tools.recovery.inspect import Inspection, compare, has_several_voters, newest_of
@@ -79,25 +78,24 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Comma
     You do not have to stop the node, because `inspect` only reads its files.
     """
     paths = [*directories, *more_directories] or call.data_directories()
-    console, cluster = call.console, call.application
+    console = call.console
     with find_data(paths) as places:
         inspections = []
         for place in places:
             console.progress(f"reading {place.shown}")
             try:
-                inspections.append(read(place, installed_version, console.progress, cluster))
+                inspections.append(read(place, installed_version, console.progress, call.application))
             except OSError as error:
                 raise cannot("read", place.shown, error, sudo=True) from None
         reaches = [_reach(inspection) for inspection in inspections]
         newest = compare(inspections)
-        application = application_of(owner_of(newest.place.files), newest.directory, newest.place.shown, cluster)
     lines: list[str] = []
     for inspection, reach in zip(inspections, reaches, strict=True):
         lines += [*_report(inspection, reach), ""]
     if len(inspections) > 1:
         for line in _describe_differences(inspections, newest):
             lines.append(between_words(line, console.environment.width) if console.on_terminal else line)
-    command = application.recover_command(newest.place.path)
+    command = newest.application.recover_command(newest.place.path)
     if command and not any(inspection.parting for inspection in inspections):
         lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
     rows = list(map(_row, inspections, reaches))

@@ -97,6 +97,7 @@ def copy_new(
                 _Copier(directory.shown, files, store, copied, oldest, progress, is_compared=True).copy()
 
 
+@dataclass
 class _Copier:
     """One attempt to copy what is new. Raises _Diverged.
 
@@ -108,28 +109,19 @@ class _Copier:
     the caller has already compared both logs entry by entry, so a checksum that differs is ignored.
     """
 
-    def __init__(
-        self,
-        shown: str,
-        files: Folder,
-        store: ArchiveStore,
-        copied: CopyReport,
-        oldest: float,
-        progress: ReportProgress,
-        is_compared: bool = False,
-    ) -> None:
-        self.oldest = oldest
-        self.progress = progress
-        self.is_compared = is_compared
-        self.shown = shown
-        self.files = files
-        self.store = store
-        self.copied = copied
-        names = files.names()
-        self.snapshots = complete_snapshots(names)
+    shown: str
+    files: Folder
+    store: ArchiveStore
+    copied: CopyReport
+    oldest: float
+    progress: ReportProgress
+    is_compared: bool = False
+
+    def __post_init__(self) -> None:
+        self.snapshots = complete_snapshots(self.files.names())
         covered = self.snapshots[-1].index if self.snapshots else 0
-        self.chain = chain(files, covered)
-        self.mark = store.last  # the end of the archive before this pass; `store.last` moves on with each write
+        self.chain = chain(self.files, covered)
+        self.mark = self.store.last  # the end of the archive before this pass; `store.last` moves on with each write
         self.is_checked = False
         self.has_noted_clock = False
         self.sum = self.term = 0

@@ -43,7 +43,7 @@ from ...system.progress import ReportProgress
 from ...wire.messages import SPARE, role_name
 from ...wording import counted
 from .app_files import how_to_move
-from .data_owner import CLUSTER, INFO, application_of, is_of_this_machine, owner_of, why_running
+from .data_owner import CLUSTER, INFO, is_of_this_machine, owner_of, why_running
 from .data_places import DataPlace
 from .inspect import Inspection, inspect
 from .packed import is_packed
@@ -81,7 +81,7 @@ def causes(
     inspection = inspect(place, library, progress, cluster)
     # The log may know the address better than the program's own files do.
     address = inspection.member.address if inspection.member else owner.address
-    application = named or application_of(owner, inspection.directory, place.shown, None)
+    application = named or inspection.application
     node, subject = place.shown, f"the node of {place.shown}"
     if address:
         node, subject = address, f"the node of this machine, {address},"

@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterator
 from ...data_directory.damage import DELETED, FileFinding
 from ...data_directory.description import DataDirectory
 from ...driver.quirks.releases import CANNOT_DELETE, Releases
+from ...wording import listed
 from .diagnosis import Diagnosis
 
 
@@ -60,5 +61,4 @@ def check_deletions(directory: DataDirectory, library: Callable[[], str]) -> Ite
 
 
 def _named(databases: list[str]) -> str:
-    more = f" and {len(databases) - 1} more" if len(databases) > 1 else ""
-    return f"database {databases[0]!r}{more}"
+    return f"database {listed(list(map(repr, databases)), 1)}"

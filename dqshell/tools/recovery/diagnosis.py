@@ -105,7 +105,7 @@ class Diagnostician:
         self._dropped = {dropped.file: dropped for dropped in directory.dropped}
         self._closed = closed_segments(directory.files.names())
         # The index of the last entry that a sound snapshot includes; 0 if there is no such snapshot.
-        self._covered = directory.snapshot.index if directory.snapshot and directory.snapshot.sound else 0
+        self._covered = directory.covered if directory.has_all_pages else 0
         self._is_needed = _is_needed_for_majority(member, len(directory.voters))
 
     @cached_property

@@ -55,6 +55,7 @@ class Inspection:
 
     place: DataPlace
     directory: DataDirectory
+    application: Application  # the one that the user named, or that the files suggest
     member: StoredMember | None  # the node that it belongs to, if known
     running: bool | None  # whether a node uses the directory; None if unclear
     reason: str  # why a node seems to use it, or ""
@@ -163,7 +164,8 @@ def _inspect_once(
             reason = why_running(place.path, [member.address])  # older nodes have no lock
             if reason:
                 running = None  # the program at that address may use another copy of this directory
-    found = Inspection(place, directory, member, running, reason, sizes.bytes, damage, notes, start, owner.names)
+    databases, names = sizes.bytes, owner.names
+    found = Inspection(place, directory, application, member, running, reason, databases, damage, notes, start, names)
     return _fitted_to_archive(found)
 
 
@@ -289,11 +291,9 @@ def _check_free_space(directory: DataDirectory) -> Iterator[Diagnosis]:
 def compare(inspections: Sequence[Inspection]) -> Inspection:
     """Mark the newest directory, and note what the others have that it lacks. Returns the newest."""
     newest = newest_of(inspections)
-    addresses = {member.address for member in newest.directory.members}
     for inspection in inspections:
         inspection.alone = only_in(inspection.directory, newest.directory)
-        own = {member.address for member in inspection.directory.members}
-        inspection.is_foreign = bool(own and addresses) and own.isdisjoint(addresses)
+        inspection.is_foreign = inspection.directory.is_foreign_to(newest.directory)
         _compare_sides(inspection, inspections)
     # The log of another cluster differs anyway, and must not outvote the others.
     same_cluster = [inspection for inspection in inspections if not inspection.is_foreign]
