@@ -1,7 +1,8 @@
-"""Databases, page by page, out of snapshots and commands."""
+"""Databases, page by page, out of snapshots, their LZ4 frames, and commands."""
 
 from __future__ import annotations
 
+import random
 from contextlib import suppress
 from struct import pack
 
@@ -11,6 +12,7 @@ from hypothesis import strategies as st
 
 from dqshell.data_directory.damage import Damaged
 from dqshell.data_directory.header import database_size
+from dqshell.data_directory.lz4 import MAGIC, decompress
 from dqshell.data_directory.pages import Collector, SizeCollector, read_content, read_snapshot
 from dqshell.data_directory.segments import COMMAND, Entry, Frames, read_command
 from tests.data_directory.build import SIZE, command, compress, first_page, page, snapshot_data, source_of, text, wal
@@ -105,3 +107,42 @@ def test_any_bytes_are_a_command_or_refused(data: bytes, cut: int) -> None:
 def test_a_part_of_a_transaction_is_refused() -> None:
     with pytest.raises(Damaged, match="a part of"):
         read(command("library", [1], [first_page(1)], commit=0))
+
+
+# Text that repeats itself, near and far, as databases do.
+REPETITIVE = st.lists(
+    st.one_of(
+        st.binary(max_size=30),
+        st.tuples(st.binary(min_size=1, max_size=5), st.integers(1, 70_000)).map(lambda pair: pair[0] * pair[1]),
+    ),
+    max_size=6,
+).map(b"".join)
+
+
+@given(data=REPETITIVE, block_size=st.integers(4, 7), block_checksum=st.integers(0, 1))
+def test_what_was_compressed_comes_back(data: bytes, block_size: int, block_checksum: int) -> None:
+    frame = compress(data, block_size, block_checksum)
+    assert b"".join(decompress(source_of(frame))) == data
+
+
+@given(data=REPETITIVE, draw=st.data())
+def test_a_changed_or_missing_byte_is_found(data: bytes, draw: st.DataObject) -> None:
+    frame = compress(data)
+    at = draw.draw(st.integers(4, len(frame) - 1))
+    changed = bytearray(frame)
+    changed[at] ^= draw.draw(st.integers(1, 255))
+    for damaged in (bytes(changed), frame[:at], frame + b"x"):
+        with pytest.raises(Damaged):
+            list(decompress(source_of(damaged)))
+
+
+@given(data=st.binary(max_size=300))
+def test_any_bytes_are_refused(data: bytes) -> None:
+    with pytest.raises(Damaged):
+        list(decompress(source_of(MAGIC + data)))
+
+
+@pytest.mark.parametrize("block_size", [4, 7])
+def test_blocks_larger_than_the_buffer_come_back(block_size: int) -> None:
+    data = random.Random(1).randbytes(5 << 20) + bytes(5 << 20)  # some blocks are stored as they are
+    assert b"".join(decompress(source_of(compress(data, block_size)))) == data

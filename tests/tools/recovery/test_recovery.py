@@ -1,22 +1,26 @@
-"""What is left to do for each application."""
+"""What a recovery learns from the files of each application, and what is left to do afterwards."""
 
 from __future__ import annotations
 
 import json
 import sqlite3
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 import yaml
 
-from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
+from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
+from dqshell.data_directory.segments import COMMAND, CONFIGURATION, encode_frames
+from dqshell.tools.recovery.data_places import DataPlace
+from dqshell.tools.recovery.node_directory import read_node_directory
+from dqshell.tools.recovery.planning import plan
 from tests.cli.program import within
 from tests.config.machines import LXD, MICROK8S, write
-from tests.data_directory.build import Home
-
-if TYPE_CHECKING:
-    from pathlib import Path
+from tests.data_directory.build import SIZE, Database, Home, segment
+from tests.facts import Facts
+from tests.tools.archive.recorded_node import RecordedNode
+from tests.tools.history.recorded import Recorded
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 
@@ -168,3 +172,63 @@ def test_a_new_address_goes_into_all_files_of_microceph_and_is_undone(tmp_path: 
     assert within("recover", "--undo", str(state / "database"), "--yes").code == 0
     assert [(state / name).read_text() for name in names] == before
     assert not (state / "patch.global.sql").exists()
+
+
+def read(directory, shown="data"):
+    return read_node_directory(DataPlace(str(directory), shown))
+
+
+@pytest.mark.parametrize("shown", [".", "inside/..", "data"])
+def test_a_directory_that_is_replaced_is_not_called_dot(tmp_path, shown):
+    directory = data(tmp_path, "data")
+    assert read(directory, shown).shown == ("data" if shown == "data" else str(directory.resolve()))
+
+
+def test_the_address_names_the_node_if_the_id_in_info_yaml_is_wrong(tmp_path):
+    directory = data(tmp_path, "data")
+    write(directory, "info.yaml", "Address: n2.invalid:9\nID: 77\n")
+    assert read(directory).id == 2
+
+
+def test_members_have_the_names_that_the_applications_database_gives_them(tmp_path):
+    (tmp_path / "data").mkdir()
+    nodes = "CREATE TABLE nodes(id, name, address)", "INSERT INTO nodes VALUES (1, 'two', 'n2.invalid:9')"
+    entries = [
+        (1, CONFIGURATION, encode_configuration(MEMBERS)),
+        (1, COMMAND, Database(tmp_path / "db.bin.db").run(*nodes)),
+    ]
+    Home(tmp_path / "data")
+    (tmp_path / "data" / f"{1:016}-{2:016}").write_bytes(segment(entries))
+    assert plan([read(tmp_path / "data")], ["two"], {}).after[0].id == 2
+
+
+def controller(path, host):
+    """The data of a Juju controller, whose table has the ids of its members, but not their whole addresses."""
+    database = Recorded(path / "controller")
+    database.run(
+        "CREATE TABLE controller_node(controller_id TEXT, dqlite_node_id TEXT, dqlite_bind_address TEXT)",
+        *(f"INSERT INTO controller_node VALUES ({id + 10}, {id}, {host})" for id in (1, 2, 3)),
+    )
+    content = database.content()
+    node = RecordedNode(path)
+    node.entries.append((1, COMMAND, encode_frames("controller", {1: content[:SIZE], 2: content[SIZE:]})))
+    node.save()
+    return str(node.path)
+
+
+@pytest.mark.parametrize("host", ["'n1.invalid'", "NULL"])
+def test_members_are_matched_by_id(tmp_path, host):
+    done = within("-C", "juju", "recover", controller(tmp_path, host), "--keep", "controller-12", "--yes")
+    assert done.stdout == Facts("Start n2.invalid:9001 (controller-12)", "--force 11", "--force 13"), done
+
+
+@pytest.mark.parametrize("options", [("-C", "juju"), ()])
+def test_no_other_port_is_offered(tmp_path, options):
+    done = within(*options, "recover", controller(tmp_path, "NULL"), "--keep", "1", "--yes")
+    assert done.stdout == Facts("same port", "--move"), done
+
+
+def test_a_plain_program_is_offered_another_port(tmp_path):
+    node = RecordedNode(tmp_path)
+    node.save()
+    assert within("recover", str(node.path), "--keep", "1", "--yes").stdout == Facts("new address or port")

@@ -1,4 +1,7 @@
-"""Which log a recovery uses, where it puts it, who the members are afterwards, and when it needs --force."""
+"""Which log a recovery uses, where it puts it, who the members are afterwards, and when it needs --force.
+
+That includes which answers of the other members forbid it, and which of them also fail a dry run.
+"""
 
 from __future__ import annotations
 
@@ -6,16 +9,20 @@ from types import SimpleNamespace
 
 import pytest
 
+from dqshell.cluster.status.node import Node
 from dqshell.data_directory.configuration import StoredMember
-from dqshell.driver import SPARE, STANDBY, VOTER
+from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.errors import Error
 from dqshell.errors.facts import ExitCode
 from dqshell.tools.recovery import node_directory, planning, recovery
 from dqshell.tools.recovery.data_owner import APP, BARE, Owner
 from dqshell.tools.recovery.node_directory import NodeDirectory
+from dqshell.tools.recovery.other_members import MemberAnswers
+from dqshell.tools.recovery.packed import PackedFolder
 from dqshell.tools.recovery.planning import plan_lines
 from dqshell.tools.recovery.recovery_steps import next_steps
 from dqshell.tools.recovery.saved_member import MEMBER
+from tests.config.machines import MICROK8S
 from tests.facts import Facts
 from tests.tools.recovery.described import BAD_PAGES, address, damaged, log, members, snapshot, unreadable_until
 
@@ -244,3 +251,66 @@ def test_an_archive_is_recovered_again_if_its_files_for_the_member_have_gone(tmp
 @pytest.mark.parametrize(("application", "is_offered"), [("microk8s", True), ("lxd", False), ("microceph", False)])
 def test_a_move_is_offered_only_where_it_protects(application, is_offered):
     assert ("--move" in next(steps_of(plan(home(1), application=application)))) == is_offered
+
+
+def leading() -> MemberAnswers:
+    node = Node(address(2))
+    node.named_leader = address(2)
+    node.members = [ServerInfo(id, address(id), VOTER) for id in (1, 2, 3)]
+    return MemberAnswers(members=[node])
+
+
+def rejecting() -> MemberAnswers:
+    return MemberAnswers(listening={address(2): "403"}, unusable=[address(2)], rejecting=[address(2)])
+
+
+def planned(answers, *, moves=None, is_in_place=False):
+    own = home(1)
+    if is_in_place:
+        own.path = MICROK8S
+    found = plan(own, moves=moves, application="microk8s" if is_in_place else None)
+    found.answers = answers
+    return found
+
+
+@pytest.mark.parametrize(
+    ("answers", "moves", "is_in_place", "is_refused"),
+    [
+        (leading, None, False, True),
+        (leading, {1: NEW}, False, False),  # a drill
+        (leading, {1: NEW}, True, True),
+        (rejecting, None, False, True),
+        (rejecting, {1: NEW}, False, False),  # the new cluster calls none of the old members
+        (rejecting, {1: NEW}, True, True),
+    ],
+)
+def test_a_cluster_that_may_work_allows_only_a_copy_at_other_addresses(answers, moves, is_in_place, is_refused):
+    found = planned(answers(), moves=moves, is_in_place=is_in_place)
+    assert (bool(found.objection), found.objection in found.dangers) == (is_refused, is_refused)
+
+
+@pytest.mark.parametrize(
+    ("answers", "data", "running", "excused"),
+    [
+        (MemberAnswers, "of another machine", address(3), []),
+        (leading, "of this machine", address(3), []),
+        (leading, "of another machine", address(3), ["cluster is still running", "a node is running"]),
+        (leading, "archived", address(3), ["cluster is still running", "a node is running"]),
+        (leading, "of another machine", "/dir1", ["cluster is still running"]),
+        (rejecting, "of this machine", address(3), ["may still be in use"]),
+    ],
+)
+def test_a_rehearsal_with_a_copy_passes_beside_the_cluster(listening, monkeypatch, answers, data, running, excused):
+    local = address(2) if data == "of another machine" else address(1)
+    monkeypatch.setattr(recovery, "is_of_this_machine", lambda one: one == local)
+    found = planned(answers())
+    if data == "archived":
+        found.target.directory.files = PackedFolder("/dir1")
+    listening.add(running)
+    assert found.dangers_of_a_real_run == [Facts(words) for words in excused]
+
+
+def test_another_program_at_the_address_of_a_lost_member_is_no_running_node(listening):
+    listening.add(address(3))
+    assert planned(MemberAnswers()).running == [address(3)]
+    assert planned(MemberAnswers(other_programs=[address(3)])).running == []

@@ -1,10 +1,11 @@
-"""Read the directory of a node that keeps writing, or that starts meanwhile."""
+"""A node that runs, or starts meanwhile, is recognised, and its directory is read without a false alarm."""
 
 from __future__ import annotations
 
 import fcntl
 import os
 import sqlite3
+import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -15,15 +16,17 @@ import pytest
 
 from dqshell.data_directory.names import LOCK, closed_name
 from dqshell.data_directory.source import ByteSource
-from dqshell.driver import Session
+from dqshell.driver import Connection, Session
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups.backup import extract
+from dqshell.tools.recovery.data_owner import why_running
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import inspect
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, reserved_ports
 from tests.data_directory.build import Home, entries, flip
 from tests.facts import Facts
+from tests.limits import LIMIT
 from tests.snapshots import launcher as with_snapshots
 
 SIZE = 250_000  # so a segment has some thirty rows
@@ -134,3 +137,55 @@ def test_files_that_keep_changing_are_not_called_damaged(home: Path, monkeypatch
     while_reading(monkeypatch, lambda: os.truncate(home / "open-1", (home / "open-1").stat().st_size + 8))
     done = within("inspect", str(home))
     assert (done.code, done.stdout + done.stderr, "DAMAGE" in done.stdout) == (code, Facts(said), False)
+
+
+# Workloads whose entries look like those of an older copy.
+GROW = "INSERT INTO t VALUES (zeroblob(50000))"
+WORKLOADS = {
+    "toggle": ["INSERT INTO t VALUES (0)", *["UPDATE t SET a = 1 - a"] * 70],
+    "cycle": [*(f"INSERT INTO t VALUES ({number})" for number in range(11)), "DELETE FROM t"] * 6,
+    "vacuum": [GROW, "DELETE FROM t", "VACUUM", "INSERT INTO t VALUES (1)", GROW, "DELETE FROM t", "VACUUM"],
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "workload", ["toggle", "cycle", pytest.param("vacuum", marks=pytest.mark.servers(before="1.12", since="1.18.2"))]
+)
+def test_transactions_that_repeat_or_shrink_are_no_damage(launcher: list[str], workload: str) -> None:
+    with reserved_ports() as port, Sandbox.private(1, port=port, launcher=with_snapshots(launcher, 20, 100)) as sandbox:
+        [node] = sandbox.nodes
+        with Connection.connect(node.address, LIMIT) as connection:
+            connection.open("shop")
+            connection.exec("CREATE TABLE t(a)")
+            for number, statement in enumerate(WORKLOADS[workload]):
+                connection.exec(statement)
+                if number % 5 == 1:
+                    assert inspect(DataPlace(node.home, "node")).damage == []
+        sandbox.kill(1)
+        assert inspect(DataPlace(node.home, "node")).damage == []
+
+
+# Before dqlite 1.16.5, a node holds no lock.
+
+
+def test_a_writer_is_found_although_it_closes_another_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node closes connections at any time, also between our list of its descriptors and the look at each."""
+    readlink = os.readlink
+
+    def first_is_closed(path: str) -> str:
+        if path.endswith("/fd/0"):
+            raise FileNotFoundError(path)
+        return readlink(path)
+
+    with open(tmp_path / "open-1", "wb") as segment:
+        writer = subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=segment)
+    with writer:
+        monkeypatch.setattr(os, "readlink", first_is_closed)
+        assert f"process {writer.pid} " in why_running(str(tmp_path), ())
+
+
+def test_our_own_reading_is_not_taken_for_a_node(tmp_path: Path) -> None:
+    (tmp_path / "open-1").touch()
+    with open(tmp_path / "open-1", "rb"):
+        assert why_running(str(tmp_path), ()) == ""
