@@ -69,6 +69,8 @@ def test_only_the_heartbeat_is_noise():
         ("microceph", "core_token_records", "secret", {}, True),
         ("microceph", "config", "value", {"key": "keyring.client.admin"}, True),
         ("juju", "secret_content", "content", {}, True),
+        ("juju", "autocert_cache", "data", {}, True),
+        ("juju", "model_migration", "target_macaroons", {}, True),
         ("juju", "secret_revision", "secret_id", {}, False),
         ("microk8s", "kine", "old_value", {"name": "/registry/secrets/default/a"}, True),
         ("microk8s", "kine", "value", {"name": "/registry/pods/default/secret"}, False),

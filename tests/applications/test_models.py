@@ -6,7 +6,6 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.applications.juju import JUJU
 from dqshell.driver import Session
 from tests.cli.program import within
 from tests.config.machines import cluster_yaml, write
@@ -143,8 +142,3 @@ def test_juju_3_is_said_to_keep_its_data_in_mongodb(launcher, tmp_path):
         for words, code in (["health"], 0), (["models"], 1), (["backup", str(tmp_path)], 0):
             done = within("-C", "juju", *words, DQSHELL_ROOT=str(tmp_path))
             assert (done.code, "MongoDB" in done.stdout + done.stderr) == (code, True), done
-
-
-@pytest.mark.parametrize("place", ["autocert_cache.data", "model_migration.target_macaroons"])
-def test_private_keys_and_macaroons_are_secrets(place):
-    assert JUJU.is_secret(*place.split("."), {})

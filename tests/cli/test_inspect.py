@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import json
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.data_directory import lz4
 from tests.cli.program import within
 from tests.data_directory.build import Database, Home, flip
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 
@@ -26,7 +23,6 @@ KEYS = (
 @pytest.fixture
 def home(tmp_path: Path) -> Home:
     """A snapshot, a log, and a real database that only the log has."""
-    (tmp_path / "node").mkdir()
     home = Home(tmp_path / "node")
     home.snapshot(4)
     database = Database(tmp_path / "books.db")
@@ -64,7 +60,6 @@ def test_without_liblz4_a_sound_snapshot_is_not_called_damaged(
 
 
 def test_a_program_gets_an_object_for_each_directory(home: Home, tmp_path: Path) -> None:
-    (tmp_path / "old").mkdir()
     old = Home(tmp_path / "old")
     old.snapshot(4)
     (old.path / "metadata1").write_bytes(b"x" * 33)
@@ -104,7 +99,6 @@ def test_nothing_is_changed(home: Home) -> None:
 )
 def test_an_application_is_found_by_its_name(tmp_path: Path, application: str, place: str) -> None:
     path = tmp_path / place
-    path.mkdir(parents=True)
     Home(path).closed(1, 3)
     done = within("-C", application, "inspect", "-f", "json", DQSHELL_ROOT=str(tmp_path))
     assert [one["directory"] for one in json.loads(done.stdout)] == [str(path)]

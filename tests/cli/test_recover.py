@@ -8,20 +8,17 @@ import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import STANDBY, VOTER, Connection
 from dqshell.errors.classes import LeadershipLost
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import dqshell, within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
+from tests.data_directory.build import Home
 from tests.facts import Facts
 from tests.sandbox.conftest import eventually
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 
@@ -195,13 +192,8 @@ def test_mistakes(words: list[str], code: int, says: str, single_home: str, tmp_
 @pytest.fixture(scope="module")
 def single_home(tmp_path_factory: pytest.TempPathFactory) -> str:
     """The data of a cluster with one member."""
-    from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
-    from dqshell.data_directory.segments import CONFIGURATION, encode_segment
-
-    home = tmp_path_factory.mktemp("single") / "data"
-    home.mkdir()
-    entry = encode_configuration(RaftConfiguration((StoredMember(1, "n1.invalid:9", 0),)))
-    (home / f"{1:016}-{1:016}").write_bytes(encode_segment([(1, CONFIGURATION, entry)]))
+    home = Home(tmp_path_factory.mktemp("single") / "data")
+    home.snapshot(4)
     return str(home)
 
 

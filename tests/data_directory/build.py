@@ -6,17 +6,14 @@ import ctypes
 import sqlite3
 from contextlib import closing
 from io import BytesIO
+from pathlib import Path
 from struct import pack
-from typing import TYPE_CHECKING
 
 from dqshell.data_directory import lz4
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
 from dqshell.data_directory.segments import COMMAND, encode_segment
 from dqshell.data_directory.source import ByteSource, checksum
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 SIZE = 4096
 
@@ -115,6 +112,7 @@ class Home:
 
     def __init__(self, path: Path, term: int = 9) -> None:
         self.path = path
+        path.mkdir(parents=True, exist_ok=True)
         (path / "metadata1").write_bytes(encode_metadata(RaftMetadata(1, term, 0)))
 
     def __str__(self) -> str:

@@ -47,7 +47,6 @@ class Numbers(Collector):
 
 @pytest.fixture
 def home(tmp_path: Path) -> Home:
-    (tmp_path / "node").mkdir()
     return Home(tmp_path / "node")
 
 

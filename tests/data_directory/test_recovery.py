@@ -73,7 +73,6 @@ def test_what_could_be_read_is_kept_and_sound(
     """Whatever byte of the log is damaged."""
     with TemporaryDirectory() as temporary:
         path = Path(temporary, "old")
-        path.mkdir()
         home = Home(path)
         next_one = 1
         for count in closed:

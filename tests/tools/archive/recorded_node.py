@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 import shutil
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.tools.history.log import open_newest
+from dqshell.tools.history.log import Log, open_newest
 from dqshell.tools.history.opened import open_moment
 from dqshell.tools.history.selection import during
 from dqshell.tools.recovery.data_places import find_data
 from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
 from tests.tools.history.recorded import Recorded, rows_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.tools.history.log import Log
 
 THREE = RaftConfiguration(tuple(StoredMember(number, f"n{number}.invalid:9001", 0) for number in (1, 2, 3)), 1)
 IN_A_SEGMENT = 7  # entries
@@ -30,6 +26,7 @@ class RecordedNode:
     """One of three voters. `states`: all rows after each entry."""
 
     def __init__(self, path: Path, members: RaftConfiguration = THREE) -> None:
+        path.mkdir(exist_ok=True)
         self.path = path / "node"
         self.members = members
         self.database = Recorded(path / "library")
@@ -70,7 +67,6 @@ class RecordedNode:
     def save(self, first: int = 1, log: bool = True) -> None:
         """Write the directory. Entries before `first` were removed. `log`: there is more than a snapshot."""
         shutil.rmtree(self.path, ignore_errors=True)
-        self.path.mkdir()
         home = Home(self.path, self.term)
         for index in [index for index in self.contents if first - 1 <= index <= self.last and first > 1][-2:]:
             home.snapshot(index, self.entries[index - 1][0], self.members).write_bytes(

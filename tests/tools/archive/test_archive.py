@@ -28,18 +28,24 @@ from tests.limits import LIMIT
 from tests.tools.archive.recorded_node import RecordedNode, rows_at
 
 
-@pytest.fixture
-def node(tmp_path: Path) -> RecordedNode:
-    return RecordedNode(tmp_path)
-
-
-@pytest.fixture
-def to(tmp_path: Path) -> Path:
-    return tmp_path / "to"
-
-
 def copy(node: RecordedNode, to: Path, *options: str) -> Any:
     return within("archive", str(node.path), str(to), *options)
+
+
+def copy_more(node: RecordedNode, to: Path, count: int, first: int = 1) -> Any:
+    """Add `count` entries, remove those before `first` from the node, and copy it."""
+    node.fill(count)
+    node.save(first)
+    return copy(node, to)
+
+
+def grow(node: RecordedNode, to: Path, when: float | None = None, keeps: int = 99) -> None:
+    """Add ten entries, and copy them."""
+    node.fill(10)
+    node.save(max(node.last - keeps, 1))
+    for path in node.path.iterdir() if when else ():
+        os.utime(path, (when, when))
+    assert copy(node, to).code == 0
 
 
 def check(node: RecordedNode, to: Path, first: int = 2, count: int = 12) -> None:
@@ -50,9 +56,7 @@ def check(node: RecordedNode, to: Path, first: int = 2, count: int = 12) -> None
 
 def test_every_moment_stays_after_the_node_has_removed_it(node: RecordedNode, to: Path) -> None:
     for begin in range(1, 80, 13):
-        node.fill(13)
-        node.save(begin)
-        assert copy(node, to).code == 0
+        assert copy_more(node, to, 13, first=begin).code == 0
     node.save(70)
     done = copy(node, to)
     assert (done.code, "0 new" in done.stdout) == (0, True)
@@ -62,19 +66,13 @@ def test_every_moment_stays_after_the_node_has_removed_it(node: RecordedNode, to
 
 
 def test_a_gap_is_reported_and_both_sides_are_whole(node: RecordedNode, to: Path) -> None:
-    node.fill(20)
-    node.save()
-    assert copy(node, to).code == 0
-    node.fill(40)
-    node.save(31)
-    done = copy(node, to)
+    assert copy_more(node, to, 20).code == 0
+    done = copy_more(node, to, 40, first=31)
     assert (done.code, done.stderr) == (1, Facts("removed entries 23 to 30"))
     assert rows_at(to, 22) == node.states[22]
     assert rows_at(to, 15) == node.states[15]
     check(node, to, first=50)
-    node.fill(3)
-    node.save(31)
-    done = copy(node, to)
+    done = copy_more(node, to, 3, first=31)
     assert (done.code, done.stderr, done.stdout) == (1, Facts("gap", "23 to 30"), Facts("1 gap", "3 new"))
     assert "--until 22" in within("history", "--directory", str(to)).stderr
     assert "\n22  " in within("history", "--directory", str(to), "--until", "22").stdout
@@ -83,17 +81,13 @@ def test_a_gap_is_reported_and_both_sides_are_whole(node: RecordedNode, to: Path
 
 
 def test_what_no_majority_confirmed_is_taken_back(node: RecordedNode, to: Path) -> None:
-    node.fill(20)
-    node.save()
-    assert copy(node, to).code == 0
+    assert copy_more(node, to, 20).code == 0
     node.fill(2)
     node.write_unconfirmed()
     node.save()
     assert copy(node, to).code == 0
     node.take_back()
-    node.fill(5)
-    node.save()
-    done = copy(node, to)
+    done = copy_more(node, to, 5)
     assert (done.code, "entry 25" in done.stderr) == (0, True)
     check(node, to)
     assert within("archive", "--verify", str(to)).code == 0
@@ -101,18 +95,14 @@ def test_what_no_majority_confirmed_is_taken_back(node: RecordedNode, to: Path) 
 
 @pytest.mark.parametrize("committed", [0, 3])
 def test_nothing_is_added_to_an_unconfirmed_entry_after_a_gap(node, to: Path, committed: int) -> None:
-    node.fill(20)
-    node.save(first=11)
-    assert copy(node, to).code == 0
+    assert copy_more(node, to, 20, first=11).code == 0
     node.fill(8 + committed)
     node.write_unconfirmed()
     node.save(first=31)
     flip(node.path / "snapshot-1-30-77", 50)
     assert copy(node, to).stderr == Facts("snapshot-1-30-77", "another node")
     node.take_back()
-    node.fill(2)
-    node.save(first=31)
-    done = copy(node, to)
+    done = copy_more(node, to, 2, first=31)
     assert rows_at(to, 21) == node.states[21]
     if committed:
         assert done.stderr == Facts("removed entry 34")
@@ -132,18 +122,14 @@ def test_a_shorter_log_is_no_news_until_it_has_other_entries(node: RecordedNode,
     done = copy(node, to)
     assert (done.code, "ends with entry 22" in done.stderr) == (0, True)
     assert sorted(os.listdir(to)) == before
-    node.fill(1)
-    node.save()
-    assert copy(node, to).code == 0
+    assert copy_more(node, to, 1).code == 0
     check(node, to)
 
 
 def test_a_node_that_was_cut_off_changes_nothing(node: RecordedNode, to: Path) -> None:
     node.fill(20)
     node.term = 3
-    node.fill(1)
-    node.save()
-    copy(node, to)
+    copy_more(node, to, 1)
     right = node.entries.pop()
     node.term = 2
     node.write_unconfirmed()
@@ -161,7 +147,6 @@ def test_another_cluster_is_refused(tmp_path: Path, node: RecordedNode, to: Path
     node.save(1 if has_log else 31, log=has_log)
     copy(node, to)
     before = {path.name: path.read_bytes() for path in to.iterdir()}
-    (tmp_path / "other").mkdir()
     members = tuple(StoredMember(number, f"other{number}.invalid:9001", 0) for number in (4, 5, 6))
     other = RecordedNode(tmp_path / "other", RaftConfiguration(members, 1))
     other.fill(80)
@@ -172,21 +157,15 @@ def test_another_cluster_is_refused(tmp_path: Path, node: RecordedNode, to: Path
 
 
 def test_a_cluster_that_was_restored_is_refused(node: RecordedNode, to: Path) -> None:
-    node.fill(20)
-    node.save()
-    copy(node, to)
+    copy_more(node, to, 20)
     node.entries[12:] = [(2, kind, data) for _, kind, data in node.entries[12:]]
-    node.fill(20)
-    node.save()
-    done = copy(node, to)
+    done = copy_more(node, to, 20)
     assert (done.code, "was restored" in done.stderr) == (1, True)
     assert rows_at(to, 22) == node.states[22]
 
 
 def test_a_wiped_node_continues_when_it_has_joined_again(node: RecordedNode, to: Path) -> None:
-    node.fill(20)
-    node.save()
-    copy(node, to)
+    copy_more(node, to, 20)
     for path in node.path.iterdir():
         path.unlink()
     (node.path / "open-1").write_bytes(bytes(8192))
@@ -197,9 +176,7 @@ def test_a_wiped_node_continues_when_it_has_joined_again(node: RecordedNode, to:
     done = copy(node, to)
     assert (done.code, "entries 23 to 30 never reached this node" in done.stderr) == (1, True)
     assert rows_at(to, 22) == node.states[22]
-    node.fill(10)
-    node.save(31)
-    assert copy(node, to).stdout == Facts("1 gap", "10 new")
+    assert copy_more(node, to, 10, first=31).stdout == Facts("1 gap", "10 new")
     check(node, to, first=31)
     assert rows_at(to, 22) == node.states[22]
 
@@ -269,9 +246,7 @@ def test_it_may_be_killed_at_any_moment(node: RecordedNode, tmp_path: Path, monk
 
 
 def test_a_full_disk_leaves_a_whole_archive(node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    node.fill(20)
-    node.save()
-    copy(node, to)
+    copy_more(node, to, 20)
     node.fill(20)
     node.save()
 
@@ -291,9 +266,7 @@ def test_what_is_older_is_removed_but_not_what_kept_moments_need(
     node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for _ in range(6):
-        node.fill(10)
-        node.save(max(node.last - 25, 1))
-        copy(node, to)
+        grow(node, to, keeps=25)
     files = PackedFolder(str(to))
     snapshots = files.snapshots()
     assert len(snapshots) > 2
@@ -308,9 +281,7 @@ def test_what_is_older_is_removed_but_not_what_kept_moments_need(
 @pytest.mark.slow
 def test_the_last_transactions_need_only_the_end_of_an_archive(node: RecordedNode, to: Path) -> None:
     for _ in range(9):
-        node.fill(10)
-        node.save(max(node.last - 25, 1))
-        copy(node, to)
+        grow(node, to, keeps=25)
     for path in sorted(to.glob("0*"))[:3]:
         path.write_bytes(b"damaged")
     for options in ([], ["--table", "books"], ["--until", str(node.last - 2)]):
@@ -322,9 +293,7 @@ def test_the_last_transactions_need_only_the_end_of_an_archive(node: RecordedNod
 
 def test_half_a_snapshot_of_a_killed_run_is_removed(node: RecordedNode, to: Path) -> None:
     for _ in range(6):
-        node.fill(10)
-        node.save(max(node.last - 25, 1))
-        copy(node, to)
+        grow(node, to, keeps=25)
     first, second = PackedFolder(str(to)).snapshots()[:2]
     (to / f"{first.file}.packed").unlink()
     (to / f"{second.file}.meta.packed").unlink()
@@ -393,7 +362,6 @@ def test_the_id_that_every_first_node_has_does_not_make_it_the_same_cluster(
     def cluster(number: int) -> RecordedNode:
         ids = first_id, number + 2, number + 3
         addresses = [f"n{at}.c{number if size == 1 else 0}.invalid:9001" for at in range(size)]
-        (tmp_path / str(number)).mkdir()
         members = tuple(StoredMember(id, address, 0) for id, address in zip(ids, addresses, strict=False))
         node = RecordedNode(tmp_path / str(number), RaftConfiguration(members, 1))
         node.fill(number + 8)
@@ -406,12 +374,8 @@ def test_the_id_that_every_first_node_has_does_not_make_it_the_same_cluster(
 
 
 def test_an_archive_tells_all_that_it_has_and_lacks(node: RecordedNode, to: Path) -> None:
-    node.fill(20)
-    node.save()
-    copy(node, to)
-    node.fill(40)
-    node.save(31)
-    copy(node, to)
+    copy_more(node, to, 20)
+    copy_more(node, to, 40, first=31)
     for moment in "25", "99", "2001-01-01":
         done = within("--directory", str(to), "--at", moment, "library", "SELECT 1")
         assert (done.code, done.stderr) == (2, Facts("1 to 22", "31 to 62"))
@@ -449,9 +413,7 @@ def test_what_is_before_a_nodes_damage_can_be_rebuilt(node: RecordedNode, to: Pa
 
 
 def test_an_entry_before_an_archive_that_begins_with_a_snapshot_gets_the_range(node: RecordedNode, to: Path) -> None:
-    node.fill(40)
-    node.save(31)
-    copy(node, to)
+    copy_more(node, to, 40, first=31)
     done = within("--directory", str(to), "--at", "5", "library", "SELECT 1")
     assert (done.code, done.stderr) == (2, Facts("entry 5", "31 to 42"))
 
@@ -475,9 +437,7 @@ def test_what_is_written_after_a_quiet_night_does_not_belong_to_the_night(node: 
 def test_a_damaged_snapshot_does_not_replace_a_sound_one(
     node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch, ending: str
 ) -> None:
-    node.fill(20)
-    node.save(11)
-    assert copy(node, to).code == 0
+    assert copy_more(node, to, 20, first=11).code == 0
     node.fill(20)
     node.save(21)
     path = node.path / f"{max(node.path.glob('snapshot*meta')).stem}{ending}"
@@ -490,9 +450,7 @@ def test_a_damaged_snapshot_does_not_replace_a_sound_one(
 
 def test_a_file_with_a_damaged_first_line_is_named_and_costs_only_its_moments(node: RecordedNode, to: Path) -> None:
     for _ in range(5):
-        node.fill(10)
-        node.save(max(node.last - 25, 1))
-        copy(node, to)
+        grow(node, to, keeps=25)
     first, *_, last = sorted(to.glob("0*"))
     flip(first, 3)
     assert within("--directory", str(to), "--at", "now", "library", "SELECT 1").code == 0
@@ -533,8 +491,6 @@ def test_the_log_names_the_copied_entries_and_a_gap(
     node.save()
     with caplog.at_level("DEBUG", "dqshell.tools.archive"):
         copy(node, to)
-        node.fill(40)
-        node.save(31)
-        copy(node, to)
+        copy_more(node, to, 40, first=31)
     assert Facts("copied", 22) in caplog.messages
     assert Facts("gap", 23, 30) in caplog.messages

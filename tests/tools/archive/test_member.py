@@ -76,7 +76,6 @@ class Machine:
             write_pair(self.home, "cluster")
         else:
             write(self.data, "info.yaml", f"Address: {ONE}\nID: 1\n")
-        self.data.mkdir(exist_ok=True)
         Home(self.data)
         change = Database(path / "db.bin.db").run(*(f"CREATE TABLE {table}(a)" for table in ("t", *tables)))
         entries = [(1, CONFIGURATION, encode_configuration(THREE)), (1, COMMAND, change)]

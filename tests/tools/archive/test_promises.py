@@ -18,20 +18,9 @@ from tests.cli.program import within
 from tests.data_directory.build import flip
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import RecordedNode, rows_at
-from tests.tools.archive.test_archive import check, copy, node, to  # noqa: F401
-
-# ruff: noqa: F811
+from tests.tools.archive.test_archive import check, copy, grow
 
 HOUR, DAY = 3600, 86400
-
-
-def grow(node: RecordedNode, to: Path, when: float | None = None, keeps: int = 99) -> None:
-    """Add ten entries, and copy them."""
-    node.fill(10)
-    node.save(max(node.last - keeps, 1))
-    for path in node.path.iterdir() if when else ():
-        os.utime(path, (when, when))
-    assert copy(node, to).code == 0
 
 
 @pytest.mark.sampled(1)

@@ -37,11 +37,10 @@ def test_health_advises_the_recovery_that_the_application_needs(fresh_cluster):
 def directory_of(application, tmp_path):
     """The data of an application's only member."""
     state = tmp_path / application
-    (state / "database").mkdir(parents=True)
+    home = Home(state / "database")
     (state / "daemon.yaml").write_text("name: m1\naddress: old.invalid:1\n")
     (state / "truststore").mkdir()
     (state / "truststore/m1.yaml").write_text("name: m1\naddress: old.invalid:1\n")
-    home = Home(state / "database")
     home.snapshot(4, members=RaftConfiguration((StoredMember(1, "old.invalid:1", 0),), 1))
     for name, indent in ("info.yaml", ("", "")), ("cluster.yaml", ("- ", "  ")):
         (home.path / name).write_text("{0}Address: old.invalid:1\n{1}ID: 1\n{1}Role: 0\n".format(*indent))

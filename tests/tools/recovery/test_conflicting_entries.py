@@ -1,10 +1,10 @@
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
-from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
+from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.description import DataDirectory
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
 from dqshell.tools.recovery.data_places import DataPlace
@@ -13,11 +13,7 @@ from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import Database, Home, segment
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-MEMBERS = RaftConfiguration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
+from tests.tools.archive.recorded_node import THREE
 
 
 def odd(*logs: dict[int, tuple[int, int]]) -> list[bool]:
@@ -47,10 +43,8 @@ def homes(tmp_path: Path) -> list[str]:
     first, second = (database.run(f"INSERT INTO t VALUES ({number})") for number in (1, 2))
     paths = []
     for name, log in (("a", [begun, second, second]), ("b", [begun, first, second]), ("c", [begun, first, second])):
-        paths.append(tmp_path / name)
-        paths[-1].mkdir()
-        Home(paths[-1])
-        entries = [(1, CONFIGURATION, encode_configuration(MEMBERS)), *((1, COMMAND, data) for data in log)]
+        paths.append(Home(tmp_path / name).path)
+        entries = [(1, CONFIGURATION, encode_configuration(THREE)), *((1, COMMAND, data) for data in log)]
         (paths[-1] / f"{1:016}-{4:016}").write_bytes(segment(entries))
     return list(map(str, paths))
 

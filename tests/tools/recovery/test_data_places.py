@@ -14,7 +14,6 @@ from tests.data_directory.build import Home
 
 
 def home(path: Path) -> Home:
-    path.mkdir(parents=True)
     made = Home(path)
     made.closed(1, 3)
     return made
@@ -31,14 +30,6 @@ def test_a_directory_and_those_below_a_parent(tmp_path: Path) -> None:
     assert shown(one) == [str(one)]
     assert shown(tmp_path) == [str(other), str(one)]
     assert shown(tmp_path, one) == [str(other), str(one)]
-
-
-def test_what_has_no_data_is_an_error(tmp_path: Path) -> None:
-    (tmp_path / "empty").mkdir()
-    with pytest.raises(Error, match="contains no dqlite data"):
-        shown(tmp_path)
-    with pytest.raises(Error, match="no such file"):
-        shown(tmp_path / "absent")
 
 
 def test_an_archive_is_unpacked_for_as_long_as_it_is_needed(tmp_path: Path) -> None:

@@ -4,22 +4,17 @@ from __future__ import annotations
 
 import fcntl
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.inspect import compare, inspect
+from dqshell.tools.recovery.inspect import Inspection, compare, inspect
 from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import SIZE, Database, Home, first_page, flip, snapshot_data, wal
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.tools.recovery.inspect import Inspection
 
 THREE = RaftConfiguration(tuple(StoredMember(id, f"n{id}.invalid:9001", 0) for id in (1, 2, 3)), 1)
 
@@ -29,16 +24,19 @@ def look(home: Home) -> Inspection:
 
 
 def homes(tmp_path: Path, *names: str) -> list[Home]:
-    made = []
-    for name in names:
-        (tmp_path / name).mkdir()
-        made.append(Home(tmp_path / name))
-        made[-1].snapshot(4, members=THREE)
+    made = [Home(tmp_path / name) for name in names]
+    for home in made:
+        home.snapshot(4, members=THREE)
     return made
 
 
-def test_a_node_that_holds_the_lock_runs(tmp_path: Path) -> None:
-    [home] = homes(tmp_path, "one")
+@pytest.fixture
+def home(tmp_path: Path) -> Home:
+    """The directory of one of three voters, with a snapshot."""
+    return homes(tmp_path, "one")[0]
+
+
+def test_a_node_that_holds_the_lock_runs(home: Home) -> None:
     lock = home.path / "dqlite-lock"
     lock.touch()
     assert look(home).running is False
@@ -78,8 +76,7 @@ def test_a_recovered_log_is_newer_than_the_one_that_it_was_made_of(tmp_path: Pat
         ("open-1", "loses entries 10 to 14", "Do not start"),
     ],
 )
-def test_damage_is_explained(tmp_path: Path, file: str, means: str, advice: str) -> None:
-    [home] = homes(tmp_path, "one")
+def test_damage_is_explained(home: Home, file: str, means: str, advice: str) -> None:
     home.snapshot(8, members=THREE)
     home.closed(3, 5)
     home.closed(6, 9)
@@ -92,8 +89,7 @@ def test_damage_is_explained(tmp_path: Path, file: str, means: str, advice: str)
     assert advice in one.advice
 
 
-def test_a_whole_log_replaces_the_only_snapshot(tmp_path: Path) -> None:
-    [home] = homes(tmp_path, "one")
+def test_a_whole_log_replaces_the_only_snapshot(home: Home) -> None:
     for name in list(home.path.glob("snapshot-*")):
         name.unlink()
     home.snapshot(8, members=THREE)
@@ -106,8 +102,7 @@ def test_a_whole_log_replaces_the_only_snapshot(tmp_path: Path) -> None:
     assert not any("the log has the same data" in one.means for one in look(home).damage)
 
 
-def test_a_snapshot_that_this_libdqlite_aborts_on(tmp_path: Path) -> None:
-    [home] = homes(tmp_path, "one")
+def test_a_snapshot_that_this_libdqlite_aborts_on(home: Home) -> None:
     data = snapshot_data(library=(first_page(1), wal((1, 1, first_page(1)))))
     home.snapshot(4).write_bytes(data)
     place = DataPlace(str(home), "one")
@@ -117,9 +112,8 @@ def test_a_snapshot_that_this_libdqlite_aborts_on(tmp_path: Path) -> None:
     assert second.finding.what == "the snapshot is not compressed"
 
 
-def test_a_snapshot_that_is_not_compressed(tmp_path: Path) -> None:
+def test_a_snapshot_that_is_not_compressed(home: Home) -> None:
     """Nodes from dqlite 1.18.3 on do not start from it. Incus' always do."""
-    [home] = homes(tmp_path, "one")
     home.snapshot(4).write_bytes(snapshot_data(library=(first_page(1), b"")))
     place = DataPlace(str(home), str(home))
     old = inspect(place, lambda: "1.18.2")
@@ -131,8 +125,7 @@ def test_a_snapshot_that_is_not_compressed(tmp_path: Path) -> None:
     assert not incus.damage + incus.notes
 
 
-def test_a_full_disk_is_noted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    [home] = homes(tmp_path, "one")
+def test_a_full_disk_is_noted(home: Home, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     place = DataPlace(str(home), str(home))
     real = os.statvfs(tmp_path)
     monkeypatch.setattr("os.statvfs", lambda _: os.statvfs_result((4096, 4096, *real[2:4], 100, *real[5:])))
@@ -140,34 +133,25 @@ def test_a_full_disk_is_noted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     assert note.finding.what == "the disk has 409.6 KB of free space"
 
 
-def mix_pages(home: Home, path: Path) -> None:
-    """Give it a snapshot of which all checksums are right, with a database in which a page has the place of another."""
-    database = Database(path / "library.db")
+def test_a_database_that_the_node_wrote_wrong_is_found_and_not_recovered(tmp_path: Path) -> None:
+    """All checksums of the snapshot are right, but a page of its database has the place of another."""
+    wrong, sound = homes(tmp_path, "wrong", "sound")
+    database = Database(tmp_path / "library.db")
     database.run("CREATE TABLE t(a)", *["INSERT INTO t VALUES (randomblob(3000))"] * 9)
     pages = bytearray(database.path.read_bytes())
     pages[2 * SIZE : 3 * SIZE] = pages[SIZE : 2 * SIZE]
-    home.snapshot(4, members=THREE).write_bytes(snapshot_data(library=(bytes(pages), b"")))
-
-
-def test_a_database_that_the_node_wrote_wrong_is_found(tmp_path: Path) -> None:
-    [home] = homes(tmp_path, "one")
-    assert not look(home).damage
-    mix_pages(home, tmp_path)
-    [one] = look(home).damage
+    wrong.snapshot(4, members=THREE).write_bytes(snapshot_data(library=(bytes(pages), b"")))
+    assert not look(sound).damage
+    [one] = look(wrong).damage
     assert one.finding.file == "database library"
     assert one.finding.what.startswith("SQLite says: ")
-
-
-def test_recover_prefers_a_directory_whose_databases_are_sound(tmp_path: Path) -> None:
-    wrong, sound = homes(tmp_path, "wrong", "sound")
-    mix_pages(wrong, tmp_path)
     found = [read_node_directory(DataPlace(str(home), str(home))) for home in (wrong, sound)]
-    recovery = plan(found, ["n1.invalid:9001", "n2.invalid:9001"], {})
-    assert recovery.source.path == str(sound)
+    assert plan(found, ["n1.invalid:9001", "n2.invalid:9001"], {}).source.path == str(sound)
 
 
-def test_without_room_for_copies_all_else_is_checked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    [home] = homes(tmp_path, "one")
+def test_without_room_for_copies_all_else_is_checked(
+    home: Home, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("TMPDIR", str(tmp_path / "absent"))
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "absent"))
     found = look(home)
@@ -188,7 +172,6 @@ def test_without_room_for_copies_all_else_is_checked(tmp_path: Path, monkeypatch
 )
 def test_all_that_is_lost_is_named_before_the_question(tmp_path: Path, damage: str, lost: str) -> None:
     """Also what is sound, but comes after the damage."""
-    (tmp_path / "one").mkdir()
     home = Home(tmp_path / "one")
     home.snapshot(4)
     files = {f"{first}-{last}": home.closed(first, last) for first, last in ((5, 8), (9, 12), (13, 15))}
@@ -208,8 +191,7 @@ def test_all_that_is_lost_is_named_before_the_question(tmp_path: Path, damage: s
     assert not [line for line in recovery.losses.caveats if "perhaps" in line]
 
 
-def test_an_empty_last_segment_is_not_missed(tmp_path: Path) -> None:
-    [home] = homes(tmp_path, "one")
+def test_an_empty_last_segment_is_not_missed(home: Home) -> None:
     home.closed(5, 7)
     (home.path / f"{8:016}-{9:016}").touch()
     [one] = look(home).damage

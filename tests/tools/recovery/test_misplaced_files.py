@@ -27,7 +27,6 @@ NOTHING = "lost: nothing that these files hold"
 
 def filled(path: Path, members: RaftConfiguration = MEMBERS) -> Path:
     """A directory with a snapshot, and the entries 5 to 12."""
-    path.mkdir()
     Home(path).snapshot(4, members=members)
     Home(path).closed(5, 8)
     Home(path).closed(9, 12)

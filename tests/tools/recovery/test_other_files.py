@@ -27,7 +27,6 @@ CLUSTER = f"- Address: {HERE}\n  ID: 7\n  Role: 0\n"
 def home(tmp_path: Path) -> Path:
     """The directory of a program's only node."""
     path = tmp_path / "node"
-    path.mkdir()
     Home(path).snapshot(4, members=RaftConfiguration((StoredMember(7, HERE, 0),), 1))
     database = Database(tmp_path / "books.db")
     Home(path).write(5, [database.run("CREATE TABLE t(a)"), database.run("INSERT INTO t VALUES (42)")])
@@ -103,7 +102,6 @@ def test_an_unknown_file_is_named_and_kept(home: Path, tmp_path: Path) -> None:
 def test_what_only_a_damaged_directory_has_is_announced(tmp_path: Path) -> None:
     members = RaftConfiguration(tuple(StoredMember(id, f"n{id}.invalid:9", 0) for id in (1, 2, 3)), 1)
     for name, last in (("one", 12), ("two", 8)):
-        (tmp_path / name).mkdir()
         Home(tmp_path / name).snapshot(4, members=members)
         Home(tmp_path / name).closed(5, last)
     flip(tmp_path / "one" / f"{5:016}-{12:016}", 100)

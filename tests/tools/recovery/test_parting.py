@@ -19,7 +19,6 @@ ALONE = RaftConfiguration(THREE.members[:1], 4)
 
 def side(path, term, writes, *, is_recovered=False, first=1):
     """A node with the three entries that all have, and then its own."""
-    path.mkdir()
     node = RecordedNode(path)
     node.run("INSERT INTO books(title) VALUES ('common')")
     node.term = term
@@ -168,8 +167,6 @@ def test_history_has_the_terms_before_and_after_each_recovery(tmp_path):
 
 @pytest.mark.parametrize("term", [1, 2, 3])
 def test_a_first_node_that_was_set_up_anew_is_a_side_of_its_own(tmp_path, term):
-    for name in "anew", "grown":
-        (tmp_path / name).mkdir()
     anew, grown = RecordedNode(tmp_path / "anew", ALONE), RecordedNode(tmp_path / "grown", ALONE)
     anew.term = term
     grown.entries.append((1, CONFIGURATION, encode_configuration(RaftConfiguration(THREE.members[:2]))))

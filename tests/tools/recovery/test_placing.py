@@ -10,7 +10,6 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 import pytest
@@ -21,11 +20,9 @@ from dqshell.tools.recovery.other_members import MemberAnswers
 from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, SavedMember
 from tests.cli.program import Finished, within
 from tests.config.machines import write
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 from tests.tools.archive.test_member import ONE, TWO, Machine
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 _CLONE_FS, _CLONE_NEWNS = 0x200, 0x20000
 LAYOUTS = ["directory", "absent", "mount", "bind mount", "link", "broken link"]
@@ -266,7 +263,6 @@ def test_a_recovered_directory_keeps_its_steps_without_the_archive(lxd: Machine)
 @pytest.mark.usefixtures("own_mounts")
 @pytest.mark.parametrize("layout", ["mount", "bind mount"])
 def test_a_mount_point_is_recovered_and_undone_as_advised(lxd: Machine, tmp_path: Path, layout: str) -> None:
-    (tmp_path / "other").mkdir()
     node = Machine(tmp_path / "other", "shop")
     lay_out(node.data, layout, tmp_path / "disk")
     before = contents(node.data)
@@ -286,7 +282,6 @@ def test_a_mount_point_is_recovered_and_undone_as_advised(lxd: Machine, tmp_path
 
 @pytest.mark.usefixtures("own_mounts")
 def test_a_link_is_recovered_and_undone_on_its_disk(lxd: Machine, tmp_path: Path) -> None:
-    (tmp_path / "other").mkdir()
     node = Machine(tmp_path / "other", "shop")
     lay_out(node.data, "link", tmp_path / "disk")
     before = contents(node.data)
@@ -298,7 +293,6 @@ def test_a_link_is_recovered_and_undone_on_its_disk(lxd: Machine, tmp_path: Path
 
 @pytest.mark.parametrize("link", ["in place of the directory", "of the user"])
 def test_the_files_beside_a_linked_directory_are_corrected(lxd: Machine, tmp_path: Path, link: str) -> None:
-    (tmp_path / "other").mkdir()
     node = Machine(tmp_path / "other", "lxd", "nodes", "nodes_roles")
     if link == "of the user":
         (path := tmp_path / "shortcut").symlink_to(node.data)
@@ -311,7 +305,6 @@ def test_the_files_beside_a_linked_directory_are_corrected(lxd: Machine, tmp_pat
 
 
 def test_a_directory_with_other_data_does_not_count_as_recovered_from_the_archive(lxd: Machine, tmp_path: Path) -> None:
-    (tmp_path / "other").mkdir()
     other = Machine(tmp_path / "other", "lxd", "nodes", "nodes_roles", "more")
     other.archive("--with-keys")
     assert (lxd.recover().code, other.recover().code) == (0, 0)

@@ -6,10 +6,10 @@ import errno
 import os
 import signal
 import sys
+from collections.abc import Callable, Iterator
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -29,9 +29,6 @@ from dqshell.tools.recovery.recover_directory import (
 )
 from tests.data_directory.build import Home
 from tests.small_disk import small_disk
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 MEMBERS = (StoredMember(1, "n1.invalid:9001", 0),)
 LAST = 100  # by then all is done
@@ -248,7 +245,6 @@ def test_two_do_not_recover_one_directory_at_a_time(home: Path, monkeypatch: pyt
 def test_a_full_disk_changes_nothing(tmp_path: Path) -> None:
     with small_disk(tmp_path / "disk", 80 << 10) as mounted:
         home = mounted / "data"
-        home.mkdir()
         Home(home).closed(1, 5)
         (home / "big").write_bytes(bytes(40_000))
         with pytest.raises(Error, match=r"no space left on device; .* is as it was") as failed:

@@ -33,7 +33,6 @@ MEMBERS = RaftConfiguration(
 def data(root: Path, path: str) -> Path:
     """A data directory of node 1."""
     directory = root / path.lstrip("/")
-    directory.mkdir(parents=True)
     Home(directory).snapshot(3, members=MEMBERS)
     return directory
 
@@ -191,7 +190,6 @@ def test_the_address_names_the_node_if_the_id_in_info_yaml_is_wrong(tmp_path):
 
 
 def test_members_have_the_names_that_the_applications_database_gives_them(tmp_path):
-    (tmp_path / "data").mkdir()
     nodes = "CREATE TABLE nodes(id, name, address)", "INSERT INTO nodes VALUES (1, 'two', 'n2.invalid:9')"
     entries = [
         (1, CONFIGURATION, encode_configuration(MEMBERS)),

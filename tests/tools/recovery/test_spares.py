@@ -48,7 +48,6 @@ BOTH = pytest.mark.parametrize("give_role", [as_go_dqlite, as_lxd])
 @pytest.fixture
 def node(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "member").mkdir()
     made = RecordedNode(tmp_path / "member")
     made.fill(3)
     made.save()
