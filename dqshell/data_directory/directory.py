@@ -62,22 +62,21 @@ def read_directory(files: Folder | str, collector: Collector | None = None, *, t
     if isinstance(files, str):
         files = Folder(files)
     collector = collector or Collector()
-    stale: dict[str, str] = {}
+    stale: list[str] = []
     # A stale segment is noticed only after some of its pages were passed on. So read everything again without it.
     while True:
         try:
             return _DirectoryReader(files, _FirstPages(collector), stale, to_start).read()
         except _Stale as error:
-            stale[error.file] = error.why
+            stale.append(error.file)
             collector.restart()
 
 
 class _Stale(Exception):
     """An open segment turns out to be older than the entries before it. Its pages must be taken back."""
 
-    def __init__(self, file: str, why: str) -> None:
+    def __init__(self, file: str) -> None:
         self.file = file
-        self.why = why
 
 
 class _FirstPages(Collector):
@@ -130,11 +129,11 @@ class _DirectoryReader:
     is the LogReader that later steps ask for the lost entries.
     """
 
-    def __init__(self, files: Folder, collector: _FirstPages, stale: dict[str, str], to_start: bool) -> None:
+    def __init__(self, files: Folder, collector: _FirstPages, stale: Sequence[str], to_start: bool) -> None:
         self.files = files
         self.directory = DataDirectory(files)
         self.collector = collector
-        self.stale = stale  # the open segments to leave out, each with the reason
+        self.stale = stale  # the open segments to leave out
         self.to_start = to_start
         self.names = files.names()
 
@@ -288,7 +287,8 @@ class _DirectoryReader:
         chosen = replace(chosen, opened=[name for name in chosen.opened if name not in self.stale])
         self.reader = LogReader(self.files, chosen, self.directory.damage.append, self.take)
         self.reader.read()
-        self.directory.damage += [FileFinding(name, "misplaced", why) for name, why in self.stale.items()]
+        outdated = "it is an outdated file, whose changes are older than the end of the log"
+        self.directory.damage += [FileFinding(name, "misplaced", outdated) for name in self.stale]
         self.directory.segments = self.reader.segments
         return chosen.strays
 
@@ -370,11 +370,7 @@ class _DirectoryReader:
         # A term that falls shows a stale open segment. The exception is a node that has forgotten its term: its
         # metadata then have an older term than its log.
         if is_open and directory.metadata and entry.term < directory.last.term <= directory.metadata.term:
-            why = (
-                f"it is an outdated file, whose entries (term {entry.term}) are older than the end of the log (term "
-                f"{directory.last.term})"
-            )
-            raise _Stale(self.reader.file, why)
+            raise _Stale(self.reader.file)
         if entry.type == CONFIGURATION:
             self.take_members(source, entry)
         # The pages of earlier entries are in the snapshot, or were replaced by newer ones there.
@@ -382,9 +378,7 @@ class _DirectoryReader:
             self.collector.is_watching = is_open
             self.take_pages(source, entry)
             if self.collector.went_back and directory.has_all_pages:  # there is no damaged snapshot to blame
-                raise _Stale(
-                    self.reader.file, "it is an outdated file, whose changes are older than the end of the log"
-                )
+                raise _Stale(self.reader.file)
         directory.entries[entry.index] = fingerprint(source, entry)
         if not directory.terms or directory.terms[-1].term != entry.term:
             directory.terms.append(LogPosition(entry.term, entry.index))

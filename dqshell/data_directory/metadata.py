@@ -44,10 +44,8 @@ def decode_metadata(data: bytes) -> RaftMetadata:
     form, version, term, vote = _LAYOUT.unpack(data)
     if form != FORMAT:
         raise Damaged(f"the file has format {form} instead of {FORMAT}", 0, "format")
-    if version == 0:
-        raise Damaged("the file has the impossible version 0", 8)
-    if version >= _IMPLAUSIBLE_ELECTION_COUNT:
-        raise Damaged(f"the file has version {version}, which no node reaches", 8)
+    if not 0 < version < _IMPLAUSIBLE_ELECTION_COUNT:
+        raise Damaged(f"the file has the impossible version {version}", 8)
     if term >= _IMPLAUSIBLE_ELECTION_COUNT:
         raise Damaged(f"the file has term {term}, which no node reaches", 16)
     return RaftMetadata(version, term, vote)
