@@ -2,7 +2,7 @@
 
 planning.py makes a Recovery. The command then asks the old members whether they still run, and puts the result into
 `answers`. `answers.sign_of_life` says what shows that the old cluster is still running, or is "". The command shows the
-plan (plan_lines.py), and refuses it if it has `dangers`. `carry_out` then writes the target (recover_directory.py).
+plan (`plan_lines`), and refuses it if it has `dangers`. `carry_out` then writes the target (recover_directory.py).
 
 The target may also be a folder of `dqshell archive`. Then `machine` plans how the member's other files, such as its
 certificates, get onto this machine. They are in the tar file MEMBER.
