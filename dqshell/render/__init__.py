@@ -10,5 +10,5 @@ returns the `Renderer` for their mode, which then gets the rows of one result, a
     literals           SQL
     sheet, tabulated   xlsx, and the formats of the package tabulate
 
-values.py converts single values for all of them. markup.py and formulas.py keep a text from being taken for code.
+values.py converts single values for all of them. formulas.py keeps a spreadsheet from running a text.
 """

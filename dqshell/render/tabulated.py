@@ -6,14 +6,13 @@ tabulate takes the whole result at once, and much memory for it, so larger resul
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from ..errors import InterfaceError
-from .markup import ESCAPES
 from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .values import are_numbers, without_nul
+from .values import are_numbers, markdown_cell, without_nul
 
 MAX_RESULT_ROWS = 10_000
 MAX_RESULT_CHARACTERS = 4_000_000
@@ -77,10 +76,50 @@ class Tabulated(Renderer):
         self._write(text + "\n")
 
     def _escaped(self, texts: Sequence[str]) -> Sequence[str]:
-        return list(map(ESCAPES.get(self._settings.mode, str), texts))
+        return list(map(_ESCAPES.get(self._settings.mode, str), texts))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         return self._escaped(super()._texts(column))
 
     def _nulls(self, column: Sequence[None]) -> Sequence[str]:
         return self._escaped(super()._nulls(column))
+
+
+# The cell of a table in a markup language is escaped, so that its text is shown as it is.
+#
+# A value must not end its cell or its row, nor become bold, a link, a tag or a macro. The text `*a|b*` is written as:
+#
+#     Markdown, rst      \*a\|b\*
+#     AsciiDoc, wikis    &#42;a&#124;b&#42;
+
+# These languages give a meaning to nearly every sign of ASCII. A comma has none, nor has - . : or / within a word.
+_SIGN = r"[!-+;-@\[-`{-~]|(?<![^\W_])[-.:/]|[-.:/](?![^\W_])"
+_LINE_END = r"\r\n?|[\x00-\x1f\x85\u2028\u2029]"  # or another control character
+
+
+def _on_one_line(text: str) -> str:
+    return re.sub(_LINE_END, " ", text)
+
+
+def _with_entities(text: str) -> str:
+    return re.sub(_SIGN, lambda sign: f"&#{ord(sign[0])};", _on_one_line(text))
+
+
+def _rst_cell(text: str) -> str:
+    return re.sub(_SIGN, r"\\\g<0>", _on_one_line(text))
+
+
+def _org_cell(text: str) -> str:
+    """Org has no escapes. Its manual advises a zero-width space beside a sign that would begin markup."""
+    signs = r"[\[<{@\\$^_~=*+]|(?<![^\W_])/|:(?=\D)"
+    return re.sub(signs, "\u200b\\g<0>\u200b", _on_one_line(text)).replace("|", "\\vert{}")
+
+
+# By the format of tabulate, which escapes the signs of LaTeX itself. latex_raw and unsafehtml are meant for markup.
+_ESCAPES: dict[str, Callable[[str], str]] = {
+    **dict.fromkeys(("github", "pipe"), markdown_cell),
+    **dict.fromkeys(("asciidoc", "jira", "mediawiki", "moinmoin", "textile", "youtrack"), _with_entities),
+    **dict.fromkeys(("latex", "latex_booktabs", "latex_longtable"), _on_one_line),
+    "orgtbl": _org_cell,
+    "rst": _rst_cell,
+}

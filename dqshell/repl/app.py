@@ -16,7 +16,12 @@ Leaving must not lose work unnoticed. So `_may_leave` asks what to do with an op
 
 from __future__ import annotations
 
-from contextlib import nullcontext, suppress
+import os
+import signal
+import termios
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
+from types import FrameType
 from typing import TYPE_CHECKING
 
 from prompt_toolkit.formatted_text import StyleAndTextTuples
@@ -27,18 +32,19 @@ from ..commands.framework.call import Quit
 from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
 from ..driver.routing.database_names import which_databases
+from ..driver.sessions.background import finish_all
 from ..errors.classes import Cancelled, InterfaceError
 from ..errors.facts import ExitCode
 from ..output.report import shortened
 from ..shell_command import using
+from ..system import clock
 from ..system.deadline import Deadline
-from ..system.interrupts import note
+from ..system.interrupts import SAME_SIGNAL_SECONDS, note
 from ..system.keyboard import MAX_LINE_BYTES
 from ..wording import counted, plural
 from .appearance import prompt, state_of_cluster
 from .catalog import matching
 from .editor import Editor, PlainEditor
-from .ending import orderly_ends
 from .input import as_text, command_in_statement, is_quit, items_of, leaves
 from .paste import drop_rest
 from .runner import Runner
@@ -88,7 +94,7 @@ class Prompt:
     def run(self) -> None:
         """Read and run input until the user leaves."""
         self._console.works_on = True  # a person waits to type, so unwanted results are discarded in the background
-        ends = nullcontext() if self._is_plain else orderly_ends(self._stop_work)
+        ends = nullcontext() if self._is_plain else _orderly_ends(self._stop_work)
         try:
             with using(self._writer), ends:
                 self._run_until_left()
@@ -362,3 +368,58 @@ class Prompt:
         return prompt(
             self._interpreter.session, leader, self._runner.is_outcome_unknown, self._console.cluster, columns, own
         )
+
+
+# SIGTERM and SIGHUP end the prompt, and leave the terminal and the nodes in order.
+#
+# By default, these signals end the program at once. The terminal would stay in the editor's raw mode, and the user
+# would not learn the outcome of a running statement. So the prompt runs inside `_orderly_ends`.
+
+# Turn off bracketed paste, wrap lines, and show the cursor.
+_RESET_TERMINAL = b"\x1b[?2004l\x1b[?7h\x1b[?25h\x1b[0m\r\n"
+
+
+@contextmanager
+def _orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[None]:
+    """Restore the `terminal`, a file descriptor, before SIGTERM or SIGHUP ends the program as usual.
+
+    `stop_work` interrupts the running statement or command, and returns whether there was one. If there was, the
+    program ends only when this block is left, so that the statement's result is read and its outcome is reported.
+    Otherwise, or after a second signal, the program ends at once.
+    """
+    try:
+        modes = termios.tcgetattr(terminal)
+    except termios.error:
+        yield
+        return
+    received: list[int] = []
+
+    def end(number: int) -> None:
+        signal.signal(number, signal.SIG_DFL)
+        try:
+            termios.tcsetattr(terminal, termios.TCSANOW, modes)
+            os.write(terminal, _RESET_TERMINAL)
+        except (termios.error, OSError):
+            pass  # the terminal is closed
+        os.kill(os.getpid(), number)
+
+    def on_signal(number: int, _frame: FrameType | None) -> None:
+        if received:
+            end(number)
+        received.append(number)
+        signal.signal(number, signal.SIG_IGN)
+        clock.sleep_uninterrupted(SAME_SIGNAL_SECONDS)  # a terminal that is closed sends its signal twice
+        signal.signal(number, on_signal)
+        if not stop_work():
+            finish_all()  # ends the work of other threads in order; one may be reading the schema
+            end(number)
+
+    earlier_handlers = {number: signal.signal(number, on_signal) for number in (signal.SIGTERM, signal.SIGHUP)}
+    try:
+        yield
+    finally:
+        if received:
+            finish_all()
+            end(received[0])
+        for number, handler in earlier_handlers.items():
+            signal.signal(number, handler)

@@ -1,7 +1,7 @@
 """Hold the names in the database for completion. They are read in the background on a separate connection.
 
 Completion runs at each key, and must not wait for the cluster. So background.py calls `fetch` after connecting and
-after a change of the schema, and candidates.py searches only the resulting `SchemaNames`, called the *catalog*.
+after a change of the schema, and completer.py searches only the resulting `SchemaNames`, called the *catalog*.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Analyse the statement around the cursor, and find the columns that can be meant there.
 
-Completion (candidates.py) works on unfinished SQL, which no parser accepts. So this module goes by tokens and a few
+Completion (completer.py) works on unfinished SQL, which no parser accepts. So this module goes by tokens and a few
 keywords. With the cursor at the `|` in `SELECT u.na| FROM users u`, a `CursorContext` has:
 
     word        "na"

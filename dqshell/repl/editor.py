@@ -3,7 +3,7 @@
 app.py gets each input from one of two classes with the same methods. `Editor` sets up prompt_toolkit with the parts
 that the other modules of this package supply. `PlainEditor` is for terminals that cannot move the cursor.
 
-`Ornaments` turns the optional features off, such as highlighting, if one of them raises an exception.
+`_Ornaments` turns the optional features off, such as highlighting, if one of them raises an exception.
 *News* are messages from background threads, which are shown above the line that is being typed.
 """
 
@@ -12,8 +12,8 @@ from __future__ import annotations
 import asyncio
 import os
 import signal
-from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.application import run_in_terminal
@@ -22,23 +22,22 @@ from prompt_toolkit.enums import EditingMode
 from prompt_toolkit.filters import Always, Condition
 from prompt_toolkit.formatted_text import StyleAndTextTuples
 from prompt_toolkit.input import Input, create_input
-from prompt_toolkit.layout.processors import TabsProcessor
+from prompt_toolkit.layout.processors import Processor, TabsProcessor, Transformation, TransformationInput
 from prompt_toolkit.output import ColorDepth, Output
 from prompt_toolkit.output.defaults import create_output
 
 from ..cluster.status.naming import SELF
 from ..commands.prompt import queries
+from ..errors.bugs import unforeseen
 from ..errors.classes import Cancelled, ConfigurationError
+from ..sqltext.splitter import Splitter
 from ..system.interrupts import forget, listen, raise_if_interrupted
 from ..system.keyboard import CTRL_C, TYPED_ENCODING, Keyboard
 from .appearance import text_of, toolbar
 from .colours import InputLexer, style, without_colour
-from .continuation import Continuation
 from .history import SuggestFromHistory, open_history
 from .input import EnterRule, IsCommand, how_to_leave_statement
-from .key_reader import KeyReader
-from .keys import handle_next_line, handle_waiting_keys, key_bindings
-from .ornaments import Ornaments
+from .keys import KeyReader, handle_next_line, handle_waiting_keys, key_bindings
 
 if TYPE_CHECKING:
     from .background import Background
@@ -155,7 +154,7 @@ class Editor:
         self.app = self._session.app
         self.app.paste_mode = Always()  # a new line gets no indentation, which would become a part of a text
         self.app.key_processor.after_key_press += lambda _: handle_next_line(self.app, reader)
-        self._ornaments = Ornaments(self._session, console.announce)
+        self._ornaments = _Ornaments(self._session, console.announce)
         self.app.before_render += lambda app: self._fit_to_height(app.output.get_size().rows)
         self._apply_theme()
         history.speed_up(self._session.default_buffer)
@@ -316,3 +315,111 @@ class Editor:
         if view:
             return [node.address for node in view.nodes]
         return self._interpreter.session.addresses
+
+
+_OPEN = {"string": "string", "identifier": "name", "comment": "comment", "parenthesis": "(", "trigger": "trigger"}
+
+
+class Continuation(Processor):
+    """The prompts for the second and later lines of a statement.
+
+    They show why Enter has not run the statement yet, such as a quote that is still open:
+
+        shop> INSERT INTO notes VALUES (
+             (...> 'first line
+        string...> second line')
+
+    It remembers earlier lines, so that typing at the end of a long statement scans nothing again. As a processor of
+    the input, it sees the text that is drawn, which during a search is not the one in the buffer.
+    """
+
+    def __init__(self) -> None:
+        self._drawn: Sequence[str] = ()  # the lines that prompt_toolkit is drawing
+        self._seen: Sequence[str] = ()  # the lines that `text` got in its last call
+        self._above: Sequence[str] = ()  # `_seen` without its last line
+        self._open: list[str] = []  # what is open at the end of each line of `_above`
+
+    def apply_transformation(self, transformation_input: TransformationInput) -> Transformation:
+        self._drawn = transformation_input.document.lines
+        return Transformation(transformation_input.fragments)
+
+    def prefix(self, width: int, number: int, wraps: int) -> str:
+        """The prompt for a line of the text that is drawn. A line that `wraps` gets none, so that it can be copied."""
+        if wraps:
+            return ""
+        return self.text(self._drawn, number, width)
+
+    def text(self, lines: Sequence[str], number: int, width: int) -> str:
+        """The prompt for line `number`, counted from 0, right-aligned to this width."""
+        if lines is not self._seen and lines[:-1] != self._above:
+            self._above = lines[:-1]
+            splitter = Splitter()
+            self._open = []
+            for line in self._above:
+                splitter.feed(line + "\n")
+                self._open.append(splitter.open)
+        self._seen = lines
+        label = _OPEN.get(self._open[number - 1], "") if number else ""
+        return f"{label}...> ".rjust(width)
+
+
+# Catch exceptions in drawing, highlighting and completion, so that they lose neither input nor a transaction.
+#
+# prompt_toolkit shows an exception on a screen that swallows keys, and drops the keys that wait. Here the features that
+# the prompt can do without (the *ornaments*) are turned off, one notice says so, and every other key arrives.
+
+
+class _Ornaments:
+    """Protects a session of prompt_toolkit, by wrapping two of its methods. `tell` shows a notice.
+
+    Highlighting, the toolbar and the continuation prompts fail while the screen is drawn. Completion and suggestions
+    fail in tasks of the event loop, whose handler must therefore be `handle`.
+    """
+
+    def __init__(self, session: PromptSession[str], tell: Callable[[str], object]) -> None:
+        self.are_on = True
+        self._session = session
+        self._tell = tell
+        self._has_key_failed = False
+        self._render = session.app.renderer.render
+        self._process_keys = session.app.key_processor.process_keys
+        session.app.renderer.render = self._render_or_skip  # type: ignore[method-assign]
+        session.app.key_processor.process_keys = self._process_all_keys  # type: ignore[method-assign]
+
+    def handle(self, _: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Handle an exception of the event loop."""
+        if error := context.get("exception"):
+            self._turn_off(error)
+
+    def _render_or_skip(self, *arguments: Any, **more: Any) -> None:
+        try:
+            self._render(*arguments, **more)
+        except OSError:  # the terminal is gone
+            raise
+        except Exception as error:
+            self._turn_off(error)
+
+    def _process_all_keys(self) -> None:
+        """After a key has failed, the keys that waited behind it are fed in again."""
+        keys = self._session.app.key_processor
+        while True:
+            waiting = keys.input_queue  # after an exception, prompt_toolkit replaces it by an empty one
+            try:
+                return self._process_keys()
+            except Exception as error:
+                if not self._has_key_failed:
+                    self._has_key_failed = True
+                    self._report("a key failed, and was skipped", error)
+                keys.feed_multiple(list(waiting))
+
+    def _turn_off(self, error: Exception) -> None:
+        if self.are_on:
+            self.are_on = False
+            session = self._session
+            session.lexer = session.completer = session.auto_suggest = session.prompt_continuation = None
+            session.input_processors = []
+            self._report("a part of the prompt failed, so highlighting, completion and the toolbar are off", error)
+
+    def _report(self, what: str, error: Exception) -> None:
+        bug = unforeseen(error)
+        self._tell(f"notice: {what}: {bug.message}. {bug.advice}".rstrip())

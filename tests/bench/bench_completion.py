@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import time
 
-from dqshell.repl.candidates import candidates
 from dqshell.repl.catalog import SchemaNames
+from dqshell.repl.completer import candidates
 from tests.bench import big
 
 TABLES, COLUMNS = 5000, 10

@@ -106,7 +106,7 @@ def test_random_keys_in_a_window_that_changes_its_size(keys, cluster, tmp_path, 
     [
         "dqshell.repl.colours._highlight_line",
         "dqshell.repl.colours.InputLexer.lex_document",
-        "dqshell.repl.continuation.Continuation.text",
+        "dqshell.repl.editor.Continuation.text",
         "dqshell.repl.history.InputHistory.rest_of",
         "prompt_toolkit.layout.processors.TabsProcessor.apply_transformation",
         "prompt_toolkit.document.Document.get_cursor_left_position",

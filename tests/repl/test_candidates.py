@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from dqshell.repl.candidates import candidates
 from dqshell.repl.catalog import SchemaNames
+from dqshell.repl.completer import candidates
 
 CATALOG = SchemaNames(
     [

@@ -10,10 +10,9 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from dqshell.repl.candidates import candidates
 from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.colours import style
-from dqshell.repl.completer import ShellCompleter
+from dqshell.repl.completer import ShellCompleter, candidates
 from dqshell.sqltext.schema import SchemaReader
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.driver import Session
 from dqshell.repl.appearance import prompt, text_of
-from dqshell.repl.continuation import Continuation
+from dqshell.repl.editor import Continuation
 from dqshell.repl.input import backslash_ending, is_complete, is_quit
 from dqshell.sqltext.statement import Statement
 from tests.addresses import NOBODY
