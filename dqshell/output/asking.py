@@ -32,6 +32,9 @@ class Declined(Refused):
 class AskingConsole(MessageConsole):
     """Messages and questions. With `assume_yes`, all questions are answered with yes."""
 
+    # The answers that mean no if they are typed in advance. An empty line does, because no is the default.
+    _ways_to_decline: tuple[str, ...] = (*NO, "")
+
     def __init__(self, environment: Environment, assume_yes: bool, verbosity: Verbosity) -> None:
         super().__init__(environment, verbosity)
         self.may_create = False  # the settings agree to the creation of a database, as --yes does
@@ -85,11 +88,6 @@ class AskingConsole(MessageConsole):
             beginning = f"{beginning.rstrip()}\n".lstrip()
         if self.ask(f"{beginning}Go on? [y/N] ", YES + self._ways_to_decline) not in YES:
             raise Declined("cancelled")
-
-    @property
-    def _ways_to_decline(self) -> tuple[str, ...]:
-        """The answers that mean no if they are typed in advance. An empty line does, because no is the default."""
-        return (*NO, "")
 
     def ask(self, question: str, answers: Collection[str]) -> str | None:
         """Ask on the terminal. Returns one of the `answers`; "" for any other, and None for Ctrl-D. Raises Cancelled.

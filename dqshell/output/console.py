@@ -12,7 +12,7 @@ The prompt uses a subclass (repl/console.py), which fills in the methods that ar
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from functools import cached_property
@@ -26,6 +26,7 @@ from ..render.settings import Settings
 from ..system import clock
 from ..system.environment import Environment
 from ..system.interrupts import raise_if_interrupted
+from ..system.progress import ignore
 from .asking import AskingConsole
 from .colours import in_red
 from .messages import Verbosity, safe
@@ -62,8 +63,9 @@ class Console(AskingConsole):
         self.is_watching = False  # results follow each other by themselves, so no pager may wait for a key
         self.must_be_fresh = False  # whether stale reads must be detected; see check_reads in sql/executor.py
         self.listed: Mapping[int, str] = {}  # a given cluster.yaml's addresses by id, until `joined` has checked them
+        self.output_file: OutputFile | None = None  # where results go, if not to stdout; `send_to` changes it
+        self.edited: Callable[[str], None] = ignore  # gets input from an editor, which a prompt adds to its history
         self._renderer: Renderer | None = None  # the latest renderer
-        self._output_file: OutputFile | None = None
 
     @cached_property
     def preferences(self) -> Preferences:
@@ -93,19 +95,14 @@ class Console(AskingConsole):
     @property
     def on_terminal(self) -> bool:
         """Whether results go directly to a terminal."""
-        if self._output_file is not None:
-            return self._output_file.is_terminal
+        if self.output_file is not None:
+            return self.output_file.is_terminal
         return self.environment.stdout_is_terminal
-
-    @property
-    def output_file(self) -> OutputFile | None:
-        """Where results go, if not to stdout."""
-        return self._output_file
 
     @property
     def is_plain(self) -> bool:
         """Whether results go to stdout, and that is no terminal."""
-        return self._output_file is None and not self.environment.stdout_is_terminal
+        return self.output_file is None and not self.environment.stdout_is_terminal
 
     @property
     def is_for_a_person(self) -> bool:
@@ -121,9 +118,9 @@ class Console(AskingConsole):
         if self._status:
             self.progress("")
         try:
-            (self._output_file or self.environment.stdout).write(text)
+            (self.output_file or self.environment.stdout).write(text)
         except OSError:
-            if self._output_file is None:
+            if self.output_file is None:
                 raise
             raise SeenEnough from None  # the method `done` reports the cause later
 
@@ -132,7 +129,7 @@ class Console(AskingConsole):
 
         Raises Error if earlier results could not be written.
         """
-        before, self._output_file = self._output_file, output_file
+        before, self.output_file = self.output_file, output_file
         if output_file is not None:
             output_file.is_pressed = self.environment.is_pressed
         self.settings.for_terminal = self.on_terminal
@@ -145,7 +142,7 @@ class Console(AskingConsole):
     @contextmanager
     def diverted(self, output_file: OutputFile | None) -> Iterator[None]:
         """Send results elsewhere for a while, as `send_to` does, but leave the present destination open."""
-        before, self._output_file = self._output_file, None
+        before, self.output_file = self.output_file, None
         try:
             self.send_to(output_file)
             yield
@@ -154,7 +151,7 @@ class Console(AskingConsole):
                 if output_file is not None:
                     output_file.flush()  # reports a write that has failed
             except Error:
-                self._output_file = None  # it is closed already
+                self.output_file = None  # it is closed already
                 raise
             finally:
                 self.send_to(before)
@@ -188,8 +185,8 @@ class Console(AskingConsole):
         """
         self.settings.max_width = self.environment.width if fits and self.on_terminal else None
         settings = self.settings
-        if self._output_file is not None and self._output_file.settings is not None:
-            settings = self._output_file.settings
+        if self.output_file is not None and self.output_file.settings is not None:
+            settings = self.output_file.settings
         write = self._write_stored if settings.exact_widths else self.write
         self._renderer = open_renderer(settings, (lambda text: write(in_red(text, red))) if red else write)
         return self._renderer
@@ -270,9 +267,6 @@ class Console(AskingConsole):
         """Whether `summary` writes a line below each result, with the time that the statement took."""
         return False
 
-    def edited(self, text: str) -> None:
-        """Take note of input that the user wrote in an editor. A prompt adds it to its history."""
-
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
         """Tell a user at a prompt what a statement did, after its result."""
 
@@ -285,7 +279,7 @@ class Console(AskingConsole):
         self.waiting("")
         if self.environment.stdout_is_terminal:
             self.flush()
-        output_file = self._output_file
+        output_file = self.output_file
         if output_file is None:
             return
         if output_file.lasts is not None:
@@ -293,7 +287,7 @@ class Console(AskingConsole):
         try:
             output_file.flush()
         except Error:
-            self._output_file = None  # it failed, and would fail again
+            self.output_file = None  # it failed, and would fail again
             raise
         if output_file.lasts == 0:
             self.send_to(None)

@@ -124,10 +124,8 @@ class OutputFile:
         except BrokenPipeError:
             pass
         except OSError as error:
-            try:
+            with suppress(Error):  # the first failure is the one to report
                 self.close()
-            except Error:
-                pass  # the first failure is the one to report
             raise self._write_error(error) from None
 
     def close(self) -> None:

@@ -14,6 +14,7 @@ server's bytes. `form` tells it how, and the caller passes its text to `text` in
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import cache
 from importlib import import_module
 from typing import Any, TypeAlias
 
@@ -198,20 +199,17 @@ class Renderer:
 
 def open_renderer(settings: Settings, write: Write) -> Renderer:
     """Return a renderer for one result set in the selected mode. It passes its text to `write`."""
-    # The module of a mode is imported on first use, so that a short run does not pay for all of them.
-    renderer = _imported.get(settings.mode)
-    if renderer is None:
-        module, name = _class_of(settings.mode).split(".")
-        renderer = _imported[settings.mode] = getattr(import_module(f"{__package__}.{module}"), name)
-    return renderer(settings, write)
+    return _renderer_of(settings.mode)(settings, write)
 
 
-def _class_of(mode: str) -> str:
+@cache
+def _renderer_of(mode: str) -> Callable[[Settings, Write], Renderer]:
+    """The module of a mode is imported on first use, so that a short run does not pay for all of them."""
     if mode in MODES:
-        return MODES[mode][0]
-    if mode == "xlsx":
-        return "sheet.Sheet"
-    return "tabulated.Tabulated"
-
-
-_imported: dict[str, Callable[[Settings, Write], Renderer]] = {}
+        module, name = MODES[mode][0].split(".")
+    elif mode == "xlsx":
+        module, name = "sheet", "Sheet"
+    else:
+        module, name = "tabulated", "Tabulated"
+    renderer: Callable[[Settings, Write], Renderer] = getattr(import_module(f"{__package__}.{module}"), name)
+    return renderer

@@ -33,7 +33,7 @@ from ..commands.prompt.queries import last_statement
 from ..driver.node.cut_results import harmless_end
 from ..driver.routing.database_names import which_databases
 from ..driver.sessions.background import finish_all
-from ..errors.classes import Cancelled, InterfaceError
+from ..errors.classes import Cancelled
 from ..errors.facts import ExitCode
 from ..output.report import shortened
 from ..shell_command import using
@@ -82,7 +82,7 @@ class Prompt:
         self._has_script_failed = False  # whether a script that was fed to the prompt has stopped before its end
         self._is_private = False  # whether the current input stays out of the history, as after a leading space
         self._private_sql: str | None = None  # the last statement that was run from private input
-        console.on_edited = self._add_edited_to_history
+        console.edited = self._add_edited_to_history
         self._writer = PromptWriter(self._interpreter)
         self._is_plain = input is None and console.environment.is_dumb
         self._editor: Editor | PlainEditor
@@ -293,10 +293,7 @@ class Prompt:
             if text.split()[0] in _ABOUT_LAST_STATEMENT:
                 advice = "End the statement with a semicolon first, or press F4 to edit it."
                 self._runner.refuse(
-                    InterfaceError(
-                        f"`{text}` was not run: it would act on the previous statement, not on the unfinished one",
-                        advice=advice,
-                    )
+                    f"`{text}` was not run: it would act on the previous statement, not on the unfinished one", advice
                 )
                 return True
         if is_quit(text):
@@ -310,9 +307,7 @@ class Prompt:
 
     def _refuse_cut_line(self) -> None:
         reason = f"the terminal has cut off a line after {MAX_LINE_BYTES} bytes, so the input was not run"
-        self._runner.refuse(
-            InterfaceError(reason, advice="Put the input into a file, and run the file with `.read FILE`.")
-        )
+        self._runner.refuse(reason, "Put the input into a file, and run the file with `.read FILE`.")
         self._interpreter.recent.add_unsent("")  # so that \g runs neither the cut line nor the statement before it
 
     def _stop_paste(self) -> None:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import os
 import re
 import threading
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -61,6 +61,8 @@ class PromptConsole(Console):
     input that was dropped after an error contains a `.quit`.
     """
 
+    _ways_to_decline = NO  # a blank line is not among them, because at the prompt it may be part of a paste
+
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.view: View | None = None
@@ -68,7 +70,6 @@ class PromptConsole(Console):
         self.waits = ""
         self.news: list[str] = []
         self.changed = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
-        self.on_edited: Callable[[str], None] | None = None
         self._pager: Pager | None = None  # for the current result
         self._shows_table = False  # whether that result is a table
         self._elsewhere = ""  # if a result went to a file: the notice for `done` to show in place of the footer
@@ -116,9 +117,9 @@ class PromptConsole(Console):
             self._pager = Pager(self.environment, command, lambda: self.environment.keyboard.has_pressed(b"q"))
             if self.has_footer and (lock := self.write_lock.text):  # the pager will hide the footer and the toolbar
                 self._pager.heading = f"({lock}; other writers wait while you read)\n"
-        elif self._interrupts is None and self._output_file is not None and self._output_file.process is not None:
+        elif self._interrupts is None and self.output_file is not None and self.output_file.process is not None:
             self._interrupts = times_interrupted()
-            lend_terminal(self._output_file.process)
+            lend_terminal(self.output_file.process)
 
     def _pager_command(self) -> str:
         """The pager to use; "" for none.
@@ -174,11 +175,6 @@ class PromptConsole(Console):
                 self.say("")
             self.warning(warning)
             self.say(line, end="")
-
-    @property
-    def _ways_to_decline(self) -> tuple[str, ...]:
-        """The answers that mean no. A blank line is not among them, because at the prompt it may be part of a paste."""
-        return NO
 
     def ask(self, question: str, answers: Collection[str]) -> str | None:
         """Ask a question, as `Console.ask` does.
@@ -257,18 +253,14 @@ class PromptConsole(Console):
     def has_footer(self) -> bool:
         return self.settings.mode in MODES_FOR_PEOPLE and self.on_terminal
 
-    def edited(self, text: str) -> None:
-        if self.on_edited is not None:
-            self.on_edited(text)
-
     def summary(self, done: RecentStatement, in_transaction: bool) -> None:
         self.write_lock.follow(done.lasted())
         if self.has_footer:
             self._write_footer(done, in_transaction)
-        elif self._output_file is not None and not self.on_terminal:
+        elif self.output_file is not None and not self.on_terminal:
             if done.statement.reads:
                 rows = "the result" if done.rows is None else counted(done.rows, "row")
-                self._elsewhere = f"{rows} written to {self._output_file.path}"
+                self._elsewhere = f"{rows} written to {self.output_file.path}"
             else:
                 self._elsewhere = _effect_in_words(done, in_transaction)
 

@@ -302,9 +302,7 @@ def _upper(item: InputToken | Level) -> str:
 
 
 def expects_relation(before: Sequence[str]) -> bool:
-    """Whether the name of a table or view comes next, after the words `before`, which are in capitals."""
-    if not before:
-        return False
+    """Whether the name of a table or view comes next, after the words `before`, at least one, in capitals."""
     if before[-2:] in (["DO", "UPDATE"], ["FOR", "UPDATE"]):
         return False
     if before[-1] in _BEFORE_RELATION:

@@ -147,9 +147,10 @@ _DEFINITIONS = (
 
 
 def followers(before: Sequence[str]) -> Sequence[str]:
-    """The keywords that can follow, the most likely first. `before` has the earlier words and signs, in capitals."""
-    if not before:
-        return ()
+    """The keywords that can follow, the most likely first. `before` has the earlier words and signs, in capitals.
+
+    There must be at least one, because only the VERBS can begin a statement.
+    """
     # Each rule returns None if it does not apply, and () if it knows that no keyword can follow.
     for rule in _in_definition, _after_keyword, _after_sign:
         keywords = rule(before)

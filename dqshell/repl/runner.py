@@ -99,9 +99,9 @@ class Runner:
         finally:
             interpreter.recent.replace(unsent)
 
-    def refuse(self, error: Error) -> None:
+    def refuse(self, reason: str, advice: str) -> None:
         """Report why input is not run."""
-        self._console.error(error)
+        self._console.error(InterfaceError(reason, advice=advice))
         self.must_stop = True
 
     def run(self, text: str) -> bool:
