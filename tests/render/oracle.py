@@ -1,4 +1,4 @@
-"""The sqlite3 program, which says how results ought to look."""
+"""Render results with our code, and with the sqlite3 program, which says how they ought to look."""
 
 from __future__ import annotations
 
@@ -6,19 +6,15 @@ import re
 import shutil
 import sqlite3
 import subprocess
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
 
 import pytest
 
-from dqshell.render.renderer import open_renderer
+from dqshell.render.renderer import Page, open_renderer
 from dqshell.render.settings import MODE_NAMES, Settings
 from dqshell.render.values import real_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from pathlib import Path
-
-    from dqshell.render.values import Value
 
 MODES = sorted(set(MODE_NAMES) - {"qbox", "tabs"})  # those with a class or a form of their own
 
@@ -37,34 +33,40 @@ def _available() -> bool:
 needs_sqlite3 = pytest.mark.skipif(not _available(), reason="needs the sqlite3 program, version 3.40")
 
 
+def settings_of(mode: str, **attributes: object) -> Settings:
+    settings = Settings(mode)
+    for name, value in attributes.items():
+        setattr(settings, name, value)
+    return settings
+
+
+def render(mode: str | Settings, names: Sequence[str], *pages: Page, **attributes: object) -> str:
+    """Our text for a result, in a mode with these attributes, or with finished settings."""
+    settings = settings_of(mode, **attributes) if isinstance(mode, str) else mode
+    written: list[str] = []
+    renderer = open_renderer(settings, written.append)
+    renderer.columns(names)
+    for page in pages:
+        renderer.rows(page)
+    renderer.finish()
+    return "".join(written)
+
+
+@dataclass
 class Case:
     """A result set, the sqlite3 commands that choose its format, and the settings that are to do the same."""
 
-    def __init__(
-        self,
-        names: Sequence[str],
-        rows: Sequence[tuple[Value, ...]],
-        commands: Sequence[str],
-        apply: Callable[[Settings], None],
-    ) -> None:
-        self.names = names
-        self.rows = rows
-        self.commands = commands
-        self.apply = apply
+    names: Sequence[str]
+    rows: Page
+    commands: Sequence[str]
+    settings: Settings
 
     def ours(self, page_size: int = 0) -> str:
         """What we make of it, the rows handed over in pages of that size (0: all at once)."""
-        settings = Settings()
-        settings.cell_width = _characters
-        self.apply(settings)
-        written: list[str] = []
-        renderer = open_renderer(settings, written.append)
-        renderer.columns(self.names)
+        self.settings.cell_width = _characters
         size = page_size or max(len(self.rows), 1)
-        for start in range(0, len(self.rows), size):
-            renderer.rows(self.rows[start : start + size])
-        renderer.finish()
-        return "".join(written)
+        pages = [self.rows[start : start + size] for start in range(0, len(self.rows), size)]
+        return render(self.settings, self.names, *pages)
 
 
 def _characters(text: str) -> int:

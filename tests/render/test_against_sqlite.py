@@ -3,26 +3,21 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Iterator, Sequence
 from itertools import product
 from math import inf
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from dqshell.render import table
-from dqshell.render.values import blob_text
-from tests.render.oracle import Case, needs_sqlite3, theirs
+from dqshell.render.values import Value, blob_text
+from tests.render.oracle import Case, needs_sqlite3, settings_of, theirs
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
-
-    from dqshell.render.settings import Settings
-    from dqshell.render.values import Value
-
-    Row = tuple[Value, ...]
+Row = tuple[Value, ...]
 
 pytestmark = needs_sqlite3
 
@@ -95,19 +90,16 @@ def case(
     if widths:
         commands.append(".width " + " ".join(map(str, widths)))
 
-    def apply(settings: Settings) -> None:
-        # The oracle runs all cases in one process, where the headers were set before.
-        settings.headers = bool(headers)
-        given = {"wrap": wrap, "ww": word_wrap or None, "quote": quote or None}
-        given = {name: value for name, value in given.items() if value is not None}
-        settings.set_mode(mode, "table" if table is None else table, given)
-        settings.nullvalue = nullvalue
-        settings.widths = list(widths)
-        if separators is not None:
-            settings.separator, settings.row_separator = separators
+    # The oracle runs all cases in one process, where the headers were set before.
+    chosen = settings_of("list", headers=bool(headers), nullvalue=nullvalue, widths=list(widths))
+    given = {"wrap": wrap, "ww": word_wrap or None, "quote": quote or None}
+    given = {name: value for name, value in given.items() if value is not None}
+    chosen.set_mode(mode, "table" if table is None else table, given)
+    if separators is not None:
+        chosen.separator, chosen.row_separator = separators
 
     alike = [row for row in rows if all(is_written_alike(value, mode, quote) for value in row)]
-    return Case(names, alike, commands, apply)
+    return Case(names, alike, commands, chosen)
 
 
 @pytest.fixture(autouse=True, scope="module")

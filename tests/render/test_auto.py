@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import product
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given
@@ -11,25 +11,13 @@ from hypothesis import strategies as st
 from wcwidth import wcswidth
 
 from dqshell.render.cell_lines import wrapped
-from dqshell.render.renderer import open_renderer
 from dqshell.render.settings import Settings
 from dqshell.render.values import cell_width
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+from tests.render.oracle import render
 
 
 def rendered(names: Sequence[str], pages: Sequence[Sequence[tuple[int | str, ...]]], width: int | None) -> list[str]:
-    settings = Settings("auto")
-    settings.wrap = 0
-    settings.max_width = width
-    written: list[str] = []
-    renderer = open_renderer(settings, written.append)
-    renderer.columns(names)
-    for page in pages:
-        renderer.rows(page)
-    renderer.finish()
-    return "".join(written).splitlines()
+    return render("auto", names, *pages, wrap=0, max_width=width).splitlines()
 
 
 def test_what_fits_is_a_table_to_the_last_cell() -> None:
@@ -53,12 +41,7 @@ def test_only_the_default_table_of_a_terminal_aligns_numbers_to_the_right(
     settings = Settings()
     settings.set_mode(mode, options=options)
     settings.for_terminal, settings.max_width = for_terminal, 80
-    written: list[str] = []
-    renderer = open_renderer(settings, written.append)
-    renderer.columns(["id", "no"])
-    renderer.rows([(1, "7"), (None, "8")])
-    renderer.finish()
-    assert row in "".join(written).splitlines()
+    assert row in render(settings, ["id", "no"], [(1, "7"), (None, "8")]).splitlines()
 
 
 def test_what_is_wider_goes_down_the_page() -> None:

@@ -6,18 +6,13 @@ import json
 import subprocess
 import sys
 from math import inf
-from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from dqshell.render.renderer import open_renderer
 from dqshell.render.settings import Settings
-from tests.render.oracle import MODES
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from dqshell.render.values import Value
+from dqshell.render.values import Value
+from tests.render.oracle import MODES, render
 
 ROW: tuple[Value, ...] = (1, -2.5, "a\tb\nc\\d\re", None, b"\x00\xff", "é")
 NAMES = ["i", "r", "t", "n", "b", "é"]
@@ -27,19 +22,6 @@ NAMES = ["i", "r", "t", "n", "b", "é"]
 def _no_hurry(monkeypatch: pytest.MonkeyPatch) -> None:
     """However slow the machine is, tables wait for all their rows."""
     monkeypatch.setattr("dqshell.render.table.SAMPLE_SECONDS", inf)
-
-
-def render(mode: str, names: Sequence[str], *pages: Sequence[tuple[Value, ...]], **options: Any) -> str:
-    settings = Settings(mode)
-    for option, value in options.items():
-        setattr(settings, option, value)
-    written: list[str] = []
-    renderer = open_renderer(settings, written.append)
-    renderer.columns(names)
-    for page in pages:
-        renderer.rows(page)
-    renderer.finish()
-    return "".join(written)
 
 
 def test_tsv_can_be_told_apart_and_read_back() -> None:
@@ -148,14 +130,17 @@ def test_a_page_leaves_in_one_piece_and_at_once(mode: str) -> None:
 
 
 @pytest.mark.slow
-def test_list_imports_nothing_heavy() -> None:
+@pytest.mark.parametrize(
+    ("mode", "heavy"), [("list", {"tabulate", "wcwidth", "dqshell.render.table"}), ("box", {"tabulate"})]
+)
+def test_a_mode_imports_nothing_heavy_that_it_does_not_need(mode: str, heavy: set[str]) -> None:
     program = (
         "import sys\n"
         "from dqshell.render.renderer import open_renderer\n"
         "from dqshell.render.settings import Settings\n"
-        "renderer = open_renderer(Settings(), print)\n"
+        f"renderer = open_renderer(Settings({mode!r}), str)\n"
         "renderer.columns(['a']); renderer.rows([(1, ), (2.5, ), ('x', ), (None, ), (b'y', )]); renderer.finish()\n"
         "print(*sys.modules)\n"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert {"tabulate", "wcwidth", "dqshell.render.table"}.isdisjoint(done.stdout.splitlines()[-1].split())
+    assert heavy.isdisjoint(done.stdout.split())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import html
 import re
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given
@@ -12,26 +11,15 @@ from hypothesis import strategies as st
 from tabulate import tabulate_formats
 
 from dqshell.render.formulas import marked
-from dqshell.render.renderer import open_renderer
-from dqshell.render.settings import Settings
+from dqshell.render.values import Value
 from dqshell.tools.import_export.formula_marks import unmarked
-
-if TYPE_CHECKING:
-    from dqshell.render.values import Value
+from tests.render.oracle import render
 
 TABLES = ("markdown", "github", "pipe")
 
 
 def lines(mode: str, name: str, value: Value, **settings: object) -> list[str]:
-    chosen = Settings(mode)
-    for key, setting in settings.items():
-        setattr(chosen, key, setting)
-    written: list[str] = []
-    renderer = open_renderer(chosen, written.append)
-    renderer.columns([name, "b"])
-    renderer.rows([(value, 7)])
-    renderer.finish()
-    return "".join(written).removesuffix("\n").split("\n")
+    return render(mode, [name, "b"], [(value, 7)], **settings).removesuffix("\n").split("\n")
 
 
 @pytest.mark.parametrize("mode", TABLES)
@@ -122,13 +110,7 @@ def test_a_spreadsheet_takes_no_text_for_a_formula(mode: str, text: str) -> None
 
 @pytest.mark.parametrize("separator", [",", "-"])
 def test_numbers_stay_numbers(separator: str) -> None:
-    chosen = Settings("csv")
-    chosen.formulas, chosen.separator = "text", separator
-    written: list[str] = []
-    renderer = open_renderer(chosen, written.append)
-    renderer.columns(["a", "b", "c"])
-    renderer.rows([(-5, -2.5, "plain")])
-    assert "'" not in "".join(written)
+    assert "'" not in render("csv", ["a", "b", "c"], [(-5, -2.5, "plain")], formulas="text", separator=separator)
 
 
 @pytest.mark.parametrize(

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import Any
 
 import pytest
 
 from dqshell.errors.classes import Cancelled
-from dqshell.render.settings import Settings
 from dqshell.render.table import SAMPLE_BYTES, BoxRenderer, ColumnRenderer, MarkdownRenderer, TableRenderer
+from dqshell.render.values import Value
 from tests.clock import Clock
 from tests.interrupt import Interrupt
 from tests.memory import console
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from dqshell.render.values import Value
+from tests.render.oracle import settings_of
 
 
 @pytest.fixture(autouse=True)
@@ -29,11 +26,7 @@ class Screen:
 
     def __init__(self, kind: type[ColumnRenderer], names: Sequence[str], **options: Any) -> None:
         self.written: list[str] = []
-        settings = Settings()
-        settings.headers = True
-        for option, value in options.items():
-            setattr(settings, option, value)
-        self.renderer = kind(settings, self.written.append)
+        self.renderer = kind(settings_of("list", headers=True, **options), self.written.append)
         self.renderer.columns(names)
 
     def rows(self, *rows: tuple[Value, ...]) -> str:
@@ -41,6 +34,12 @@ class Screen:
         self.written.clear()
         self.renderer.rows(rows)
         return "".join(self.written)
+
+    def end_sample(self, clock: Clock, *rows: tuple[Value, ...]) -> str:
+        """What appears if these are all the rows of the first second."""
+        self.rows(*rows)
+        clock.elapsed = 1.0
+        return self.rows()
 
     def finish(self) -> str:
         self.written.clear()
@@ -86,25 +85,19 @@ def test_memory_stays_flat() -> None:
 
 def test_a_later_cell_that_is_wider_is_not_cut(clock: Clock) -> None:
     screen = Screen(MarkdownRenderer, ["a", "b"])
-    screen.rows((1, 2))
-    clock.elapsed = 1.0
-    screen.rows()
+    screen.end_sample(clock, (1, 2))
     assert screen.rows(("wider", 3)) == "| wider | 3 |\n"
 
 
 def test_a_later_row_of_several_lines_is_not_ruled_off(clock: Clock) -> None:
     screen = Screen(TableRenderer, ["a"])
-    screen.rows(("x",))
-    clock.elapsed = 1.0
-    screen.rows()
+    screen.end_sample(clock, ("x",))
     assert screen.rows(("1\n2",), ("3",)) == "| 1 |\n| 2 |\n| 3 |\n"
 
 
 def test_rules_between_rows_of_several_lines_go_on_after_the_sample(clock: Clock) -> None:
     screen = Screen(TableRenderer, ["a"])
-    screen.rows(("1\n2",))
-    clock.elapsed = 1.0
-    assert screen.rows().endswith("| 1 |\n| 2 |\n")
+    assert screen.end_sample(clock, ("1\n2",)).endswith("| 1 |\n| 2 |\n")
     assert screen.rows(("3",), ("4",)) == "+---+\n| 3 |\n+---+\n| 4 |\n"
     assert screen.finish() == "+---+\n"
 
@@ -141,9 +134,7 @@ def test_a_wide_row_after_thousands_is_whole_and_aligned(kind: type[ColumnRender
 
 def test_a_terminal_gets_a_new_table_for_wider_rows_after_the_sample(clock: Clock) -> None:
     screen = Screen(TableRenderer, ["a"], for_terminal=True)
-    screen.rows((1,))
-    clock.elapsed = 1.0
-    screen.rows()
+    screen.end_sample(clock, (1,))
     assert screen.rows((123,)) == "+---+\n\n+-----+\n|  a  |\n+-----+\n| 123 |\n"
     assert screen.rows((4,)) + screen.finish() == "| 4   |\n+-----+\n"
 
@@ -156,9 +147,7 @@ def test_rows_of_plain_text_are_not_measured_one_by_one(clock: Clock) -> None:
         return cells(text)
 
     screen = Screen(TableRenderer, ["id", "x"], max_width=30, cell_width=width)
-    screen.rows((1, "x"))
-    clock.elapsed = 1.0
-    screen.rows()
+    screen.end_sample(clock, (1, "x"))
     measured.clear()
     assert screen.rows((12000, "y"), (1, "yy")) == "| 12000 | y |\n| 1  | yy |\n"
     assert not measured

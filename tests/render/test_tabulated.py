@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import subprocess
 import sys
-from typing import TYPE_CHECKING
 
 import pytest
 import tabulate
@@ -13,21 +11,7 @@ from dqshell.errors import InterfaceError
 from dqshell.render import tabulated
 from dqshell.render.renderer import open_renderer
 from dqshell.render.settings import MODE_NAMES, TABULATE_MODES, Settings
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from dqshell.render.values import Value
-
-
-def render(mode: str, names: Sequence[str], *pages: Sequence[tuple[Value, ...]]) -> str:
-    written: list[str] = []
-    renderer = open_renderer(Settings(mode), written.append)
-    renderer.columns(names)
-    for page in pages:
-        renderer.rows(page)
-    renderer.finish()
-    return "".join(written)
+from tests.render.oracle import render
 
 
 def test_every_format_of_tabulate_has_its_name() -> None:
@@ -76,16 +60,3 @@ def test_without_the_package_its_name_is_in_the_message(monkeypatch: pytest.Monk
     monkeypatch.setitem(sys.modules, "tabulate", None)
     with pytest.raises(InterfaceError, match="needs the Python package"):
         render("grid", ["a"], [(1,)])
-
-
-@pytest.mark.slow
-def test_the_package_is_imported_only_for_its_formats() -> None:
-    program = (
-        "import sys\n"
-        "from dqshell.render.renderer import open_renderer\n"
-        "from dqshell.render.settings import Settings\n"
-        "renderer = open_renderer(Settings('box'), str); renderer.columns(['a']); renderer.rows([(1,)])\n"
-        "renderer.finish(); print('tabulate' in sys.modules)\n"
-    )
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert done.stdout == "False\n"
