@@ -1,17 +1,15 @@
-"""A terminal for all tests that leave it as it was: the start of the program is what takes most of their time."""
+"""Prompts on a terminal. Tests that leave it as it was share one, because its start takes most of their time."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.repl.terminal import Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture(scope="module")
@@ -38,3 +36,9 @@ def terminal(
     if request.session.testsfailed != failed:
         _shared.clear()
         terminal.close()
+
+
+@pytest.fixture
+def start(cluster: Sandbox, database: str, tmp_path: Path) -> Callable[..., Terminal]:
+    """Starts a prompt of the test's own on its `database`, with further arguments and variables."""
+    return partial(Terminal, "-s", ",".join(cluster.addresses), database, home=tmp_path)

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from tests.cli.program import command, surroundings
 from tests.limits import LIMIT
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
 
 ENTER, TAB, BACKSPACE, UP = "\r", "\t", "\x7f", "\x1b[A"
 CTRL_C, CTRL_D, CTRL_L, CTRL_R = "\x03", "\x04", "\x0c", "\x12"
@@ -140,3 +137,6 @@ class Terminal(Screen):
         if self._child.signalstatus is not None:
             return -int(self._child.signalstatus)
         return int(self._child.exitstatus or 0)
+
+
+Start = Callable[..., Terminal]  # the fixture `start`

@@ -84,7 +84,6 @@ def test_a_search_shows_and_takes_a_statement_of_several_lines(cluster, tmp_path
     assert notices == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keys", ["emacs", "vi"])
 def test_random_keys_in_a_window_that_changes_its_size(keys, cluster, tmp_path, monkeypatch):
     chance = random.Random(41)

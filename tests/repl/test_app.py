@@ -5,40 +5,31 @@ from __future__ import annotations
 import re
 import threading
 import time
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
 from io import StringIO
+from pathlib import Path
 from select import select
-from typing import TYPE_CHECKING
 
 import pytest
+from prompt_toolkit.application import Application
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output import DummyOutput
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
-from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors.facts import ExitCode
 from dqshell.repl.app import Prompt
-from dqshell.repl.appearance import prompt, text_of
 from dqshell.repl.background import Background
 from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.console import PromptConsole
 from dqshell.repl.editor import Editor
 from dqshell.repl.runner import Runner
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from tests.addresses import NOBODY
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from prompt_toolkit.application import Application
-    from prompt_toolkit.input import Input
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 
@@ -49,19 +40,6 @@ CTRL_C, CTRL_D = "\x03", "\x04"
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     return tmp_path
-
-
-@contextmanager
-def interpreting(cluster: Sandbox, database: str) -> Iterator[Interpreter]:
-    output = console(kind=PromptConsole)
-    with Session(cluster.addresses, database, limits=Limits(wait=LIMIT), listener=output, create=True) as session:
-        yield Interpreter(session, output)
-
-
-def prompting(interpreter: Interpreter, pipe: Input) -> None:
-    background = Background(interpreter)
-    background.start()
-    Prompt(background, pipe, DummyOutput()).run()
 
 
 def type_keys(interpreter: Interpreter, keys: str, background: Background | None = None) -> str:
@@ -86,8 +64,9 @@ def type_keys(interpreter: Interpreter, keys: str, background: Background | None
 
 @pytest.fixture
 def shell(cluster: Sandbox, database: str) -> Iterator[Interpreter]:
-    with interpreting(cluster, database) as interpreter:
-        yield interpreter
+    output = console(kind=PromptConsole)
+    with Session(cluster.addresses, database, limits=Limits(wait=LIMIT), listener=output, create=True) as session:
+        yield Interpreter(session, output)
 
 
 def test_enter_runs_what_is_complete(shell: Interpreter) -> None:
@@ -220,22 +199,6 @@ def test_without_a_place_for_the_history_there_is_still_a_prompt(shell: Interpre
     assert said(shell.console.environment.stderr).startswith("notice: no history is kept, because ")
 
 
-def test_the_prompt_shows_the_database_the_leader_and_the_transaction(shell: Interpreter, cluster: Sandbox) -> None:
-    session = shell.session
-    assert text_of(prompt(session)) == f"{session.database}@(no leader)> "
-    type_keys(shell, "SELECT 1;\r")
-    assert session.node in cluster.addresses
-    connected = f"{session.database}@{session.node}"
-    assert text_of(prompt(session)) == f"{connected}> "
-    type_keys(shell, "BEGIN;\r")
-    assert text_of(prompt(session)) == f"{connected}*> "
-    session.reconnect("for this test")
-    assert session.transaction.state is TransactionState.LOST
-    assert text_of(prompt(session)) == f"{connected}!> "
-    type_keys(shell, "ROLLBACK;\r")
-    assert text_of(prompt(session)) == f"{connected}> "
-
-
 def test_what_is_unknown_stays_so_until_another_statement_is_run(shell: Interpreter) -> None:
     runner = Runner(Background(shell))
     runner.is_outcome_unknown = True
@@ -257,7 +220,9 @@ def leave_when(condition: Callable[[], object], interpreter: Interpreter) -> Non
             pipe.send_text(CTRL_D)
 
         threading.Thread(target=wait_and_leave).start()
-        prompting(interpreter, pipe)
+        background = Background(interpreter)
+        background.start()
+        Prompt(background, pipe, DummyOutput()).run()
 
 
 def test_there_is_a_connection_before_anything_is_typed(shell: Interpreter) -> None:

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.completer import candidates
+from dqshell.repl.context import Scanner
 
 CATALOG = SchemaNames(
     [
@@ -165,3 +168,21 @@ def test_nonsense_is_no_error(text: str) -> None:
 @pytest.mark.parametrize("table", ["main.people", "main..people"])
 def test_a_table_may_follow_its_schema_also_with_a_dot_too_many(table: str) -> None:
     assert offered(f"SELECT | FROM {table}")[:2] == ["id", "name"]
+
+
+PIECES = ["'", '"', "`", "[", "]", "--", "-", "/*", "*/", "/", ";", "\n", " ", "a", "B1", "1", ".", "?", "ż", "("]
+TEXTS = st.lists(st.sampled_from(PIECES), max_size=12).map("".join)
+
+
+def spans(scanner: Scanner, text: str) -> list[tuple[int, str, bool, bool]]:
+    return [(one.begin, one.text, one.is_comment, one.is_command) for one in scanner.tokens(text)]
+
+
+@given(st.lists(st.tuples(TEXTS, TEXTS), max_size=6), TEXTS)
+def test_a_text_that_changed_has_the_tokens_of_one_that_is_new(changes: list[tuple[str, str]], behind: str) -> None:
+    scanner = Scanner()
+    before = ""
+    for kept, typed in changes:
+        before = (before + kept)[: len(before) + 1] + typed
+        for text in (before, before + behind, before[: len(before) // 2] + typed + behind):
+            assert spans(scanner, text) == spans(Scanner(), text)

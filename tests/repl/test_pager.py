@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from io import StringIO
-from typing import TYPE_CHECKING
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -11,16 +11,11 @@ import pytest
 from dqshell.output.colours import in_red
 from dqshell.output.console import SeenEnough
 from dqshell.repl.pager import Pager
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
-from tests.repl.terminal import ENTER, Terminal
+from tests.repl.terminal import ENTER, Start, Terminal
 from tests.screen import LINES
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 MANY = (
     "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 200000) "
@@ -120,8 +115,8 @@ def write_much(to: Pager, lines: int = 100_000) -> None:
 
 
 @pytest.mark.slow
-def test_a_long_result_is_read_in_a_pager_and_left_early(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", ",".join(cluster.addresses), database, home=tmp_path) as terminal:
+def test_a_long_result_is_read_in_a_pager_and_left_early(start: Start) -> None:
+    with start() as terminal:
         prompt = terminal.prompt()
         terminal.run("BEGIN;")
         begin_to_read(terminal)
@@ -165,8 +160,8 @@ def test_the_leader_dies_while_somebody_reads(fresh_cluster: ClusterFactory, tmp
 
 
 @pytest.mark.slow
-def test_the_window_may_change_its_size_in_the_middle(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", ",".join(cluster.addresses), database, home=tmp_path) as terminal:
+def test_the_window_may_change_its_size_in_the_middle(start: Start) -> None:
+    with start() as terminal:
         prompt = terminal.prompt()
         begin_to_read(terminal)
         terminal.resize(LINES, 60)

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.repl.colours import style
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
-from tests.repl.terminal import CTRL_C, Terminal
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
+from tests.repl.terminal import CTRL_C, Start, Terminal
 
 pytestmark = pytest.mark.slow
 
@@ -69,10 +65,8 @@ def test_what_is_set_at_the_prompt_is_heeded_at_once(terminal: Terminal) -> None
     assert "forgotten" not in history
 
 
-def test_a_history_that_cannot_be_written_any_more_is_said_above_the_line(
-    cluster: Sandbox, database: str, tmp_path: Path
-) -> None:
-    with Terminal("-s", ",".join(cluster.addresses), database, "-f", "list", home=tmp_path) as terminal:
+def test_a_history_that_cannot_be_written_any_more_is_said_above_the_line(tmp_path: Path, start: Start) -> None:
+    with start("-f", "list") as terminal:
         assert terminal.run("SELECT 1;") == ["1"]
         history = tmp_path / "dqshell" / "history"
         history.unlink()

@@ -7,23 +7,19 @@ import re
 import shlex
 import signal
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import COUNTING, command, surroundings
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.limits import AT_ONCE
-from tests.repl.terminal import BACKSPACE, CTRL_C, CTRL_D, CTRL_L, ENTER, TAB, UP, Terminal
+from tests.repl.terminal import BACKSPACE, CTRL_C, CTRL_D, CTRL_L, ENTER, TAB, UP, Start, Terminal
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 
@@ -35,8 +31,8 @@ def servers(cluster: Sandbox) -> str:
     return ",".join(cluster.addresses)
 
 
-def test_a_session_from_the_first_statement_to_the_last(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", servers(cluster), database, home=tmp_path) as terminal:
+def test_a_session_from_the_first_statement_to_the_last(cluster: Sandbox, database: str, start: Start) -> None:
+    with start() as terminal:
         leader = cluster.addresses[leader_of(cluster) - 1]
         terminal.wait_for(lambda: terminal.lines[-1] == f"{database}@{leader}>", "the leader")
         assert terminal.run("CREATE TABLE t (a, b);")[0].startswith("applied (")
@@ -78,8 +74,8 @@ def type_until_offered(terminal: Terminal, keys: str, last: str, offered: str) -
     raise TimeoutError(terminal.text)
 
 
-def test_a_menu_offers_what_is_in_the_database(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path) as terminal:
+def test_a_menu_offers_what_is_in_the_database(start: Start) -> None:
+    with start("-f", "list") as terminal:
         terminal.run("CREATE TABLE people (id, full_name); INSERT INTO people VALUES (1, 'Ada');")
         type_until_offered(terminal, "SELECT full", "_", "full_name")
         type_until_offered(terminal, f"{TAB} FROM pe", "o", "people")
@@ -112,8 +108,8 @@ def test_one_line_confirms_what_shows_no_result(terminal: Terminal) -> None:
     terminal.run(".mode list")
 
 
-def test_nothing_has_colours_for_somebody_who_wants_none(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", servers(cluster), database, home=tmp_path, NO_COLOR="1") as terminal:
+def test_nothing_has_colours_for_somebody_who_wants_none(start: Start) -> None:
+    with start(NO_COLOR="1") as terminal:
         terminal.prompt()
         terminal.type("select 'x")
         terminal.expect("select 'x")
@@ -122,8 +118,8 @@ def test_nothing_has_colours_for_somebody_who_wants_none(cluster: Sandbox, datab
 
 @pytest.mark.sampled(1)
 @pytest.mark.parametrize("kind", ["dumb", ""])
-def test_a_dumb_terminal_has_a_plain_prompt(kind: str, cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path, TERM=kind) as terminal:
+def test_a_dumb_terminal_has_a_plain_prompt(kind: str, start: Start) -> None:
+    with start("-f", "list", TERM=kind) as terminal:
         assert terminal.run("SELECT 'plain';") == ["plain"]
         prompt = terminal.prompt()
         terminal.type(f"SELECT 'a{ENTER}")
@@ -195,21 +191,20 @@ def test_a_statement_may_have_many_lines(terminal: Terminal) -> None:
     assert terminal.lines[1].strip() == "string...> .help', ("
 
 
-def test_what_was_typed_is_kept_in_a_file_for_the_user_alone(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path) as terminal:
+def test_what_was_typed_is_kept_in_a_file_for_the_user_alone(tmp_path: Path, start: Start) -> None:
+    with start("-f", "list") as terminal:
         terminal.run("SELECT 'remember me';")
         terminal.type(f".quit{ENTER}")
         assert terminal.wait_for_end() == 0
     history = tmp_path / "dqshell" / "history"
     assert "SELECT 'remember me';" in history.read_text()
     assert history.stat().st_mode & 0o777 == 0o600
-    with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path) as terminal:
+    with start("-f", "list") as terminal:
         terminal.prompt()
         terminal.type(UP + UP + ENTER)
         terminal.expect("\nremember me\n")
 
 
-@pytest.mark.slow
 def test_the_leader_dies_while_nobody_types(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", servers(cluster), "db", "-f", "list", home=tmp_path) as terminal:
@@ -227,7 +222,6 @@ def test_the_leader_dies_while_nobody_types(fresh_cluster: ClusterFactory, tmp_p
         assert terminal.run("SELECT count(*) FROM t;") == ["1"]
 
 
-@pytest.mark.slow
 def test_leadership_moves_while_a_line_is_typed(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", servers(cluster), "db", "-f", "list", home=tmp_path) as terminal:
@@ -250,7 +244,6 @@ def test_leadership_moves_while_a_line_is_typed(fresh_cluster: ClusterFactory, t
         assert terminal.prompt() == f"db@{new}>"
 
 
-@pytest.mark.slow
 def test_a_cluster_that_does_not_answer_keeps_nobody_from_the_prompt(
     fresh_cluster: ClusterFactory, tmp_path: Path
 ) -> None:
@@ -287,7 +280,6 @@ def test_the_leader_dies_inside_a_transaction(fresh_cluster: ClusterFactory, tmp
         assert terminal.run("SELECT count(*) FROM t;") == ["0"]
 
 
-@pytest.mark.slow
 def test_no_leader_is_waited_for_once_and_then_there_is_a_prompt(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", servers(cluster), "--wait", "3", "db", "-f", "list", home=tmp_path) as terminal:
@@ -319,7 +311,6 @@ def test_transfer_asks_and_moves(cluster: Sandbox, terminal: Terminal) -> None:
     assert leader_of(cluster) == old % 3 + 1
 
 
-@pytest.mark.slow
 def test_ctrl_c_stops_waiting_for_an_answer(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(1)
     options = ("--timeout", "0.5", "--wait", "60", "-f", "list")
@@ -360,10 +351,8 @@ def test_ctrl_c_ends_what_a_command_does(terminal: Terminal) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_a_signal_ends_it_and_leaves_the_terminal_as_it_was(
-    number: signal.Signals, cluster: Sandbox, database: str, tmp_path: Path
-) -> None:
-    with Terminal("-s", servers(cluster), database, home=tmp_path) as terminal:
+def test_a_signal_ends_it_and_leaves_the_terminal_as_it_was(number: signal.Signals, start: Start) -> None:
+    with start() as terminal:
         terminal.prompt()
         assert not terminal.echoes
         os.kill(terminal.pid, number)
@@ -402,8 +391,8 @@ def test_what_was_pasted_runs_in_order_and_stops_at_the_first_error(terminal: Te
     assert "\nnever run\n" not in terminal.text
 
 
-def test_a_line_that_begins_with_a_space_is_not_kept(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path) as terminal:
+def test_a_line_that_begins_with_a_space_is_not_kept(tmp_path: Path, start: Start) -> None:
+    with start("-f", "list") as terminal:
         terminal.run("SELECT 'harmless';")
         terminal.run(" SELECT 'secret';")
         terminal.type(UP)
@@ -413,11 +402,8 @@ def test_a_line_that_begins_with_a_space_is_not_kept(cluster: Sandbox, database:
     assert "secret" not in (tmp_path / "dqshell" / "history").read_text()
 
 
-def test_a_statement_can_be_changed_in_an_editor(cluster: Sandbox, database: str, tmp_path: Path) -> None:
-    editor = tmp_path / "editor"
-    editor.write_text('#!/bin/sh\nsed -i s/before/after/ "$1"\n')
-    editor.chmod(0o755)
-    with Terminal("-s", servers(cluster), database, "-f", "list", home=tmp_path, VISUAL=str(editor)) as terminal:
+def test_a_statement_can_be_changed_in_an_editor(start: Start) -> None:
+    with start("-f", "list", VISUAL="sed -i s/before/after/") as terminal:
         terminal.prompt()
         terminal.type("SELECT 'before';\x1be")
         terminal.expect("SELECT 'after';")
@@ -425,10 +411,10 @@ def test_a_statement_can_be_changed_in_an_editor(cluster: Sandbox, database: str
         terminal.expect("\nafter\n")
 
 
-def test_the_configuration_is_heeded(cluster: Sandbox, database: str, tmp_path: Path) -> None:
+def test_the_configuration_is_heeded(tmp_path: Path, start: Start) -> None:
     config = tmp_path / "config.toml"
     config.write_text('[shell]\nkeys = "vi"\ntoolbar = false\nmode = "csv"\n[queries]\nanswer = "SELECT 6 * 7, ?1"\n')
-    with Terminal("-s", servers(cluster), database, home=tmp_path, DQSHELL_CONFIG=str(config)) as terminal:
+    with start(DQSHELL_CONFIG=str(config)) as terminal:
         assert terminal.run(".run answer 'a,b'") == ['42,"a,b"']
         assert terminal.toolbar == ""
         terminal.type("SELECT 1;\x1b0cwVALUES (7) UNION SELECT ")
@@ -436,7 +422,7 @@ def test_the_configuration_is_heeded(cluster: Sandbox, database: str, tmp_path: 
         terminal.type(ENTER)
         terminal.expect("\n1\n7\n")
     config.write_text('[shell]\ntheme = "nonsense"\n')
-    with Terminal("-s", servers(cluster), database, home=tmp_path, DQSHELL_CONFIG=str(config)) as terminal:
+    with start(DQSHELL_CONFIG=str(config)) as terminal:
         assert terminal.wait_for_end() == 2
         assert "line 2: there is no theme" in terminal.text
 
@@ -462,7 +448,6 @@ def test_an_open_transaction_is_not_left_without_a_word(
         assert str(session.run("SELECT count(*) FROM t").fetchall()[0][0]) == rows
 
 
-@pytest.mark.slow
 def test_whoever_could_not_commit_stays(cluster: Sandbox, database: str, tmp_path: Path) -> None:
     with Terminal("-s", cluster.addresses[0], database, home=tmp_path) as terminal:
         terminal.run("CREATE TABLE p (a PRIMARY KEY);")
@@ -479,7 +464,6 @@ def test_whoever_could_not_commit_stays(cluster: Sandbox, database: str, tmp_pat
         assert session.run("SELECT a FROM c").fetchall() == [(1,)]
 
 
-@pytest.mark.slow
 def test_spares_do_not_make_the_prompt_wait_for_a_leader(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster(nodes=2, spares=1)
     with Terminal("-s", ",".join(cluster.addresses), "--wait", "600", "--yes", "db", home=tmp_path) as terminal:
@@ -487,3 +471,19 @@ def test_spares_do_not_make_the_prompt_wait_for_a_leader(fresh_cluster: ClusterF
         cluster.kill(1 + cluster.addresses.index(terminal.run(".leader")[0]))
         terminal.wait_for(lambda: terminal.lines[-1].endswith("(no leader)!>"), "the loss")
         assert "ROLLBACK" in "".join(terminal.run("INSERT INTO t VALUES (2);"))
+
+
+def test_the_log_stands_above_the_input_line_and_the_background_does_not_repeat_itself(
+    cluster: Sandbox, database: str, tmp_path: Path
+) -> None:
+    log = tmp_path / "log"
+    connected = f"dial: connected to {cluster.addresses[0]}"
+    with Terminal("-vv", "--log", str(log), "-s", ",".join(cluster.addresses), database, home=tmp_path) as terminal:
+        terminal.prompt()
+        assert "PRAGMA optimize is refused" in " ".join(terminal.run("PRAGMA optimize;"))
+        assert any("debug: " in line and connected in line for line in terminal.lines)
+        terminal.type("SELECT 'half")
+        shown, logged = terminal.received.count(connected), log.read_text().count(connected)
+        terminal.wait_for(lambda: log.read_text().count(connected) > logged, "the next look at the cluster")
+        terminal.wait_for(lambda: terminal.before_cursor.endswith("SELECT 'half"), "the input")
+        assert terminal.received.count(connected) == shown

@@ -24,54 +24,35 @@ NAMES = SchemaNames(
 SOURCES = {"NODE": lambda: ["n1.invalid:9001"], "DATABASE": lambda: ["app"]}
 FIRST = 6
 
-# The cursor is at the end, or at the bar.
+# The cursor is at the end, or at the bar. test_candidates.py has the cases in which the exact order is known.
 CASES = r"""
 SEL => SELECT
-sel => SELECT
 INS => INSERT
 UPD => UPDATE
-DEL => DELETE
 CRE => CREATE
- => SELECT
 SELECT  => *
 SELECT *  => FROM
 SELECT * FR => FROM
-SELECT * FROM  => users
-SELECT * FROM u => users
 SELECT * FROM Ord => "Order Items"
-SELECT * FROM users  => WHERE
 SELECT * FROM users W => WHERE
 SELECT * FROM users u  => WHERE
 SELECT * FROM users u JOIN  => orders
 SELECT * FROM users u JOIN orders  => ON
-SELECT * FROM users u JOIN orders o  => ON
-SELECT * FROM users u JOIN orders o ON u. => id
 SELECT * FROM users u JOIN orders o ON u.id  => =
-SELECT * FROM users u JOIN orders o ON u.id = o. => user_id
 SELECT * FROM users JOIN orders USING ( => id
 SELECT * FROM users JOIN orders USING (i => id
 SELECT * FROM users LEFT  => JOIN
 SELECT * FROM users WHERE  => id
-SELECT * FROM users WHERE n => name
 SELECT * FROM users WHERE name  => LIKE
-SELECT * FROM users WHERE name = 'a'  => AND
-SELECT * FROM users WHERE name IS  => NULL
-SELECT * FROM users WHERE id IN ( => SELECT
 SELECT * FROM users WHERE id NOT  => IN
 SELECT * FROM users WHERE EXISTS ( => SELECT
-SELECT * FROM users ORDER  => BY
 SELECT * FROM users ORDER BY  => id
-SELECT * FROM users ORDER BY name  => DESC
 SELECT * FROM users ORDER BY name D => DESC
 SELECT * FROM users GROUP  => BY
 SELECT * FROM users GROUP BY name  => HAVING
 SELECT * FROM users LIMIT 10  => OFFSET
-SELECT | FROM users => name
-SELECT n| FROM users => name
-SELECT u.| FROM users u => name
 SELECT name, | FROM users => id
 SELECT count( => *
-SELECT coun => count(
 SELECT DISTINCT | FROM users => name
 SELECT upper(| FROM users => name
 SELECT CASE  => WHEN
@@ -79,20 +60,14 @@ SELECT CASE WHEN id = 1  => THEN
 SELECT CASE WHEN id = 1 THEN 2  => ELSE
 SELECT CASE WHEN id = 1 THEN 2 ELSE 3  => END
 SELECT CAST(id  => AS
-SELECT CAST(id AS  => INTEGER
 SELECT id FROM users UNION  => SELECT
 SELECT id FROM users UNION ALL  => SELECT
 SELECT id FROM users EXCEPT  => SELECT
 SELECT row_number() OVER  => (
 SELECT row_number() OVER ( => PARTITION BY
-SELECT * FROM json_e => json_each(
 SELECT * FROM pragma_t => pragma_table_info(
-INSERT  => INTO
 INSERT INTO  => users
-INSERT INTO users  => VALUES
-INSERT INTO users( => id
 INSERT INTO users (id,  => name
-INSERT INTO users (id, name)  => VALUES
 INSERT INTO users VALUES  => (
 INSERT INTO users VALUES (1, 'a')  => RETURNING
 INSERT INTO users VALUES (1, 'a') ON  => CONFLICT
@@ -102,30 +77,21 @@ INSERT INTO users VALUES (1) RETURNING  => id
 INSERT OR  => REPLACE
 REPLACE  => INTO
 UPDATE  => users
-UPDATE users  => SET
-UPDATE users SET  => name
 UPDATE users SET name = 'x'  => WHERE
-UPDATE users SET name = 'x' WHERE  => id
 UPDATE users SET name = 'x',  => email
-DELETE  => FROM
 DELETE FROM  => users
 DELETE FROM users  => WHERE
 DELETE FROM users WHERE  => id
 CREATE  => TABLE
 CREATE TABLE  => IF NOT EXISTS
-CREATE TABLE t (id  => INTEGER
 CREATE TABLE t (id INT => INTEGER
-CREATE TABLE t (id INTEGER  => PRIMARY KEY
-CREATE TABLE t (id INTEGER PRIMARY  => KEY
 CREATE TABLE t (id INTEGER PRIMARY KEY, name  => TEXT
 CREATE TABLE t (id INTEGER, name TEXT NOT  => NULL
 CREATE TABLE t (id INTEGER REFERENCES  => users
-CREATE TABLE t (id INTEGER REFERENCES users( => id
 CREATE TABLE t (id INTEGER)  => STRICT
 CREATE TABLE t AS  => SELECT
 CREATE INDEX i  => ON
 CREATE INDEX i ON  => users
-CREATE INDEX i ON users( => name
 CREATE UNIQUE  => INDEX
 CREATE VIEW v  => AS
 CREATE VIEW v AS  => SELECT
@@ -133,11 +99,7 @@ CREATE TRIGGER t  => AFTER
 CREATE TRIGGER t AFTER  => INSERT
 CREATE TRIGGER t AFTER INSERT  => ON
 CREATE TRIGGER t AFTER INSERT ON  => users
-ALTER  => TABLE
 ALTER TABLE  => users
-ALTER TABLE users  => ADD COLUMN
-ALTER TABLE users ADD COLUMN age  => INTEGER
-ALTER TABLE users DROP COLUMN  => name
 ALTER TABLE users RENAME  => TO
 ALTER TABLE users RENAME COLUMN  => name
 ALTER TABLE users RENAME COLUMN name  => TO
@@ -145,18 +107,15 @@ DROP  => TABLE
 DROP TABLE  => users
 DROP TABLE IF  => EXISTS
 DROP TABLE IF EXISTS  => users
-DROP INDEX  => users_by_name
 DROP VIEW  => recent_orders
 PRAGMA  => table_info
 PRAGMA foreign => foreign_keys
-PRAGMA table_info( => users
 EXPLAIN  => QUERY PLAN
 EXPLAIN QUERY PLAN  => SELECT
 BEGIN  => IMMEDIATE
 COM => COMMIT
 ROLLBACK  => TO
 WITH x AS ( => SELECT
-WITH x AS (SELECT id AS a FROM users) SELECT | FROM x => a
 WITH x AS (SELECT id AS a FROM users) SELECT * FROM  => x
 .set  => mode
 .set toolbar  => on
@@ -168,7 +127,6 @@ WITH x AS (SELECT id AS a FROM users) SELECT * FROM  => x
 SHOW  => TABLES
 DESC  => users
 USE  => app
-SELECT * FROM users; SEL => SELECT
 SELECT * FROM main. => users
 """
 
