@@ -10,7 +10,6 @@ from __future__ import annotations
 import os
 import sys
 import tempfile
-from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from dqshell.tools.archive.copying import CopyReport, copy_new
@@ -62,8 +61,7 @@ def build(path: Path, count: int) -> None:
 
 def measure(path: Path, count: int) -> None:
     if not (path / "archive").exists():
-        with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
-            pool.submit(build, path, count).result()
+        big.apart(build, path, count)
     print(f"archive: {sum(map(os.path.getsize, (path / 'archive').iterdir())) / 1e6:.0f} MB")
     history = [big.PROGRAM, "history", "-q", "--directory", str(path / "archive"), "--table"]
     commands = {row: [*history, *row.split()] for row in ("rare --key 1", "small --key 3", "large --key 17")}

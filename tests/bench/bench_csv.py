@@ -9,8 +9,6 @@ from __future__ import annotations
 import shutil
 import statistics
 import sys
-import tempfile
-from pathlib import Path
 
 from tests.bench import big
 
@@ -18,6 +16,7 @@ from tests.bench import big
 # and 0.03 with 101. Only the comparison with the bare client has a limit, and needs that precision.
 RUNS = {"Go shell": 7, "drain only": 101}
 
+# Unlike bare.CLIENT, it copies no answer, which would take a noticeable part of its time.
 DRAIN = """
 import socket, struct, sys
 host, port = sys.argv[1].split(":")
@@ -55,11 +54,9 @@ def main() -> None:
     if shutil.which(big.GO_SHELL) is None:
         sys.exit("go-dqlite's shell is missing: apt-get install go-dqlite")
     rows = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
-    with big.big_table(rows) as address, tempfile.TemporaryDirectory() as directory:
-        drain = Path(directory, "drain.py")
-        drain.write_text(DRAIN)
+    with big.big_table(rows) as address:
         commands = {
-            "drain only": [sys.executable, str(drain), address, big.SELECT],
+            "drain only": [sys.executable, "-c", DRAIN, address, big.SELECT],
             "Go shell": big.go_shell(address, big.SELECT),
         }
         ours = big.dqshell(address, "-f", "csv", big.SELECT)

@@ -2,7 +2,7 @@
 
 Run it by `./dev bench drain`. A bare client writes all the time, on nodes with libdqlite's own timing. A pause is the
 time between two applied writes while dqshell runs, as a program of its own. Elections are counted by the term in the
-nodes' files. The time of a whole drain is compared with that of release 1.1.0, with which it takes turns.
+nodes' files.
 
 The baseline is the longest pause while bare TRANSFER requests pass the leadership once around the voters. It takes
 turns with the rolling restarts. It restarts no node, because that can cost an election of seconds if it is done by
@@ -17,27 +17,22 @@ five voters, it hits about one in five of the later rolling restarts, so the med
 from __future__ import annotations
 
 import statistics
-import subprocess
-import sys
 import tempfile
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from itertools import product
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.bench import big
-from tests.cli.program import ROOT, dqshell, surroundings
+from tests.cli.program import dqshell
 from tests.cluster.reboots import Machines, Writer, restart, term_of
 from tests.driver.nodes import leader_of
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-RELEASE = "9bc902fd"  # 1.1.0
 DRAINS = 7
 CLUSTERS = 3  # of each kind, for the rolling restarts
 ROLLING_RESTARTS = 3  # of the same cluster, so that the later ones meet connections from before a restart
@@ -47,7 +42,6 @@ STABLE = 1  # seconds between the return of a node and the next step
 class Cost(NamedTuple):
     """Of one command. `pause`: the longest one, in milliseconds."""
 
-    seconds: float
     elections: int
     failed_writes: int
     pause: float
@@ -65,30 +59,28 @@ def busy_cluster(voters: int, others: int, role: str) -> Iterator[tuple[Sandbox,
 
 
 def cost_of(run: Callable[[], object], sandbox: Sandbox, writer: Writer) -> Cost:
-    term, failed, first, begun = term_of(sandbox), len(writer.failed), writer.catch_up(), time.monotonic()
+    term, failed, first = term_of(sandbox), len(writer.failed), writer.catch_up()
     run()
-    seconds = time.monotonic() - begun
-    return Cost(seconds, term_of(sandbox) - term, len(writer.failed) - failed, writer.longest_pause(first))
+    return Cost(term_of(sandbox) - term, len(writer.failed) - failed, writer.longest_pause(first))
 
 
-def drains(voters: int, spares: int, leads: bool, release: Path) -> tuple[list[Cost], list[Cost]]:
-    """By today's dqshell, and by that in `release`. `leads`: drain the leader, not a follower."""
-    found: dict[Path, list[Cost]] = {ROOT: [], release: []}
+def drains(voters: int, spares: int, leads: bool) -> list[Cost]:
+    """`leads`: drain the leader, not a follower."""
+    costs = []
     with busy_cluster(voters, spares, "spare") as (sandbox, writer, state):
 
-        def run(tree: Path, *words: str) -> None:
-            line = [sys.executable, "-m", "dqshell", "-s", ",".join(sandbox.addresses), *words, "--yes"]
-            variables = surroundings(XDG_STATE_HOME=str(state / tree.name), DQSHELL_DATABASE="demo")
-            done = subprocess.run(line, cwd=tree, env=variables, capture_output=True, check=False)
-            assert done.returncode == 0, done
+        def run(*words: str) -> None:
+            variables = {"XDG_STATE_HOME": str(state), "DQSHELL_DATABASE": "demo"}
+            done = dqshell("-s", ",".join(sandbox.addresses), *words, "--yes", **variables)
+            assert done.code == 0, done
 
-        for tree in list(found) * DRAINS:
+        for _ in range(DRAINS):
             leader = leader_of(sandbox, list(range(1, voters + 1)))
             node = sandbox.addresses[(leader - leads) % voters]
-            found[tree].append(cost_of(partial(run, tree, "drain", node), sandbox, writer))
+            costs.append(cost_of(partial(run, "drain", node), sandbox, writer))
             for _ in range(2):  # the second one says that the node is not about to restart
-                run(tree, "undrain", node)
-    return found[ROOT], found[release]
+                run("undrain", node)
+    return costs
 
 
 def rolling_restarts(voters: int, standbys: int) -> list[Cost]:
@@ -116,7 +108,7 @@ def pause_of_transfers(voters: int, standbys: int) -> float:
 
 def report(what: str, costs: list[Cost]) -> float:
     """Print a line. Returns the median of the longest pauses."""
-    _, elections, failed, pauses = zip(*costs, strict=True)
+    elections, failed, pauses = zip(*costs, strict=True)
     median: float = statistics.median(pauses)
     print(
         f"{what:<46} at most {max(elections)} elections and {max(failed)} failed writes; "
@@ -128,18 +120,11 @@ def report(what: str, costs: list[Cost]) -> float:
 
 def main() -> None:
     medians, beyond, bare = [], [], []
-    with tempfile.TemporaryDirectory() as release:
-        archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
-        subprocess.run(["tar", "-x"], input=archive, cwd=release, check=True)
-        subprocess.run([sys.executable, "-m", "compileall", "-q", release], check=True)
-        for (voters, spares), leads in product([(3, 0), (3, 1), (5, 0)], [False, True]):
-            costs, released = drains(voters, spares, leads, Path(release))
-            what = f"{'the leader' if leads else 'a follower'}, {voters} voters{' and a spare' * spares}"
-            medians.append(report(f"drain of {what}", costs))
-            report("  by 1.1.0", released)
-            beyond += [cost.elections - leads for cost in costs]
-            ours, theirs = ([cost.seconds for cost in side] for side in (costs, released))
-            print(f"time for {what}: {big.compared(ours, theirs, '1.1.0')}", flush=True)
+    for (voters, spares), leads in product([(3, 0), (3, 1), (5, 0)], [False, True]):
+        costs = drains(voters, spares, leads)
+        what = f"{'the leader' if leads else 'a follower'}, {voters} voters{' and a spare' * spares}"
+        medians.append(report(f"drain of {what}", costs))
+        beyond += [cost.elections - leads for cost in costs]
     for voters, standbys in (3, 0), (3, 2), (5, 0), (5, 2):
         costs = []
         for _ in range(CLUSTERS):

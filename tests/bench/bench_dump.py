@@ -13,30 +13,13 @@ from pathlib import Path
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
-from tests.bench import big
+from tests.bench import bare, big
 
 RUNS = 3
 
-BARE = """
-import socket, struct, sys
-host, port = sys.argv[1].split(":")
-peer = socket.create_connection((host, int(port)))
-peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-
-def text(value):
-    data = value.encode() + bytes(1)
-    return data + bytes(-len(data) % 8)
-
-def ask(kind, body):
-    peer.sendall(struct.pack("<IBBH", len(body) // 8, kind, 0, 0) + body)
-    return peer.recv(65536)
-
-peer.sendall((1).to_bytes(8, "little"))
-ask(3, text("demo") + bytes(8) + text(""))
+BARE = f"""{bare.CLIENT}
 for line in sys.stdin:
-    answer = ask(8, bytes(8) + text(line.rstrip(";\\n")) + bytes(8))
-    if answer[4] != 6:
-        sys.exit(f"{line}: {answer!r}")
+    assert run(EXEC_SQL, line.strip().rstrip(";")) == RESULT, line
 """
 
 
@@ -56,9 +39,10 @@ def main() -> None:
         with Session(sandbox.addresses, big.DATABASE, create=True) as session:
             session.run("CREATE TABLE there_it_is (a)")
             leader = str(session.node)
-        bare = Path(directory, "bare.py")
-        bare.write_text(BARE)
-        commands = {"bare client": [sys.executable, str(bare), leader], "dqshell": [*big.dqshell(leader), "-q"]}
+        commands = {
+            "bare client": [sys.executable, "-c", BARE, leader, big.DATABASE],
+            "dqshell": big.dqshell(leader, "-q"),
+        }
         for kind in ("TEXT", "DATETIME"):
             script = Path(directory, "dump.sql")
             write(script, rows, kind)

@@ -13,7 +13,6 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Sequence
-from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from random import Random
 
@@ -134,8 +133,7 @@ def cpu_until_first_line(command: Sequence[str]) -> float:
 
 def measure(path: Path, application: str, count: int) -> None:
     if not path.exists():
-        with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
-            pool.submit(build, path, application, count).result()
+        big.apart(build, path, application, count)
     packed, unpacked = (sum(map(os.path.getsize, (path / place).iterdir())) for place in ("archive", "directory"))
     print(f"{application}: {packed / 1e6:.0f} MB, unpacked {unpacked / 1e6:.0f} MB")
 

@@ -10,13 +10,12 @@ from __future__ import annotations
 import sqlite3
 import sys
 import tempfile
-from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from shutil import copyfileobj
 from struct import pack
 
-from tests.bench.big import PROGRAM, Run
+from tests.bench.big import PROGRAM, Run, apart
 from tests.data_directory.build import Home, text
 from tests.tools.history.recorded import Recorded
 
@@ -62,8 +61,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
         for size in [int(word) for word in sys.argv[1:]] or [100, 1000]:
             path = Path(directory, str(size))
-            with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
-                pool.submit(build, path, size).result()
+            apart(build, path, size)
             run = Run([PROGRAM, "history", "kine", "--directory", str(path), "--last", "1000"])
             print(f"{size:5} MB: {run.cpu:5.1f} s of CPU time, {run.wall:5.1f} s, {run.memory:4.0f} MiB")
 

@@ -98,10 +98,9 @@ def measure(worker: subprocess.Popen[str], manner: str) -> float:
 
 
 def main() -> None:
-    archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
     with Sandbox.private(3, latency_ms=200) as sandbox, tempfile.TemporaryDirectory() as folder:
         run = partial(start, install_peer(folder), sandbox.addresses[0])
-        subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+        big.unpack_release(RELEASE, folder)
         with (
             run(WORKER) as library,
             run(WORKER, folder) as release,

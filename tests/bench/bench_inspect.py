@@ -9,12 +9,11 @@ from __future__ import annotations
 import sqlite3
 import sys
 import tempfile
-from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
 from dqshell.data_directory.segments import COMMAND
-from tests.bench.big import PROGRAM, Run
+from tests.bench.big import PROGRAM, Run, apart
 from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
 
 _FILL = """
@@ -57,9 +56,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as directory:
         data = database(Path(directory))
         small, large = Path(directory, "small"), Path(directory, "large")
-        with ProcessPoolExecutor(1) as pool:  # a program that is measured inherits the size of its parent
-            content = -pool.submit(build, small, size // 2, data, 1).result()
-            content += pool.submit(build, large, size // 2, data, size * 500_000 // len(data)).result()
+        content = apart(build, large, size // 2, data, size * 500_000 // len(data))
+        content -= apart(build, small, size // 2, data, 1)
         without, run = (Run([PROGRAM, "inspect", str(path)]) for path in (small, large))
         rate = content / 1e6 / (run.cpu - without.cpu)
         print(f"{run.wall:.1f} s, {run.memory:.0f} MiB; the snapshot: {rate:.0f} MB/s")

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
+from tests.bench import big
 
 ROWS = 200_000
 TURNS = 12
@@ -42,8 +43,7 @@ def fill(addresses: list[str], table: str, share: str, count: int) -> int:
 
 def imported(addresses: list[str], path: Path, expected: str, *options: str) -> float:
     """Seconds for an import, whose summary must have the `expected` words."""
-    program = Path(sys.executable).with_name("dqshell")
-    line = [str(program), "-s", ",".join(addresses), "import", "demo", str(path), "t", *options]
+    line = [big.PROGRAM, "-s", ",".join(addresses), "import", "demo", str(path), "t", *options]
     begun = time.perf_counter()
     done = subprocess.run(line, check=False, capture_output=True, text=True)
     assert (done.returncode, expected in done.stderr) == (0, True), done.stderr

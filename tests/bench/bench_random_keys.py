@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import sys
 import tempfile
-from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 from dqshell.sandbox.local import Sandbox
@@ -37,8 +36,7 @@ def main(*words: str) -> None:
     for rows in [int(word) for word in words if word.isdigit()] or (100_000, 1_000_000):
         for shape in [word for word in words if word in SHAPES] or SHAPES:
             with tempfile.TemporaryDirectory() as directory:
-                with ProcessPoolExecutor(1) as pool:  # a program would be charged for the memory of this process
-                    file = pool.submit(make_files, Path(directory), SHAPES[shape], rows).result()
+                file = big.apart(make_files, Path(directory), SHAPES[shape], rows)
                 for way in [word for word in words if word in WAYS] or WAYS:
                     print(f"{way} of {rows:,} rows, {shape}: {load(way, shape, file)}", flush=True)
 

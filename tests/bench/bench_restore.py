@@ -1,4 +1,4 @@
-"""The time of `restore --force` beside a bare client and an earlier release, which both drop the old tables first.
+"""The time of `restore --force` beside a bare client, which drops the old tables first.
 
 Run it by `./dev bench restore [SHAPE...]`. Three nodes; each file is restored over its own content, in turns.
 """
@@ -6,10 +6,8 @@ Run it by `./dev bench restore [SHAPE...]`. Three nodes; each file is restored o
 from __future__ import annotations
 
 import sqlite3
-import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from contextlib import closing
 from itertools import chain
@@ -21,9 +19,7 @@ from dqshell.wire.framing import HANDSHAKE
 from tests.aftermath.check import leader
 from tests.bench import big
 from tests.bench.bench_import import bare
-from tests.cli.program import ROOT, command, surroundings
 
-RELEASE = "ec9dea1"
 TURNS = 3
 PER_STATEMENT = 85  # rows of 3 columns: 255 parameters
 PER_BATCH = 100 * PER_STATEMENT
@@ -45,11 +41,9 @@ SHAPES = {
 }
 
 
-def restore(tree: str, sandbox: Sandbox, file: Path) -> float:
-    words = command("-s", ",".join(sandbox.addresses), "restore", "--force", "--yes", str(file), "bench")
-    begun = time.monotonic()
-    subprocess.run(words, env=surroundings(PYTHONPATH=tree), cwd=file.parent, capture_output=True, check=True)
-    return time.monotonic() - begun
+def restore(sandbox: Sandbox, file: Path) -> float:
+    servers = ",".join(sandbox.addresses)
+    return big.Run([big.PROGRAM, "-q", "-s", servers, "restore", "--force", "--yes", str(file), "bench"]).wall
 
 
 def requests(file: Path) -> Iterator[bytes]:
@@ -76,23 +70,18 @@ def requests(file: Path) -> Iterator[bytes]:
 
 
 def main(*shapes: str) -> None:
-    with tempfile.TemporaryDirectory() as tree, tempfile.TemporaryDirectory() as files:
-        archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
-        subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
-        subprocess.run([sys.executable, "-m", "compileall", "-q", tree], check=True)
+    with tempfile.TemporaryDirectory() as files:
         for shape in shapes or SHAPES:
             file = Path(files, f"{shape}.db")
             with closing(sqlite3.connect(file)) as made:
                 made.executescript(f"BEGIN; {SHAPES[shape]} COMMIT")
             with Sandbox.private(3, latency_ms=1000) as sandbox:  # so that no large commit starts an election
-                restore(tree, sandbox, file)
-                ours, released, least = [], [], []
+                restore(sandbox, file)
+                ours, least = [], []
                 for _ in range(TURNS):
-                    ours.append(restore(str(ROOT), sandbox, file))
-                    released.append(restore(tree, sandbox, file))
+                    ours.append(restore(sandbox, file))
                     least.append(bare(leader(sandbox).address, requests(file)))
-            print(f"{shape}: {file.stat().st_size >> 20} MiB in {big.compared(ours, least, 'bare client')}")
-            print(f"{shape}, beside the release: {big.compared(ours, released, RELEASE)}", flush=True)
+            print(f"{shape}: {file.stat().st_size >> 20} MiB in {big.compared(ours, least, 'bare client')}", flush=True)
 
 
 if __name__ == "__main__":

@@ -8,35 +8,32 @@ A drain of the leader is timed at 20 ms for a round trip, beside an earlier rele
 
 from __future__ import annotations
 
-import ctypes
-import os
 import shutil
 import socket
 import subprocess
 import sys
 import threading
 from collections import deque
-from contextlib import ExitStack, contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
-from typing import TYPE_CHECKING
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import Client
+from tests.bench import big
 from tests.cli.program import ROOT
 from tests.conftest import reserved_ports
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+from tests.partitions.switch import Namespace
 
 DELAY = 0.1  # seconds in each direction, so that a busy machine hardly matters
 DRAIN_DELAY = 0.01
 RELEASE = "ec9dea1"
 RUNS = 5
-NAMESPACE = f"dqshell-far-{os.getpid()}"
+FAR_AWAY = Namespace()
 
 
 class Far:
@@ -48,7 +45,7 @@ class Far:
         host, port = address.rsplit(":", 1)
         self._node = host, int(port)
         self.accepted = 0
-        with inside():
+        with FAR_AWAY.entered():
             self._listener = socket.create_server(self._node)
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -94,48 +91,34 @@ class Far:
             ready.release()
 
 
-@contextmanager
-def inside() -> Iterator[None]:
-    """Make sockets in the other namespace."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    with open("/proc/thread-self/ns/net") as here, open(f"/run/netns/{NAMESPACE}") as there:
-        if libc.setns(there.fileno(), 0):
-            raise OSError(ctypes.get_errno(), "setns")
-        try:
-            yield
-        finally:
-            libc.setns(here.fileno(), 0)
-
-
-def seconds(command: Sequence[str], text: str = "") -> float:
+def seconds(command: Sequence[str]) -> float:
     """The time that a command takes there."""
     begun = monotonic()
-    done = subprocess.run(
-        ["ip", "netns", "exec", NAMESPACE, *command], check=False, input=text, capture_output=True, text=True
-    )
+    with FAR_AWAY.entered():
+        done = subprocess.run(command, check=False, input="", capture_output=True, text=True)
     if done.returncode or "rror" in done.stdout + done.stderr:
         raise SystemExit(f"{command}: {done.stdout}{done.stderr}")
     return monotonic() - begun
 
 
-def round_trips(command: Sequence[str], text: str = "") -> float:
+def round_trips(command: Sequence[str]) -> float:
     times = {}
     for Far.delay in (0.0, DELAY):
-        times[Far.delay] = min(seconds(command, text) for _ in range(RUNS))
+        times[Far.delay] = min(seconds(command) for _ in range(RUNS))
     return (times[DELAY] - times[0.0]) / (2 * DELAY)
 
 
-def commands(addresses: Sequence[str], more: Sequence[str]) -> Iterator[tuple[str, list[str], str]]:
+def commands(addresses: Sequence[str], more: Sequence[str]) -> Iterator[tuple[str, list[str]]]:
     every, one = ",".join(addresses), addresses[0]
-    shell = [str(Path(sys.executable).with_name("dqshell")), *more, "-s"]
-    yield "SELECT", [*shell, every, "demo", "SELECT n FROM t"], ""
-    yield "SELECT, one server named", [*shell, one, "demo", "SELECT n FROM t"], ""
-    yield "SELECT --fresh", [*shell, every, "--fresh", "demo", "SELECT n FROM t"], ""
-    yield "INSERT", [*shell, every, "demo", "INSERT INTO t VALUES (1)"], ""
-    yield "nodes", [*shell, every, "nodes"], ""
+    shell = [big.PROGRAM, *more, "-s"]
+    yield "SELECT", [*shell, every, "demo", "SELECT n FROM t"]
+    yield "SELECT, one server named", [*shell, one, "demo", "SELECT n FROM t"]
+    yield "SELECT --fresh", [*shell, every, "--fresh", "demo", "SELECT n FROM t"]
+    yield "INSERT", [*shell, every, "demo", "INSERT INTO t VALUES (1)"]
+    yield "nodes", [*shell, every, "nodes"]
     if not more and shutil.which("dqlite"):
-        yield "SELECT by go-dqlite's shell", ["dqlite", "-s", every, "demo", "SELECT n FROM t"], ""
-        yield "INSERT by go-dqlite's shell", ["dqlite", "-s", every, "demo", "INSERT INTO t VALUES (1)"], ""
+        yield "SELECT by go-dqlite's shell", ["dqlite", "-s", every, "demo", "SELECT n FROM t"]
+        yield "INSERT by go-dqlite's shell", ["dqlite", "-s", every, "demo", "INSERT INTO t VALUES (1)"]
 
 
 def drain(tree: Path, cluster: Sandbox, proxies: Sequence[Far], more: Sequence[str]) -> tuple[int, float]:
@@ -165,13 +148,9 @@ def compare_drains(release: Path, cluster: Sandbox, proxies: Sequence[Far], more
 
 def main() -> None:
     with ExitStack() as stack:
-        release = Path(stack.enter_context(TemporaryDirectory()))
-        archive = subprocess.check_output(["git", "archive", RELEASE, "dqshell"], cwd=ROOT)
-        subprocess.run(["tar", "-x"], input=archive, cwd=release, check=True)
-        subprocess.run([sys.executable, "-m", "compileall", "-q", release], check=True)
-        subprocess.run(["ip", "netns", "add", NAMESPACE], check=True)
-        stack.callback(subprocess.run, ["ip", "netns", "del", NAMESPACE], check=False)
-        subprocess.run(["ip", "-n", NAMESPACE, "link", "set", "lo", "up"], check=True)
+        release = stack.enter_context(TemporaryDirectory())
+        big.unpack_release(RELEASE, release)
+        FAR_AWAY.run("ip", "-batch", "-", lines=["link set lo up"])
         for tls in (False, True):
             port = stack.enter_context(reserved_ports())
             cluster = stack.enter_context(Sandbox.private(3, port=port, latency_ms=300, tls=tls))
@@ -179,9 +158,9 @@ def main() -> None:
                 session.run("CREATE TABLE t (n)")
             proxies = [Far(address) for address in cluster.addresses]
             more = ("--cert", str(cluster.cert), "--key", str(cluster.key)) if tls else ()
-            for what, command, text in commands(cluster.addresses, more):
-                print(f"{what + ', TLS' * tls:34} {round_trips(command, text):5.1f} round trips", flush=True)
-            compare_drains(release, cluster, proxies, more)
+            for what, command in commands(cluster.addresses, more):
+                print(f"{what + ', TLS' * tls:34} {round_trips(command):5.1f} round trips", flush=True)
+            compare_drains(Path(release), cluster, proxies, more)
 
 
 if __name__ == "__main__":

@@ -46,12 +46,10 @@ for line in sys.stdin:
 
 def main() -> None:
     with big.big_table(1000) as address, tempfile.TemporaryDirectory() as directory:
-        bare = Path(directory, "bare.py")
-        bare.write_text(BARE)
         script = Path(directory, "script.sql")
         script.write_text("".join(f"SELECT id FROM big WHERE id = {number % 1000};\n" for number in range(COUNT)))
         commands = {
-            "bare client": [sys.executable, str(bare), address],
+            "bare client": [sys.executable, "-c", BARE, address],
             "dqshell": big.dqshell(address),
             "Go shell": big.go_shell(address),
         }

@@ -10,33 +10,16 @@ from __future__ import annotations
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
-from pathlib import Path
 
 from dqshell.sandbox.local import Sandbox
+from tests.bench import bare, big
 
 RUNS = 30
 
-BARE = """
-import socket, struct, sys
-host, port = sys.argv[1].split(":")
-peer = socket.create_connection((host, int(port)))
-
-def text(value):
-    data = value.encode() + bytes(1)
-    return data + bytes(-len(data) % 8)
-
-def ask(kind, body):
-    peer.sendall(struct.pack("<IBBH", len(body) // 8, kind, 0, 0) + body)
-    data = b""
-    while len(data) < 8 or len(data) < 8 + struct.unpack_from("<I", data)[0] * 8:
-        data += peer.recv(65536)
-    return data
-
-peer.sendall((1).to_bytes(8, "little"))
-ask(3, text("demo") + bytes(8) + text(""))
-print(struct.unpack_from("<q", ask(9, bytes(8) + text("SELECT 1") + bytes(8)), -16)[0])
+BARE = f"""{bare.CLIENT}
+assert run(QUERY_SQL, "SELECT 1") == ROWS
+print(1)
 """
 
 
@@ -62,27 +45,23 @@ def compare(commands: dict[str, tuple[list[str], str]]) -> None:
 
 def main() -> None:
     with (
-        tempfile.TemporaryDirectory() as directory,
         Sandbox.private(3, latency_ms=100) as sandbox,
         Sandbox.private(3, latency_ms=100, tls=True) as secured,
     ):
-        script = Path(directory, "bare.py")
-        script.write_text(BARE)
-        bare = [sys.executable, str(script), sandbox.addresses[0]]
-        program = str(Path(sys.executable).with_name("dqshell"))
+        script = [sys.executable, "-c", BARE, sandbox.addresses[0], "demo"]
         servers = ["-s", ",".join(sandbox.addresses)]
-        shell = [program, *servers, "demo", "SELECT 1"]
+        shell = [big.PROGRAM, *servers, "demo", "SELECT 1"]
         way = ["-s", ",".join(secured.addresses), "-c", secured.cert, "-k", secured.key]
-        with_tls = [program, *way, "demo", "SELECT 1"]
+        with_tls = [big.PROGRAM, *way, "demo", "SELECT 1"]
         for each in shell, with_tls:  # a database is there only after it was written to
             subprocess.run([*each[:-1], "-q", "CREATE TABLE t (a)"], check=True)
-        compare({"bare script": (bare, "1\n"), "dqshell": (shell, "1\n"), "dqshell, TLS": (with_tls, "1\n")})
+        compare({"bare script": (script, "1\n"), "dqshell": (shell, "1\n"), "dqshell, TLS": (with_tls, "1\n")})
         compare(
             {
                 "import click": ([sys.executable, "-c", "import click"], ""),
-                "--version": ([program, "--version"], "dqshell "),
-                "leader": ([program, "leader", *servers], "127.0.0.1:"),
-                "health": ([program, "health", *servers], "green: "),
+                "--version": ([big.PROGRAM, "--version"], "dqshell "),
+                "leader": ([big.PROGRAM, "leader", *servers], "127.0.0.1:"),
+                "health": ([big.PROGRAM, "health", *servers], "green: "),
                 "one query": (shell, "1\n"),
             }
         )

@@ -7,15 +7,16 @@ import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TypeVar
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+T = TypeVar("T")
 
 DATABASE = "demo"
 SELECT = "SELECT * FROM big"
@@ -50,8 +51,6 @@ class Run:
     `first` has the seconds until its output began, and `first_cpu` the CPU time until then.
     """
 
-    __slots__ = ("cpu", "first", "first_cpu", "memory", "size", "wall")
-
     def __init__(self, command: Sequence[str], stdin: Path | None = None, nodes: Sequence[int] = ()) -> None:
         """Run it, with its output into a pipe that is read as fast as can be.
 
@@ -85,6 +84,19 @@ def cpu_time(*pids: int) -> float:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         ticks += int(fields[11]) + int(fields[12])
     return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def apart(function: Callable[..., T], *arguments: object) -> T:
+    """Call a function in another process, because a program that is measured inherits the size of its parent."""
+    with ProcessPoolExecutor(1) as pool:
+        return pool.submit(function, *arguments).result()
+
+
+def unpack_release(commit: str, folder: str) -> None:
+    """Put the package of an earlier commit into a folder, and compile it."""
+    archive = subprocess.check_output(["git", "archive", commit, "dqshell"], cwd=Path(__file__).parents[2])
+    subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+    subprocess.run([sys.executable, "-m", "compileall", "-q", f"{folder}/dqshell"], check=True)
 
 
 def go_shell(address: str, *arguments: str) -> list[str]:

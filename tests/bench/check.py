@@ -103,12 +103,8 @@ GOALS = {
         # It includes SQLite's check and the checksum, so ours may add little more than its start.
         *[("250 MB: time of backup", "ratio", "<=", 1.3)] * 2,
     ],
-    "restore": [
-        # A bare client. Checking the file and swapping the tables may take as long again as loading them.
-        *[(f"{shape}:", "ratio", "<=", 2) for shape in _RESTORES],
-        # Keeping the old tables until the end may add half.
-        *[(f"{shape}, beside the release", "ratio", "<=", 1.5) for shape in _RESTORES],
-    ],
+    # A bare client. Checking the file and swapping the tables may take as long again as loading them.
+    "restore": [(f"{shape}:", "ratio", "<=", 2) for shape in _RESTORES],
     # The database. From dqlite 1.18.2 on, an import of a million rows misses this goal, to keep its commits safe.
     "random_keys": [(f"{way} of {rows} rows", "ratio", "<=", 4) for rows in ("100,000", "1,000,000") for way in _LOADS]
     * 4,
