@@ -38,18 +38,16 @@ from tests.cli.program import Finished, Running
 from tests.driver.workload import DATABASE
 from tests.partitions.sites import Site, running_site
 
-from .actors import Actor, Copier, Reader, Writer
+from .actors import LIMITS, Actor, Copier, Reader, Writer, create_tables
 from .bare import ClusterLost, Deadlock, Seen, move_leadership, rows, settled
 from .claims import Claims, Write
 from .faults import AMONG_NODES, OF_THE_CLIENT, cause
-from .program import LIMITS
-from .tables import create_tables
 from .trouble import Trouble
 
 _SHAPES = ((3, 0), (3, 0), (3, 1), (5, 0))  # voters and spares
 _EPISODE = 240.0  # seconds on one cluster
 _LATENCY_MS = 150  # elections after 2.25 s
-_HANGS = 150.0  # seconds; with the limits of program.py, a run needs at most 40
+_HANGS = 150.0  # seconds; with the limits of actors.py, a run needs at most 40
 _IN_FLIGHT = 2.0  # seconds that a packet may spend in the switch
 
 

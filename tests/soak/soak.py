@@ -16,34 +16,49 @@ import threading
 import time
 import traceback
 import warnings
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from random import Random, randrange
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import hypothesis
 from hypothesis.stateful import run_state_machine_as_test
 
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
+from tests.aftermath.client import ADD, Client
 from tests.conftest import UNHURRIED_MS, running_sandbox
-from tests.driver.workload import SessionWriter, ShellWriter, Writer
+from tests.driver.workload import DATABASE, SessionWriter, ShellWriter, Writer
 from tests.partitions.switch import obstacle
 
 from . import partitions, runner
-from .actors import Copier, Operator, Reader
+from .actors import Copier, Operator, Reader, create_tables
 from .actors import Writer as ProgramWriter
 from .all_or_nothing import STEPS, AllOrNothing
-from .bare import ClusterLost, rows
+from .bare import ClusterLost, rows, settled
 from .claims import Claims, Write
-from .decoy import decoy_beside
-from .tables import create_tables
 from .trouble import Trouble
 from .worlds import RealWorld
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
+_SPARE_ID = 0xDEC0DEC0DEC0DEC0
 
-    from dqshell.sandbox.local import Sandbox
+
+@contextmanager
+def _decoy_beside(cluster: Sandbox, claims: Claims) -> Iterator[None]:
+    """Run another cluster at the address of a dead spare. It has the same tables, so a statement succeeds there.
+
+    A write to the decoy is a lie. The readers notice if they read there, because its tables are empty.
+    """
+    with running_sandbox(1, UNHURRIED_MS) as decoy, Client(decoy, decoy.addresses[0], DATABASE) as referee:
+        referee.execute("CREATE TABLE t (n INTEGER)")
+        referee.execute("CREATE TABLE fixed (i INTEGER PRIMARY KEY, data TEXT)")
+        with Client(cluster, settled(cluster).leader) as leader:
+            leader.ask(ADD, _SPARE_ID, decoy.addresses[0])
+        before = referee.query("PRAGMA data_version")
+        yield
+        if referee.query("PRAGMA data_version") != before:
+            claims.lie("another cluster was written to", referee.query("SELECT n FROM t"))
 
 
 def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
@@ -71,7 +86,7 @@ def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
         thread.start()
         return thread
 
-    with TemporaryDirectory(prefix="dqshell-soak-") as directory, decoy_beside(cluster, claims):
+    with TemporaryDirectory(prefix="dqshell-soak-") as directory, _decoy_beside(cluster, claims):
         trouble = Trouble(cluster, chance("trouble"))
         homes = {name: Path(directory, name) for name in ("first", "second", "reader", "copier", "operator")}
         for home in homes.values():

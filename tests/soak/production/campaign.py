@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from tests.cli.program import command
 from tests.partitions.switch import obstacle
 from tests.soak import runner
-from tests.soak.production import failover, reboots, rolling_restart, table_restore, updating_import
+from tests.soak.production import failover, loads, restarts
 from tests.soak.production.cluster import FAULTS, FIVE_HOSTS, HOSTS, Cluster, production_cluster
 from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, Finding, User
 
@@ -75,16 +75,16 @@ def main() -> int:
     random, faults = Random(options.seed), islice(cycle(FAULTS), options.failovers)
     scenes = [partial(failover.play, fault=fault, random=random) for fault in faults]
     faults = islice(cycle(FAULTS), options.imports)
-    scenes += [partial(updating_import.play, fault=fault, random=random) for fault in faults]
+    scenes += [partial(loads.play_import, fault=fault, random=random) for fault in faults]
     for number, fault in enumerate(islice(cycle(FAULTS), options.tables)):
-        scenes.append(partial(table_restore.play, fault=fault, random=random, is_large=number % 2 == 1))
-    scenes += [partial(rolling_restart.play, is_slow=left == 1) for left in range(options.restarts, 0, -1)]
+        scenes.append(partial(loads.play_restore, fault=fault, random=random, is_large=number % 2 == 1))
+    scenes += [partial(restarts.play_rolling_restart, is_slow=left == 1) for left in range(options.restarts, 0, -1)]
     print(f"seed {options.seed}: {shlex.join(program)}", flush=True)
     findings: list[Finding] = []
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     try:
         findings.extend(play(scenes, program, launcher))
-        findings.extend(play([reboots.play] * options.reboots, program, launcher, FIVE_HOSTS))
+        findings.extend(play([restarts.play_reboots] * options.reboots, program, launcher, FIVE_HOSTS))
     finally:  # also after Ctrl-C, or the loss of the cluster
         reports = [runner.Report(one.subject, one.subject, one.verdict, one.is_failure) for one in findings]
         code = runner.summarize(reports)

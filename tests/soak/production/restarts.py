@@ -1,4 +1,4 @@
-"""A rolling restart beside the writers, during which one node may have to catch up over a slow link."""
+"""Rolling restarts and reboots beside the writers."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ _SLOW_SECONDS = 40.0
 _LONGEST_PAUSE_SECONDS = 3.0
 
 
-def play(user: User, is_slow: bool) -> tuple[str, list[Finding]]:
-    """Return what happened, and the verdict."""
+def play_rolling_restart(user: User, is_slow: bool) -> tuple[str, list[Finding]]:
+    """Return what happened, and the verdict. `is_slow`: one node has to catch up over a slow link."""
     cluster, name = user.cluster, "rolling-restart, slow" if is_slow else "rolling-restart"
     requests = user.home / "requests"
     requests.touch()
@@ -30,7 +30,7 @@ def play(user: User, is_slow: bool) -> tuple[str, list[Finding]]:
         while not future.done():
             for address in requests.read_text().split()[len(restarted) :]:
                 cluster.stop(address, "SIGTERM")
-                if not commits(cluster):
+                if not _commits(cluster):
                     lies.append(f"no writer committed for {_LONGEST_PAUSE_SECONDS:g} s after {address} went down")
                 if is_slow and not restarted:
                     cluster.write_stock(_MISSED_ROWS)
@@ -57,7 +57,7 @@ def play(user: User, is_slow: bool) -> tuple[str, list[Finding]]:
     return f"{name}: {elections} elections in {run.ended - run.begun:.0f} s", [finding]
 
 
-def commits(cluster: Cluster) -> bool:
+def _commits(cluster: Cluster) -> bool:
     """Whether the writers go on. The wait is also the time for which the node stays down."""
     time.sleep(0.5)  # for the answers that were on their way
     count, end = len(cluster.confirmed), time.monotonic() + _LONGEST_PAUSE_SECONDS
@@ -76,3 +76,32 @@ def _undrain_by_hand(cluster: Cluster) -> list[str]:
                     drained.append(address)
                     client.ask(WEIGHT, 0)
     return drained
+
+
+def play_reboots(user: User) -> tuple[str, list[Finding]]:
+    """Reboot each of five voters behind `drain --strict`. Returns what happened, and the verdicts.
+
+    The elections of --strict hand the leadership to nodes that have restarted, and the first votes for those can get
+    lost.
+    """
+    cluster = user.cluster
+    first_term, first_write = term(cluster.directories.values()), len(cluster.waits)
+    user.run(DATABASE, "SELECT 1")  # so that dqshell knows the database
+    findings = [finding for address in cluster.hosts for finding in _reboot(user, address)]
+    elections = term(cluster.directories.values()) - first_term
+    retries = sum(finding.run.stderr.count("; trying") for finding in findings)
+    pause = max((end - begun for begun, end in cluster.waits[first_write:]), default=0.0)
+    return f"reboots: {elections} elections, {retries} repeated transfers, writers waited up to {pause:.1f} s", findings
+
+
+def _reboot(user: User, address: str) -> list[Finding]:
+    cluster, name = user.cluster, "drain --strict"
+    drain = user.run("drain", "--strict", "--yes", address)
+    if drain.code != 0:
+        return [Finding(name, NEEDLESS, "all voters were in service", drain)]
+    cluster.stop(address, "SIGTERM")
+    drained = Finding(name, RIGHT if _commits(cluster) else LIE, f"writes must go on without {address}", drain)
+    cluster.start(address)
+    undrain = user.run("undrain", "--yes", address)
+    cluster.mend()
+    return [drained, Finding("undrain", RIGHT if undrain.code == 0 else NEEDLESS, f"{address} was back", undrain)]
