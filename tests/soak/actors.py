@@ -8,8 +8,9 @@ import signal
 import sqlite3
 import subprocess
 import threading
-from collections import deque
-from collections.abc import Iterable
+import traceback
+from collections import Counter, deque
+from collections.abc import Callable, Iterable
 from contextlib import closing
 from itertools import combinations, count
 from pathlib import Path
@@ -24,7 +25,7 @@ from dqshell.wire.messages import ROLE_NAMES
 from tests.cli.program import command, surroundings
 from tests.driver.workload import DATABASE
 
-from .bare import Deadlock, move_leadership, settled
+from .bare import ClusterLost, Deadlock, move_leadership, settled
 from .claims import Claims, Copy, Write
 from .trouble import Trouble
 
@@ -119,6 +120,52 @@ class Run:
 FIXED = 20_000  # rows of the table `fixed`, which nobody changes
 
 _UNSURE = (ExitCode.UNKNOWN, ExitCode.TIMED_OUT)  # the last step may still be done
+
+
+class Crew:
+    """Repeats the step of each actor in a thread of its own. An exception counts as a lie, and ends all of them.
+
+    ended    tells them to end
+    steps    how many each has finished
+    is_lost  one of them has found that nobody leads, though the nodes run
+    """
+
+    def __init__(self, seed: int, claims: Claims, directory: str) -> None:
+        self.ended = threading.Event()
+        self.steps: Counter[str] = Counter()
+        self.is_lost = False
+        self._seed = seed
+        self._claims = claims
+        self._directory = directory
+        self._threads: list[threading.Thread] = []
+
+    def equip(self, name: str) -> tuple[Random, Claims, Path]:
+        """The random numbers, the claims and the home of an actor."""
+        home = Path(self._directory, name)
+        home.mkdir()
+        return Random(f"{self._seed} {name}"), self._claims, home
+
+    def start(self, name: str, step: Callable[[], None], pause: float = 0.0) -> None:
+        self.steps[name] = 0
+        self._threads.append(threading.Thread(target=self._repeat, args=(name, step, pause), name=name))
+        self._threads[-1].start()
+
+    def _repeat(self, name: str, step: Callable[[], None], pause: float) -> None:
+        try:
+            while not self.ended.wait(pause):
+                step()
+                self.steps[name] += 1
+        except ClusterLost as error:
+            self._claims.lie(f"the cluster is lost: {error}", name)
+            self.is_lost = True
+        except Exception:
+            self._claims.lie(f"{name} broke", traceback.format_exc())
+        self.ended.set()
+
+    def stop(self) -> None:
+        self.ended.set()
+        for thread in self._threads:
+            thread.join()
 
 
 class Actor:

@@ -20,9 +20,7 @@ import json
 import signal
 import threading
 import time
-import traceback
 from collections import Counter, deque
-from collections.abc import Callable
 from contextlib import suppress
 from itertools import count
 from pathlib import Path
@@ -38,7 +36,7 @@ from tests.cli.program import Finished, Running
 from tests.driver.workload import DATABASE
 from tests.partitions.sites import Site, running_site
 
-from .actors import LIMITS, Actor, Copier, Reader, Writer, create_tables
+from .actors import LIMITS, Actor, Copier, Crew, Reader, Writer, create_tables
 from .bare import ClusterLost, Deadlock, Seen, move_leadership, rows, settled
 from .claims import Claims, Write
 from .faults import AMONG_NODES, OF_THE_CLIENT, cause
@@ -133,9 +131,9 @@ class Program(Actor):
 class Referee:
     """Runs the rounds. Its thread stays on the client's machine, and moves to the referee's for each check."""
 
-    def __init__(self, site: Site, random: Random, claims: Claims, home: Path) -> None:
+    def __init__(self, site: Site, random: Random, claims: Claims, home: Path, steps: Counter[str]) -> None:
         self.doubts: deque[Write] = deque()
-        self.steps: Counter[str] = Counter()  # that each client has finished
+        self._steps = steps  # that each client has finished
         self._site = site
         self._random = random
         self._claims = claims
@@ -153,7 +151,7 @@ class Referee:
         for kind in self._faults:
             self._claims.count("fault", kind)
             cause(self._site, kind, self._before, random)
-        steps = self.steps.copy()
+        steps = self._steps.copy()
         time.sleep(random.choice([0.0, 1.0, 4.0]))
         random.choice([self._drain, self._drain, self._drain, self._remove, self._compare, self._health])()
         if groups[-1] is OF_THE_CLIENT and "slow client" not in self._faults:
@@ -224,7 +222,7 @@ class Referee:
 
     def _wait_for_clients(self, before: Counter[str]) -> None:
         end = time.monotonic() + _HANGS
-        while waiting := [name for name in before if self.steps[name] == before[name]]:
+        while waiting := [name for name in before if self._steps[name] == before[name]]:
             if time.monotonic() > end:
                 self._lie(f"{' and '.join(waiting)} did not end within {_HANGS:g} s", "")
                 return
@@ -311,49 +309,29 @@ class Referee:
 def run(site: Site, seconds: float, seed: int, claims: Claims) -> None:
     """Have everybody at work on one cluster for so long, and compare what was claimed."""
     create_tables(site, padding=0)
-    stop = threading.Event()
-
-    def repeat(name: str, step: Callable[[], None], pause: float) -> None:
-        try:
-            while not stop.wait(pause):
-                step()
-                referee.steps[name] += 1
-        except Exception:
-            claims.lie(f"{name} broke", traceback.format_exc())
-            stop.set()
-
     with TemporaryDirectory(prefix="dqshell-soak-") as directory:
-
-        def of(name: str) -> tuple[Site, Random, Claims, Path]:
-            Path(directory, name).mkdir()
-            return site, Random(f"{seed} {name}"), claims, Path(directory, name)
-
-        referee = Referee(*of("referee"))
+        crew = Crew(seed, claims, directory)
+        referee = Referee(site, *crew.equip("referee"), crew.steps)
         clients: dict[str, tuple[Actor, float]] = {  # with the seconds between two steps, for a light load
-            "writer": (Writer(1, *of("writer")), 3.0),
-            "reader": (Reader(*of("reader")), 5.0),
-            "copier": (Copier(*of("copier")), 8.0),
-            "feeder": (Feeder(*of("feeder"), referee.doubts), 0.5),
-            "library": (Program(*of("library"), referee.doubts), 0.2),
+            "writer": (Writer(1, site, *crew.equip("writer")), 3.0),
+            "reader": (Reader(site, *crew.equip("reader")), 5.0),
+            "copier": (Copier(site, *crew.equip("copier")), 8.0),
+            "feeder": (Feeder(site, *crew.equip("feeder"), referee.doubts), 0.5),
+            "library": (Program(site, *crew.equip("library"), referee.doubts), 0.2),
         }
-        referee.steps.update(dict.fromkeys(clients, 1))
-        threads = [
-            threading.Thread(target=repeat, args=(name, one.step, pause)) for name, (one, pause) in clients.items()
-        ]
         end = time.monotonic() + seconds
         try:
-            for thread in threads:
-                thread.start()
-            while time.monotonic() < end and not stop.is_set():
+            for name, (client, pause) in clients.items():
+                crew.start(name, client.step, pause)
+            while time.monotonic() < end and not crew.ended.is_set():
                 referee.step()
         except ClusterLost as error:
             claims.lie(f"the cluster is lost: {error}", "the referee")
             return
         finally:
-            stop.set()
+            crew.ended.set()
             site.heal()
-            for thread in threads:
-                thread.join()
+            crew.stop()
         referee.repair()
         for client, _ in clients.values():
             client.finish()

@@ -12,13 +12,11 @@ from __future__ import annotations
 
 import argparse
 import sys
-import threading
 import time
 import traceback
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from random import Random, randrange
 from tempfile import TemporaryDirectory
 
@@ -33,10 +31,10 @@ from tests.driver.workload import DATABASE, SessionWriter, ShellWriter, Writer
 from tests.partitions.switch import obstacle
 
 from . import partitions, runner
-from .actors import Copier, Operator, Reader, create_tables
+from .actors import Copier, Crew, Operator, Reader, create_tables
 from .actors import Writer as ProgramWriter
 from .all_or_nothing import STEPS, AllOrNothing
-from .bare import ClusterLost, rows, settled
+from .bare import rows, settled
 from .claims import Claims, Write
 from .trouble import Trouble
 from .worlds import RealWorld
@@ -64,54 +62,28 @@ def _decoy_beside(cluster: Sandbox, claims: Claims) -> Iterator[None]:
 def run(cluster: Sandbox, seconds: float, seed: int) -> Claims:
     """Have everybody at work for so long; what was claimed, compared."""
     create_tables(cluster, padding=20)
-    claims, stop, is_lost = Claims(), threading.Event(), threading.Event()
-
-    def chance(name: str) -> Random:
-        return Random(f"{seed} {name}")
-
-    def until_stop(name: str, step: Callable[[], None]) -> threading.Thread:
-        def repeat() -> None:
-            try:
-                while not stop.is_set():
-                    step()
-            except ClusterLost as error:
-                claims.lie(f"the cluster is lost: {error}", name)
-                is_lost.set()
-                stop.set()
-            except Exception:
-                claims.lie(f"{name} broke", traceback.format_exc())
-                stop.set()
-
-        thread = threading.Thread(target=repeat, name=name)
-        thread.start()
-        return thread
-
+    claims = Claims()
     with TemporaryDirectory(prefix="dqshell-soak-") as directory, _decoy_beside(cluster, claims):
-        trouble = Trouble(cluster, chance("trouble"))
-        homes = {name: Path(directory, name) for name in ("first", "second", "reader", "copier", "operator")}
-        for home in homes.values():
-            home.mkdir()
+        crew, trouble = Crew(seed, claims, directory), Trouble(cluster, Random(f"{seed} trouble"))
         actors = {
-            "first": ProgramWriter(1, cluster, chance("first"), claims, homes["first"]),
-            "second": ProgramWriter(2, cluster, chance("second"), claims, homes["second"]),
-            "reader": Reader(cluster, chance("reader"), claims, homes["reader"]),
-            "copier": Copier(cluster, chance("copier"), claims, homes["copier"]),
-            "operator": Operator(cluster, chance("operator"), claims, homes["operator"], trouble),
+            "first": ProgramWriter(1, cluster, *crew.equip("first")),
+            "second": ProgramWriter(2, cluster, *crew.equip("second")),
+            "reader": Reader(cluster, *crew.equip("reader")),
+            "copier": Copier(cluster, *crew.equip("copier")),
+            "operator": Operator(cluster, *crew.equip("operator"), trouble),
         }
         steady: list[Writer] = [
             ShellWriter(seed, 1, cluster.addresses, directory),
             SessionWriter(seed, 2, cluster.addresses),
         ]
         for writer in steady:
-            writer.start(stop)
-        threads = [until_stop(name, actor.step) for name, actor in actors.items()]
-        threads.append(until_stop("trouble", trouble.step))
-        stop.wait(seconds)
-        stop.set()
-        for thread in threads:
-            thread.join()
+            writer.start(crew.ended)
+        for name, actor in {**actors, "trouble": trouble}.items():
+            crew.start(name, actor.step)
+        crew.ended.wait(seconds)
+        crew.stop()
         trouble.mend()
-        if is_lost.is_set():  # the writers would wait for a leader with each statement that is left
+        if crew.is_lost:  # the writers would wait for a leader with each statement that is left
             for writer in steady:
                 writer.abort()
             return claims
