@@ -19,7 +19,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.mutants.area import Area, all_areas, equivalents
+from tests.mutants.area import Area, equivalents
+from tests.mutants.areas.outcomes_and_quorum import AREAS
 from tests.mutants.operators import Mutant, mutants_of
 from tests.mutants.runner import Runner, Verdict, needs_nodes
 
@@ -87,12 +88,11 @@ class Campaign:
 
 def chosen_areas(words: list[str]) -> dict[str, Area]:
     """The areas with these names, and the parts of others that are in these files or folders."""
-    areas = all_areas()
     chosen = {}
     for word in words:
-        if word not in areas and not any(path.startswith(word) for area in areas.values() for path in area.sources):
-            sys.exit(f"{word} is neither an area nor a file in one. The areas are: {', '.join(areas)}")
-    for name, area in areas.items():
+        if word not in AREAS and not any(path.startswith(word) for area in AREAS.values() for path in area.sources):
+            sys.exit(f"{word} is neither an area nor a file in one. The areas are: {', '.join(AREAS)}")
+    for name, area in AREAS.items():
         is_whole = not words or name in words
         sources = {path: what for path, what in area.sources.items() if is_whole or path.startswith(tuple(words))}
         if sources:
@@ -111,7 +111,7 @@ def print_table(counts: dict[str, Counter[Verdict]]) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev mutants", description=__doc__)
-    parser.add_argument("what", nargs="*", metavar="AREA|FILE", help=f"default: {', '.join(all_areas())}")
+    parser.add_argument("what", nargs="*", metavar="AREA|FILE", help=f"default: {', '.join(AREAS)}")
     parser.add_argument("--quick", action="store_true", help="use only the tests that need no nodes")
     parser.add_argument("--again", action="store_true", help="skip the mutants that earlier runs have killed")
     parser.add_argument("--tests", nargs="+", metavar="FILE", help="use these tests instead of those of the area")

@@ -1,6 +1,6 @@
 """Which code is mutated, which tests are to notice it, and which mutants no test can notice.
 
-Each module in areas/ has a dictionary AREAS. The file NAME.txt beside it lists the equivalent mutants of the area NAME:
+areas/outcomes_and_quorum.py has the AREAS. The file NAME.txt beside it lists the equivalent mutants of the area NAME:
 the path of a source file, below it the names of its mutants as they are printed, and below each group the reason.
 
     dqshell/cluster/status/quorum.py
@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
-from importlib import import_module
 from pathlib import Path
 
 FOLDER = Path(__file__).parent / "areas"
@@ -32,11 +31,6 @@ class Area:
         function = mutant_name.partition(":")[0]
         matches = [one for one in self.sources[path].split() if fnmatchcase(function, one.removeprefix("-"))]
         return bool(matches) and not matches[-1].startswith("-")
-
-
-def all_areas() -> dict[str, Area]:
-    modules = [import_module(f"tests.mutants.areas.{path.stem}") for path in sorted(FOLDER.glob("*.py"))]
-    return {name: area for module in modules for name, area in module.AREAS.items()}
 
 
 def equivalents(area_name: str) -> dict[str, set[str]]:
