@@ -18,7 +18,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
 from signal import SIGINT
-from typing import IO, TYPE_CHECKING
+from typing import IO, TYPE_CHECKING, Any
 
 from ..errors import Error, InterfaceError
 from ..errors.classes import reason_of
@@ -157,11 +157,11 @@ class OutputFile:
         return Error(f"cannot write {self.path}: {reason_of(error)}")
 
 
-def is_regular_file(stream: IO[str] | IO[bytes] | OutputFile) -> bool:
-    """Whether a stream writes to a file on a disk, and not to a pipe or a device."""
+def is_regular_file(stream: Any) -> bool:
+    """Whether a stream is an open file on a disk, and not a pipe or a device."""
     try:
         return stat.S_ISREG(os.fstat(stream.fileno()).st_mode)
-    except OSError:  # a stream in memory has no descriptor
+    except (AttributeError, OSError, ValueError):  # a stream in memory has no descriptor, nor has a closed one
         return False
 
 

@@ -14,11 +14,12 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from stat import S_ISREG
+from typing import Any
 
 from ..system.progress import Throttle
 from ..wording import readable_size
 from .console import Console
+from .output_file import is_regular_file
 
 _PROGRESS_AFTER_SECONDS = 1.0  # shorter work shows no progress
 
@@ -68,7 +69,7 @@ class FileProgress:
 
         A pipe gets none, because its reader may use the terminal itself, as a pager does.
         """
-        if not console.shows_progress or _regular_size(file) is None:
+        if not console.shows_progress or not is_regular_file(file):
             return None
         return cls(console, file, name)
 
@@ -110,17 +111,9 @@ def with_progress(write: Callable[[str], object], progress: FileProgress | None)
         progress.finish()
 
 
-def size_of(file: object) -> int:
+def size_of(file: Any) -> int:
     """The size of an open regular file in bytes; 0 for anything else."""
-    return _regular_size(file) or 0
-
-
-def _regular_size(file: object) -> int | None:
-    try:
-        status = os.fstat(file.fileno())  # type: ignore[attr-defined]
-    except (AttributeError, OSError, ValueError):
-        return None
-    return status.st_size if S_ISREG(status.st_mode) else None
+    return os.fstat(file.fileno()).st_size if is_regular_file(file) else 0
 
 
 def clock(seconds: float) -> str:
