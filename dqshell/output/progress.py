@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from ..system.progress import Throttle
-from ..wording import readable_size
+from ..wording import duration, readable_size
 from .console import Console
 from .output_file import is_regular_file
 
@@ -45,7 +45,7 @@ class ProgressLine:
         left = ""
         if self._total and size:
             done = f"{size * 100 // self._total}% of {self._total / 1e6:,.1f} MB"
-            left = f", {clock(seconds * max(self._total - size, 0) / size)} left"
+            left = f", {short_duration(seconds * max(self._total - size, 0) / size)} left"
         self._console.progress(f"{self._name}: {done}, {count:,} {self._unit}, {count / seconds:,.0f}/s{left}")
 
     def finish(self) -> None:
@@ -116,12 +116,6 @@ def size_of(file: Any) -> int:
     return os.fstat(file.fileno()).st_size if is_regular_file(file) else 0
 
 
-def clock(seconds: float) -> str:
-    """A duration for people: "7 s", "3:20", "1:02:03"."""
-    whole = round(seconds)
-    if whole < 60:
-        return f"{whole} s"
-    hours, rest = divmod(whole, 3600)
-    if hours:
-        return f"{hours}:{rest // 60:02}:{rest % 60:02}"
-    return f"{rest // 60}:{rest % 60:02}"
+def short_duration(seconds: float) -> str:
+    """A duration for a line that is updated while it passes: "7 s", "3 minutes"."""
+    return f"{int(seconds)} s" if seconds < 120 else duration(seconds)

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from .. import applications
 from ..driver.quirks.releases import QUEUES_LATER_WRITES
 from ..driver.sessions.transaction import Lock
+from ..output.progress import short_duration
 from ..system import clock
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ class WriteLock:
         seconds = self.follow()
         if self.session is None or seconds is None:
             return ""
-        return f"write lock {'held' if _is_sure(self.session) else 'perhaps held'} for {_duration(int(seconds))}"
+        return f"write lock {'held' if _is_sure(self.session) else 'perhaps held'} for {short_duration(seconds)}"
 
     def take_warning(self) -> str:
         """The warning, once in each transaction that keeps the lock for long; otherwise ""."""
@@ -77,10 +78,3 @@ def _is_sure(session: Session) -> bool:
     """False if the transaction may have changed only temporary tables, on a release where that takes no lock."""
     is_known = session.transaction.lock is Lock.WRITE
     return is_known or not session.temporary.are_there or session.kind.may(QUEUES_LATER_WRITES)
-
-
-def _duration(seconds: int) -> str:
-    if seconds < 120:
-        return f"{seconds} s"
-    minutes = seconds // 60
-    return f"{minutes} min" if minutes < 120 else f"{minutes // 60} h"

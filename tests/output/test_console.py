@@ -144,7 +144,7 @@ def test_where_nobody_can_be_asked_yes_must_be_said_beforehand() -> None:
     assert said(out.environment.stderr) == ""
 
 
-@pytest.mark.parametrize(("seconds", "left"), [(2, "6 s"), (70, "3:30"), (1241, "1:02:03")])
+@pytest.mark.parametrize(("seconds", "left"), [(2, "6 s"), (70, "3 minutes"), (1241, "62 minutes")])
 def test_progress_tells_how_long_the_rest_will_take(seconds: int, left: str, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = Clock().install(monkeypatch)
     shown = console(on_terminal=True)

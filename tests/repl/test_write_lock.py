@@ -67,7 +67,7 @@ def test_it_is_shown_if_another_writer_is_kept_out(session: Session, lock: Write
 def test_the_time_counts_from_the_first_write_and_each_transaction_is_warned_once(
     session: Session, lock: WriteLock
 ) -> None:
-    for seconds, shown in (1, "1 s"), (5, "5 s"), (200, "3 min"), (9000, "2 h"):
+    for seconds, shown in (1, "1 s"), (5, "5 s"), (200, "3 minutes"), (9000, "2 hours"):
         session.run("BEGIN")
         assert (lock.follow(600), lock.take_warning()) == (None, "")
         session.run("DELETE FROM nodes")
