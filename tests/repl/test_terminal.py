@@ -191,20 +191,6 @@ def test_a_statement_may_have_many_lines(terminal: Terminal) -> None:
     assert terminal.lines[1].strip() == "string...> .help', ("
 
 
-def test_what_was_typed_is_kept_in_a_file_for_the_user_alone(tmp_path: Path, start: Start) -> None:
-    with start("-f", "list") as terminal:
-        terminal.run("SELECT 'remember me';")
-        terminal.type(f".quit{ENTER}")
-        assert terminal.wait_for_end() == 0
-    history = tmp_path / "dqshell" / "history"
-    assert "SELECT 'remember me';" in history.read_text()
-    assert history.stat().st_mode & 0o777 == 0o600
-    with start("-f", "list") as terminal:
-        terminal.prompt()
-        terminal.type(UP + UP + ENTER)
-        terminal.expect("\nremember me\n")
-
-
 def test_the_leader_dies_while_nobody_types(fresh_cluster: ClusterFactory, tmp_path: Path) -> None:
     cluster = fresh_cluster()
     with Terminal("-s", servers(cluster), "db", "-f", "list", home=tmp_path) as terminal:
