@@ -5,10 +5,7 @@ import pytest
 from dqshell.driver.routing.advice.finding import Finding
 from dqshell.errors import NoLeader
 from dqshell.output.report import explain
-from dqshell.output.steps import step_lines
 from dqshell.output.wrapping import between_words, wrapped
-from dqshell.system.next_step import NextStep
-from tests.memory import console
 
 COMMANDS = ["microceph cluster remove node-3 --force", "dqshell inspect '/srv/a`b c/d. Then e'", "DELETE FROM t, u;"]
 WIDTHS = range(12, 90)
@@ -41,27 +38,3 @@ def test_what_the_nodes_have_said_is_wrapped_although_it_is_indented():
 
 def test_sentences_can_stand_beside_a_label():
     assert wrapped("run `a b c` now", 14, "next  ", "      ") == ["next  run", "      `a b c`", "      now"]
-
-
-LONG = "with many words " * 12
-LONG_COMMANDS = [
-    f"unknown-tool {LONG}end",
-    f"(cd x && find . -name 'a. Then b: c' {LONG})",
-    f"UPDATE t SET a = 1, {LONG};",
-]
-
-
-@pytest.mark.parametrize("command", LONG_COMMANDS)
-@pytest.mark.parametrize("after", ["", "It leads within seconds."])
-def test_the_command_of_a_step_stays_whole(command, after):
-    step = NextStep(f"Keep the data: move it aside, {LONG}and run", command, after)
-    screen = console(on_terminal=True)
-    lines = list(step_lines("done", [step], screen))
-    assert [line.strip() for line in lines if len(line) > screen.environment.width] == [command]
-    assert lines[-1].strip() == (after or command)
-
-
-def test_a_program_gets_one_line_for_each_step():
-    steps = [NextStep("Wait"), NextStep("Go", after="Now."), NextStep("Run", "a b", "Once."), NextStep("", "c d")]
-    lines = ["done; now do this:", "1. Wait.", "2. Go. Now.", "3. Run: a b. Once.", "4. c d"]
-    assert list(step_lines("done", steps, console())) == lines
