@@ -16,7 +16,7 @@ from contextlib import contextmanager
 
 from .. import __version__
 from ..driver.node.exchange import Exchange
-from ..driver.node.trace_file import TraceFile
+from ..driver.node.trace import TraceFile
 from ..errors.classes import ConfigurationError, reason_of
 
 _MAX_REMEMBERED_MESSAGES = 1000

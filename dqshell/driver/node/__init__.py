@@ -8,7 +8,7 @@
     restart_marker.py            records on a node that it must be restarted; advice.py words such advice
     signals.py                   adds the statement's outcome to the exception of a signal handler
     limits.py, listener.py       the time limits and the callbacks that all layers of the driver share
-    trace*.py                    write the requests and answers to a trace file
+    trace.py                     writes the requests and answers to a trace file
 
 Nothing here looks for the leader, or decides what became of a statement. routing/ and sessions/ do that.
 """

@@ -40,7 +40,7 @@ from .silence import CHECK_INTERVAL_SECONDS, Inquiry, Silence
 from .spool import Spool, is_last
 
 if TYPE_CHECKING:
-    from .trace_file import TraceFile
+    from .trace import TraceFile
 
 _log = logging.getLogger(__name__)
 
@@ -78,7 +78,7 @@ def current_trace() -> TraceFile | None:
     """The file in which new connections are traced, if there is one."""
     if Exchange.trace_file is not None or not (path := os.environ.get(TRACE_VARIABLE)):
         return Exchange.trace_file
-    from .trace_file import for_library  # seldom needed
+    from .trace import for_library  # seldom needed
 
     return for_library(path)
 
@@ -87,7 +87,7 @@ def _traced(stream: Stream, address: str) -> Stream:
     file = current_trace()
     if file is None:
         return stream
-    from .traced_stream import TracedStream
+    from .trace import TracedStream
 
     return cast(Stream, TracedStream(stream, address, file))
 
