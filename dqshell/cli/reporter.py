@@ -3,28 +3,37 @@
 main.py runs each command inside `with Reporter(...)`. For that time, an exception that nobody expected is stored as a
 bug report. If it happens in a background thread, the user gets a warning in place of Python's traceback.
 
-Every run imports this module, so the work is left to bug_report.py and diagnosis.py, which are imported on demand.
+Every run imports this module, so that work is left to bug_report.py, which is imported on demand.
+
+The log shows the steps of dqshell, from Python's `logging`. The level `debug` is for a step of the ordinary work, and
+`info` for an event that explains a delay or a failure, or that changes the cluster. The trace is a file of the messages
+that are exchanged with the nodes. It shows a server's text only if sqltext/masking.py lists it.
 """
 
 from __future__ import annotations
 
+import errno
+import logging
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from .. import __version__
 from ..commands.framework.call import Call
 from ..commands.framework.parsing import ORDER
-from ..driver.node.exchange import TRACE_VARIABLE
+from ..driver.node.exchange import TRACE_VARIABLE, Exchange
 from ..errors import ConfigurationError, bugs
 from ..errors.bugs import unforeseen
-from ..errors.classes import Cancelled
+from ..errors.classes import Cancelled, reason_of
 from ..output.console import Console
 from ..system.interrupts import note
 
 if TYPE_CHECKING:
     from .bug_report import BugReports
+
+_MAX_REMEMBERED_MESSAGES = 1000
 
 
 class Reporter:
@@ -54,14 +63,10 @@ class Reporter:
         values = call.values
         self._with_values = bool(values.get("trace_values"))
         if values[ORDER].count("verbose") > 1:  # -vv; this list has an option's name once for each time it was typed
-            from .diagnosis import showing_log
-
-            self._switched_on.enter_context(showing_log(command, self._show_record))
+            self._switched_on.enter_context(_showing_log(command, self._show_record))
         option = values.get("trace")
         if path := option or call.environment.variables.get(TRACE_VARIABLE):
-            from .diagnosis import tracing
-
-            self._switched_on.enter_context(tracing(path, self._with_values, bool(option), self._warn))
+            self._switched_on.enter_context(_tracing(path, self._with_values, bool(option), self._warn))
         elif self._with_values:
             raise ConfigurationError("--trace-values works only together with --trace", advice="Add `--trace FILE`.")
 
@@ -109,3 +114,65 @@ class Reporter:
     def _show_traceback(self, report: str, is_shown: bool) -> None:
         with self._console() as console:
             console.tell("detail", report, is_shown)
+
+
+class _Handler(logging.Handler):
+    """Passes each record to `show`: its level, its line, and whether the same message has come before."""
+
+    def __init__(self, show: Callable[[str, str, bool], None]) -> None:
+        super().__init__()
+        self.setFormatter(logging.Formatter("%(asctime)s.%(msecs)03d %(name)s: %(message)s", "%H:%M:%S"))
+        self._show = show
+        self._seen: set[str] = set()
+
+    def handle(self, record: logging.LogRecord) -> bool:
+        # This replaces `emit`, which runs under a lock. The main thread may wait for the reader of its results here,
+        # and must not hold up a thread that keeps a node safe meanwhile.
+        line = self.format(record)
+        is_repeated = record.message in self._seen
+        if len(self._seen) >= _MAX_REMEMBERED_MESSAGES:
+            self._seen.clear()
+        self._seen.add(record.message)
+        self._show(record.levelname.lower(), line, is_repeated)
+        return True
+
+
+@contextmanager
+def _showing_log(command: str, show: Callable[[str, str, bool], None]) -> Iterator[None]:
+    """Pass on the records of all our loggers; see `_Handler`."""
+    logger, handler = logging.getLogger("dqshell"), _Handler(show)
+    level = logger.level
+    logger.setLevel(logging.DEBUG)
+    logger.addHandler(handler)
+    try:
+        logger.debug("version %s, command: %s", __version__, command)
+        yield
+    finally:
+        logger.removeHandler(handler)
+        logger.setLevel(level)
+
+
+@contextmanager
+def _tracing(path: str, with_values: bool, is_option: bool, warn: Callable[[str], None]) -> Iterator[None]:
+    """Trace all new connections. Raises ConfigurationError if --trace names a file that cannot be opened.
+
+    `is_option` is False if the path comes from the environment variable, which may have been set for other runs. If
+    that file cannot be opened, or if the disk is full, `warn` is called, and the command runs without a trace.
+    """
+    from ..driver.node.trace import TraceFile  # most runs have no trace
+
+    file = TraceFile(path, with_values, warn)
+    try:
+        if path == "-":  # from the variable; the option has refused it
+            warn('no trace is written: DQSHELL_TRACE is "-", but standard output is only for results. Name a file')
+        else:
+            file.open()
+    except OSError as error:
+        if is_option and error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise ConfigurationError(f"cannot write {path}: {reason_of(error)}") from None
+        file.give_up(error)
+    Exchange.trace_file = file
+    try:
+        yield
+    finally:
+        Exchange.trace_file = None
