@@ -588,9 +588,8 @@ def test_after_an_interrupt_a_connection_is_not_used_again(peer: Peer, interrupt
             raise KeyboardInterrupt
         return 0.01
 
-    peer.connection.reply_timeout = reply_timeout
     with pytest.raises(KeyboardInterrupt):
-        peer.connection.exec("INSERT")
+        peer.connection.exec("INSERT", reply_timeout=reply_timeout)
     assert peer.connection.closed
     assert bool(peer.heard()) == (interrupted_at > 0)
 
@@ -604,9 +603,8 @@ def test_patience_is_told_how_long_the_silence_lasts(peer: Peer) -> None:
             raise NoAnswer("enough")
         return 0.01
 
-    peer.connection.reply_timeout = reply_timeout
     with pytest.raises(NoAnswer, match="enough"):
-        peer.connection.query("SELECT 1")
+        peer.connection.query("SELECT 1", reply_timeout=reply_timeout)
     assert told == pytest.approx([0, 0, 0.01, 0.02, 0.03])
     assert peer.connection.closed
 
@@ -638,9 +636,8 @@ def test_a_peer_whom_the_kernel_gives_up_is_lost_at_once(peer: Peer, monkeypatch
 
     monkeypatch.setattr(Stream, "receive_into", receive_into)
     monkeypatch.setattr(Stream, "has_peer", False)
-    peer.connection.reply_timeout = lambda _: 60.0
     with pytest.raises(ConnectionLost, match="connection timed out"):
-        peer.connection.exec("INSERT")
+        peer.connection.exec("INSERT", reply_timeout=lambda _: 60.0)
 
 
 def test_the_kernel_is_told_to_ask_a_silent_peer_whether_it_is_there(connection: Connection) -> None:
@@ -651,15 +648,15 @@ def test_the_kernel_is_told_to_ask_a_silent_peer_whether_it_is_there(connection:
 
 
 def test_a_peer_that_reads_nothing_is_given_up_in_time(peer: Peer) -> None:
+    def reply_timeout(silent: float) -> float:
+        if silent >= 0.1:
+            raise NoAnswer("enough")
+        return 0.05
+
     begun = time.monotonic()
-    peer.connection.reply_timeout = lambda silent: 0.05 if silent < 0.1 else _enough()
     with pytest.raises(NoAnswer):
-        peer.connection.exec("INSERT INTO t VALUES (?)", [bytes(8 << 20)])
+        peer.connection.exec("INSERT INTO t VALUES (?)", [bytes(8 << 20)], reply_timeout=reply_timeout)
     assert time.monotonic() - begun < AT_ONCE
-
-
-def _enough() -> float:
-    raise NoAnswer("enough")
 
 
 RESPONSES: dict[str, tuple[bytes, Callable[[Connection], object]]] = {

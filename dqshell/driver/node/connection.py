@@ -12,7 +12,7 @@ A node answers requests in their order, so several can be sent at once, to save 
 "ahead" or "in advance" (`foresee`, and `behind` of `query`). The later call for such a request only reads its answer.
 
 These attributes of Exchange recur here. `_ahead` has the requests that were sent in advance, oldest first.
-`_awaiting` is true while the last request has no complete answer. `_spool` is a temporary file with answers that were
+`is_awaiting` is true while the last request has no complete answer. `_spool` is a temporary file with answers that were
 read before the program asked for them. A "schema byte" is the version of a request's format.
 """
 
@@ -102,12 +102,11 @@ class Connection(Requests, ABC):
     """A connection to one node. `address` is the address that was dialled.
 
     The methods that run SQL take a `reply_timeout`, which decides how long to wait for each part of the answer; without
-    one, each may take `timeout` seconds. The attribute of that name applies where none is given.
+    one, each may take `timeout` seconds.
     """
 
     def __init__(self, stream: Stream, address: str, timeout: float = 5.0) -> None:
         super().__init__(stream, address, timeout)
-        self.reply_timeout: Patience | None = None
         self.release: object = None  # the range of dqlite releases that the node may run, cached by quirks/releases.py
         self.dial: Dial = dial
         self.find_loss: Callable[[str, Awaited], str] | None = None  # see `_inquiry`
@@ -115,7 +114,7 @@ class Connection(Requests, ABC):
         self._room = 0  # the size of the largest answer that `make_room` has asked for
         self._kept: dict[str, messages.Stmt] = {}  # the prepared statements of `exec_again`, by their SQL
         self._decoder = RowDecoder()
-        self._query = ""  # the statement whose rows are awaited
+        self.query_sql = ""  # the query whose rows are awaited, or ""
         self._first: tuple[str, Page] | None = None  # see `asking_first`
         self.is_checking = False  # whether that query is the driver's own, to check the user's statement
 
@@ -143,14 +142,9 @@ class Connection(Requests, ABC):
         self.close()
 
     @property
-    def query_sql(self) -> str:
-        """The query whose rows are awaited, or ""."""
-        return self._query
-
-    @property
     def unread_queries(self) -> list[str]:
         """The queries that were sent, also in advance, and whose results were not read to their end."""
-        return [self._query, *self.queries_ahead] if self._query else self.queries_ahead
+        return [self.query_sql, *self.queries_ahead] if self.query_sql else self.queries_ahead
 
     @property
     def queries_ahead(self) -> list[str]:
@@ -188,7 +182,6 @@ class Connection(Requests, ABC):
         reply_timeout: Patience | None,
         behind: Sequence[str] = (),
     ) -> messages.Result:
-        reply_timeout = reply_timeout or self.reply_timeout
         for following in behind:
             request += messages.encode_sql(messages.QuerySql, following)
         self._send(request, reply_timeout, has_queries=bool(behind))
@@ -211,10 +204,9 @@ class Connection(Requests, ABC):
         `behind` has the queries that will follow, in order. They are sent along, so the server need not wait for us
         between them. Any other request must first read all their answers.
         """
-        reply_timeout = reply_timeout or self.reply_timeout
         if self.has_sent(sql):
             self._ahead.popleft()
-            self._awaiting = True
+            self.is_awaiting = True
         else:
             request = messages.encode_sql(messages.QuerySql, sql, params)
             for following in behind:
@@ -271,11 +263,10 @@ class Connection(Requests, ABC):
 
         The strings are compared with `is`, because another query with equal text needs a fresh answer.
         """
-        return bool(self._ahead) and self._ahead[0] is sql and not (self._awaiting or self._closed)
+        return bool(self._ahead) and self._ahead[0] is sql and not (self.is_awaiting or self.closed)
 
     def prepare(self, sql: str, reply_timeout: Patience | None = None) -> messages.Stmt:
         """Compile a statement. Returns its id and the number of its parameters."""
-        reply_timeout = reply_timeout or self.reply_timeout
         request = messages.Prepare(0, sql)
         prepared = self._expect(messages.Stmt, request, kind="prepare", statement=sql, reply_timeout=reply_timeout)
         self._prepared.add(prepared.id)
@@ -328,7 +319,7 @@ class Connection(Requests, ABC):
             return messages.Files([])
         response = self._decode(frame)
         if isinstance(request, messages.Open) and isinstance(response, messages.Db):
-            self._database = request.name
+            self.database = request.name
         return response
 
     def foresee(self, *requests: tuple[messages.Request, int]) -> None:
@@ -341,40 +332,40 @@ class Connection(Requests, ABC):
         if [*self._ahead][: len(encoded)] == encoded:
             return  # they were foreseen before
         queries = _queries_among(request for request, _ in requests)
-        if self._database is None and any(map(room_for, queries)):
+        if self.database is None and any(map(room_for, queries)):
             return  # room can be made only after the database is opened
         make_room(self, queries)
         only_asks = all(self._only_asks(request) for request, _ in requests)
         has_queries = any(sql != SCHEMA_VERSION for sql in queries)
         self._send(b"".join(encoded), None, has_queries, only_asks)
-        self._awaiting = False
+        self.is_awaiting = False
         self._ahead.extend(encoded)
 
     @contextmanager
     def aside(self) -> Iterator[None]:
         """Allow other requests in the middle of a result. `read_on` must have put all unread answers into `_spool`."""
         assert not self.has_unread_results
-        paused = self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query
-        self._awaiting, self._ahead, self._spool, self._decoder = False, deque(), None, RowDecoder()
+        paused = self.is_awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self.query_sql
+        self.is_awaiting, self._ahead, self._spool, self._decoder = False, deque(), None, RowDecoder()
         try:
             yield
         finally:
-            self._awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self._query = paused
+            self.is_awaiting, self._has_queries, self._ahead, self._spool, self._decoder, self.query_sql = paused
 
     def _rows(self, sql: str, reply_timeout: Patience | None) -> Rows:
         """Read the next answer as a result set, up to its first page."""
         self._decoder.begin()
-        self._query, self.is_streaming = sql, False
+        self.query_sql, self.is_streaming = sql, False
         page, complete = self._page(sql, reply_timeout)
         return Rows(self._decoder, page, complete, partial(self._page, sql, reply_timeout), self.close)
 
     def _page(self, sql: str, reply_timeout: Patience | None) -> tuple[Page | str, bool]:
         """The next page of a result, and whether it is the last."""
-        if self._closed:
+        if self.closed:
             raise ConnectionLost("the connection was closed before the result was complete", node=self.address)
         frame = self._frame(reply_timeout)
         if frame.type != messages.Rows.type:
-            self._awaiting, self._query, self.is_streaming = False, "", False
+            self.is_awaiting, self.query_sql, self.is_streaming = False, "", False
             self._check(messages.Rows, frame, "query", sql)
         try:
             page, complete = self._decoder.decode(frame.body)
@@ -385,21 +376,21 @@ class Connection(Requests, ABC):
             raise self._broken(error) from None
         self.is_streaming = not complete
         if complete:
-            self._awaiting, self._query = False, ""
+            self.is_awaiting, self.query_sql = False, ""
         return page, complete
 
     def _inquiry(self) -> Inquiry | None:
         """A function that asks on other connections whether the network has lost the answer; see silence.py."""
         is_answer_ready = self._is_dumping or not self._reader.at_boundary  # a dump, or a frame that has begun
-        if self.find_loss is None or not (is_answer_ready or self._query):
+        if self.find_loss is None or not (is_answer_ready or self.query_sql):
             return None
         tcp = self._stream.tcp
         awaited = Awaited(
             # Discarded data is not parsed, so nothing is known of the rest. Only a loss of large packets can be found.
             is_made=is_answer_ready and not self.closed,
-            query="" if self.closed else self._query,
+            query="" if self.closed else self.query_sql,
             has_begun=self.is_streaming,
-            database=self._database,
+            database=self.database,
             endpoint=tcp.endpoint if tcp else None,
         )
         return partial(self.find_loss, self.address, awaited)
@@ -441,7 +432,7 @@ def make_room(
     room = max(connection._room, at_least)
     for sql in queries:
         room = room_for(sql, room)
-    if room > connection._room and connection._database is not None:
+    if room > connection._room and connection.database is not None:
         with suppress(ProgrammingError):
             connection.query(long_syntax_error(room), reply_timeout=reply_timeout)
         connection._room = room

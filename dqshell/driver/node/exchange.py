@@ -20,8 +20,8 @@ from __future__ import annotations
 import logging
 import os
 from collections import deque
-from collections.abc import Callable, Collection
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 from weakref import WeakSet
 
@@ -119,6 +119,7 @@ class Exchange:
         cleanup    discards results that nobody reads, if the server needs that
         discarded  how many bytes of those have arrived
 
+    `is_awaiting`: the last request has no complete answer yet. One that was only sent in advance does not count.
     `is_streaming`: the first rows of a result have arrived, and more are to come.
     `was_unacknowledged` is set when the connection closes during a request. It is true if the node's machine had not
     received the whole request, or was gone.
@@ -141,14 +142,14 @@ class Exchange:
         self._reader = FrameReader()
         self._buffer = memoryview(bytearray(_BUFFER_BYTES))
         self._greeting = HANDSHAKE  # goes out with the first request
-        self._awaiting = False  # whether the last request has no complete answer yet
+        self.is_awaiting = False
         self._has_queries = False  # whether what was sent last asks for rows
         self.may_be_incomplete = False  # whether the node may lack the end of the last request
         self._spool: Spool | None = None  # frames that `read_on` has stored
         self._tail: bytes | None = None  # the last bytes that `discard` has read; None before it begins
         self._heard = False  # whether the node has ever answered
         self._discards = True  # see `discard_at_end`
-        self._closed = False
+        self.closed = False
         # Requests that were sent in advance, and whose answers were not read yet: as bytes, or queries as their SQL.
         self._ahead: deque[bytes | str] = deque()
         self._skipped: bytes | str = b""  # the request from `_ahead` whose answer `skip_ahead` is discarding
@@ -158,12 +159,21 @@ class Exchange:
         """Go on as if the connection had been made with this `timeout`."""
         self.timeout = self._step = seconds
 
+    @contextmanager
+    def with_timeout(self, seconds: float) -> Iterator[None]:
+        """Use another `timeout` for the requests in this block."""
+        usual, self.timeout = self.timeout, seconds
+        try:
+            yield
+        finally:
+            self.timeout = usual
+
     def is_valid(self) -> bool:
         """Whether the connection looks usable: open, no answer pending, and neither an end nor an error on the wire.
 
         If requests were sent in advance, the wire is not checked, because their answers may be waiting there.
         """
-        if self._closed or self._awaiting:
+        if self.closed or self.is_awaiting:
             return False
         return bool(self._ahead) or (self._reader.at_boundary and self._stream.is_quiet())
 
@@ -177,13 +187,13 @@ class Exchange:
 
         `failure` says why nothing more can be read. It is None if the rest of the results can still be discarded.
         """
-        if self._closed:
+        if self.closed:
             return
-        self.was_unacknowledged = self._awaiting and self._lacks_acknowledgement()
+        self.was_unacknowledged = self.is_awaiting and self._lacks_acknowledgement()
         cleanup = self.cleanup if self.has_unread_results else None
         if cleanup is None:
             self.close_socket()
-        self._closed = True
+        self.closed = True
         self.cleanup = self._spool = None
         self._reader = FrameReader()  # frees the buffer, which may be very large
         if cleanup is not None:
@@ -213,10 +223,6 @@ class Exchange:
         self.close_socket()  # a thread of the parent may have been discarding
 
     @property
-    def closed(self) -> bool:
-        return self._closed
-
-    @property
     def is_orphaned(self) -> bool:
         """Whether we have closed the connection while its packets were being lost, so the node may think it open."""
         return self._stream.is_orphaned
@@ -232,19 +238,14 @@ class Exchange:
         return self._stream.last_wait
 
     @property
-    def is_awaiting(self) -> bool:
-        """Whether somebody has asked for the next answer. If not, its request was only sent in advance."""
-        return self._awaiting
-
-    @property
     def has_unread_results(self) -> bool:
         """Whether the node may still have rows to send.
 
-        The caller has yet to read one answer if `_awaiting` is true, and one for each request in `_ahead`. If `read_on`
+        The caller has yet to read one answer if `is_awaiting` is true, and one for each request in `_ahead`. If `read_on`
         has stored all of those answers already, the node has nothing left to send.
         """
         stored = 0 if self._spool is None else self._spool.answers
-        return self._has_queries and not self._closed and self._awaiting + len(self._ahead) > stored
+        return self._has_queries and not self.closed and self.is_awaiting + len(self._ahead) > stored
 
     def discard_at_end(self, on: bool) -> None:
         """Choose whether the kernel drops undelivered write requests when the connection or the process ends.
@@ -274,20 +275,20 @@ class Exchange:
         `has_queries` means that the request asks for rows. `only_asks` means that it cannot change anything. Such a
         request does no harm if it arrives late, so the kernel need not drop it when the connection ends.
         """
-        if self._closed:
+        if self.closed:
             raise NotSent("the connection is closed", node=self.address)
-        if self._awaiting:
+        if self.is_awaiting:
             raise InterfaceError("the answer to the previous request has not been read to its end")
         if self._ahead and self._ahead[0] == request:
             self._ahead.popleft()
-            self._awaiting = True
+            self.is_awaiting = True
             return
         self.skip_ahead()
         if not self._reader.at_boundary:
             raise self._broken(NotSent("the node has sent more than it was asked for"))
         data = memoryview(self._greeting + request if self._greeting else request)
         self._reset_at_end(self._discards and not only_asks)
-        self._awaiting = True
+        self.is_awaiting = True
         self._has_queries = has_queries
         self.is_streaming = False
         self.requests += 1
@@ -368,7 +369,7 @@ class Exchange:
     def _only_frame(self, reply_timeout: Patience | None) -> Frame:
         """Read an answer that consists of one frame."""
         frame = self._frame(reply_timeout)
-        self._awaiting = False
+        self.is_awaiting = False
         return frame
 
     def _receive(self, reply_timeout: Patience | None, silent: float) -> None:
@@ -552,7 +553,7 @@ class Exchange:
         while self._ahead:
             self._skipped = self._ahead.popleft()
             is_query = isinstance(self._skipped, str)
-            self._awaiting = True
+            self.is_awaiting = True
             patience = self.cleanup.patience if is_query and self.cleanup is not None else None
             try:
                 while not is_last(frame := self._frame(patience)):
@@ -561,7 +562,7 @@ class Exchange:
                     self._discard_files(frame)
             except (ConnectionLost, NoAnswer, RemoteProtocolError) as error:
                 raise NotSent(error.message, node=self.address) from None
-            self._awaiting = self.is_streaming = False
+            self.is_awaiting = self.is_streaming = False
             self._skipped = b""
 
     def _discard_files(self, start: FilesStart) -> None:

@@ -1,7 +1,7 @@
 """Send the requests that run no SQL to one node, and turn its failures into errors.
 
 These requests ask about the cluster, change it, and open or copy a database. `Connection` (connection.py) adds those
-for SQL. The base class (exchange.py) sends bytes and reads frames. Its attribute `_awaiting` is true while the last
+for SQL. The base class (exchange.py) sends bytes and reads frames. Its attribute `is_awaiting` is true while the last
 request has no complete answer, and `_heard` once the node has ever answered.
 """
 
@@ -40,13 +40,8 @@ class Requests(Exchange):
     def __init__(self, stream: Stream, address: str, timeout: float) -> None:
         super().__init__(stream, address, timeout)
         self.server: messages.Server | None = None
-        self._database: str | None = None
+        self.database: str | None = None  # the one that it has opened
         self._is_dumping = False
-
-    @property
-    def database(self) -> str | None:
-        """The database that it has opened, if any."""
-        return self._database
 
     @property
     def certificate(self) -> Certificate | None:
@@ -98,19 +93,15 @@ class Requests(Exchange):
         self._change(messages.Transfer(server_id), timeout)
 
     def _change(self, request: messages.Request, timeout: float | None = None) -> None:
-        usual = self.timeout
-        self.timeout = usual if timeout is None else timeout
-        try:
+        with self.with_timeout(self.timeout if timeout is None else timeout):
             self._expect(messages.Empty, request, kind="membership")
-        finally:
-            self.timeout = usual
 
     # Databases.
 
     def open(self, database: str) -> None:
         """Open a database. dqlite creates it if it does not exist. A connection can open only one."""
         self._question(messages.Db, messages.Open(database))
-        self._database = database
+        self.database = database
 
     def dump(self, database: str) -> Generator[FileStart | bytes | FileEnd, None, None]:
         """Copy the database's main file and WAL from this node: for each, its name and size, its content in pieces, and
@@ -128,14 +119,14 @@ class Requests(Exchange):
         finally:
             self._is_dumping = False
         if not isinstance(frame, FilesStart):
-            self._awaiting = False
+            self.is_awaiting = False
             self._check(messages.Files, frame, "dump", None)
             raise AssertionError("a FILES response is never held in one frame")
         decoder = FilesDecoder(frame.length)
         try:
             while True:
                 events = decoder.feed(self._reader.take_body())
-                self._awaiting = not decoder.done
+                self.is_awaiting = not decoder.done
                 yield from events
                 if decoder.done:
                     return
@@ -151,7 +142,7 @@ class Requests(Exchange):
     def _only_asks(self, request: messages.Request) -> bool:
         """Whether this request certainly changes nothing. A query may write, but not without a database."""
         if isinstance(request, messages.QuerySql):
-            return self._database is None
+            return self.database is None
         return isinstance(request, (messages.Leader, messages.Cluster, messages.Describe, messages.Dump))
 
     def _expect(

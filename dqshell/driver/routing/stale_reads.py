@@ -157,11 +157,9 @@ class ReadCheck:
         self._voters = voters
         self._doubt = "the voters were not asked"
         self._rival = ""
-        usual_timeout = _shorten_timeout(connection, self._voters)
-        try:
+        self._timeout = min(connection.timeout, voters.timeout)  # we wait no longer for the leader than for the voters
+        with connection.with_timeout(self._timeout):
             self._members = connection.cluster()  # they may have changed since the connection was made
-        finally:
-            connection.timeout = usual_timeout
 
     def ask(self, seconds: float | None = None) -> None:
         """Ask the voters until a majority confirms the leader, all have answered, or time runs out.
@@ -175,14 +173,13 @@ class ReadCheck:
         """How the voters have shown that the node was replaced without knowing it; "" if they have not."""
         if not self._rival:
             return ""
-        usual_timeout = _shorten_timeout(self._connection, self._voters)
         try:
-            if self._connection.leader().address != self._voters.leader.address:
-                return ""  # it has handed over, or was told of its successor
+            with self._connection.with_timeout(self._timeout):
+                named = self._connection.leader()
         except DatabaseError:
             return ""
-        finally:
-            self._connection.timeout = usual_timeout
+        if named.address != self._voters.leader.address:
+            return ""  # it has handed over, or was told of its successor
         return f"they came from {self._voters.leader.address}, which claims to lead, but {self._rival} has replaced it"
 
     def doubt(self) -> str:
@@ -195,27 +192,18 @@ class ReadCheck:
             return self._doubt
         connection = self._connection
         leader = self._voters.leader.address
-        usual_timeout = _shorten_timeout(connection, self._voters)
         try:
-            if self._keeps_transactions and hides_rows(connection):
-                cure = "if that transaction stays open, restart the node"
-                return f"a transaction that is open on {leader} may hide what was committed since; {cure}"
-            answer = connection.ask(QuerySql(0, "SELECT 1"))
+            with connection.with_timeout(self._timeout):
+                if self._keeps_transactions and hides_rows(connection):
+                    cure = "if that transaction stays open, restart the node"
+                    return f"a transaction that is open on {leader} may hide what was committed since; {cure}"
+                answer = connection.ask(QuerySql(0, "SELECT 1"))
         except DatabaseError as error:
             return f"dqshell could not check that they came from the leader ({leader}: {error.message})"
-        finally:
-            connection.timeout = usual_timeout
         if isinstance(answer, Failure):
             connection.close()
             return f"{leader} has lost the leadership since it sent them"
         return ""
-
-
-def _shorten_timeout(connection: Connection, voters: Voters) -> float:
-    """Wait no longer for the leader than for the voters. Returns the timeout to restore."""
-    usual = connection.timeout
-    connection.timeout = min(usual, voters.timeout)
-    return usual
 
 
 def hides_rows(connection: Connection) -> bool:
