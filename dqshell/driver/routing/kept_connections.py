@@ -77,8 +77,7 @@ class KeepingNetwork(Network):
     """A Network that connects like the given one, and also keeps connections for `borrow`. Threads may share it."""
 
     def __init__(self, network: Network, lifetime: float = inf) -> None:
-        for setting in Network.__slots__:
-            setattr(self, setting, getattr(network, setting))
+        vars(self).update(vars(network))  # its settings
         self._network = network
         self._lifetime = lifetime
         self._expiry: dict[Connection, Deadline] = {}  # for each connection that may be used again, idle or in use

@@ -33,18 +33,6 @@ _MAX_UNSHOWN_SILENCE_SECONDS = 5.0
 class Network:
     """The way to the nodes of a cluster. It connects through `dial`: plain TCP and unix sockets, or a `transport`."""
 
-    __slots__ = (
-        "application",
-        "dial",
-        "is_file",
-        "is_timeout_given",
-        "lost_locks",
-        "remembered",
-        "timeout",
-        "transport",
-        "via",
-    )
-
     def __init__(self, timeout: float = 5.0, dial_: Dial | None = None, transport: str = "") -> None:
         self.timeout = timeout  # seconds for each step with a node
         self.is_timeout_given = False  # by the user, as an option or a setting

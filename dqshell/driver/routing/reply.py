@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from ...errors.classes import NoAnswer, TimedOut
@@ -36,6 +37,7 @@ _STUCK_AFTER_SECONDS = 10.0  # a silent node counts as stuck after this, or afte
 _CHECK_INTERVAL_SECONDS = 1.0  # seconds between two checks of the other nodes
 # If we pause for longer than this between two pieces of an answer, the leadership may have moved in the meantime.
 _MAX_ANSWER_GAP_SECONDS = 0.1
+_NO_PAGES: Iterator[Page] = iter(())
 
 
 def are_compiled() -> bool:
@@ -149,6 +151,7 @@ class DataVersion(NamedTuple):
     rows: Page
 
 
+@dataclass(eq=False, repr=False, slots=True)
 class Result:
     """The result of a statement that was applied.
 
@@ -157,34 +160,19 @@ class Result:
     exception.
     """
 
-    __slots__ = (
-        "_close",
-        "_rows",
-        "columns",
-        "data_version",
-        "last_insert_id",
-        "node",
-        "pages",
-        "rows_affected",
-    )
-
-    def __init__(self, node: str | None) -> None:
-        self.node = node
-        self.columns: list[str] | None = None
-        self.pages: Iterator[Page] = iter(())
-        self.rows_affected: int | None = None
-        self.last_insert_id: int | None = None
-        self.data_version: DataVersion | None = None  # from just before the query, if Session.run was asked for it
-        self._close: Callable[[], None] | None = None
-        self._rows: Rows | None = None
+    node: str | None
+    columns: list[str] | None = None
+    pages: Iterator[Page] = _NO_PAGES
+    rows_affected: int | None = None
+    last_insert_id: int | None = None
+    data_version: DataVersion | None = None  # from just before the query, if Session.run was asked for it
+    _close: Callable[[], None] | None = None
+    _rows: Rows | None = None
 
     @classmethod
     def of_value(cls, node: str | None, column: str, value: Value) -> Result:
         """A result of one value, for a PRAGMA that we answer ourselves."""
-        result = cls(node)
-        result.columns = [column]
-        result.pages = iter([[(value,)]])
-        return result
+        return cls(node, [column], iter([[(value,)]]))
 
     def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
         """Like `pages`, but pages after the first may be text that is already in the output format.
