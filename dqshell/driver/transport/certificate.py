@@ -6,12 +6,11 @@ The standard library shows these fields only after it has verified the certifica
 from __future__ import annotations
 
 import binascii
-import calendar
 import hashlib
 import os
 import socket
-import time
 from collections.abc import Iterator
+from datetime import datetime, timedelta, timezone
 
 from ...errors.classes import ConfigurationError, reason_of
 from ...system import small_files
@@ -38,8 +37,7 @@ _SUBJECT_ALT_NAME = b"\x55\x1d\x11"
 class Certificate:
     """One certificate, read from its DER. Raises ValueError if the data is not a certificate.
 
-    Dates are UTC, as `YYYYMMDDHHMMSS`. Names may contain anything and have any length, so they are shown through
-    `visible`.
+    Names may contain anything and have any length, so they are shown through `visible`.
     """
 
     def __init__(self, der: bytes) -> None:
@@ -85,8 +83,7 @@ class Certificate:
     @property
     def days_left(self) -> float:
         """Days until it expires; negative if it has expired."""
-        parts = [int(self.not_after[start : start + 2]) for start in range(4, 14, 2)]  # from the month to the second
-        return (calendar.timegm((int(self.not_after[:4]), *parts)) - time.time()) / 86400
+        return (self.not_after - _now()) / timedelta(days=1)
 
     @property
     def name(self) -> str:
@@ -104,7 +101,7 @@ class Certificate:
             state = " (NOT YET VALID)"
         return (
             f"{self.name}, names: {', '.join(names) or 'none'}, "
-            f"valid {_day(self.not_before)} to {_day(self.not_after)}{state}, SHA-256 {self.sha256}"
+            f"valid {self.not_before.date()} to {self.not_after.date()}{state}, SHA-256 {self.sha256}"
         )
 
 
@@ -224,24 +221,16 @@ def _subject_name(name: bytes) -> str:
     return "no name"
 
 
-def _parse_time(tag: int, content: bytes) -> str:
+def _parse_time(tag: int, content: bytes) -> datetime:
     text = content.decode("ascii").rstrip("Z")
     if tag == _UTC_TIME:  # its year has two digits, and stands for 1950 to 2049 (RFC 5280, 4.1.2.5.1)
         century = "19" if text[:2] >= "50" else "20"
         text = century + text
-    if len(text) != 14 or not text.isdigit() or not 1 <= int(text[4:6]) <= 12:
+    if len(text) != 14 or not text.isdigit():
         raise ValueError("not a time")
-    return text
+    month, day, hour, minute, second = (int(text[start : start + 2]) for start in range(4, 14, 2))
+    return datetime(int(text[:4]), month, day, hour, minute, second, tzinfo=timezone.utc)
 
 
-def _now() -> str:
-    return time.strftime("%Y%m%d%H%M%S", time.gmtime())
-
-
-def today() -> str:
-    """The time by this machine's clock."""
-    return time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
-
-
-def _day(moment: str) -> str:
-    return f"{moment[:4]}-{moment[4:6]}-{moment[6:8]}"
+def _now() -> datetime:
+    return datetime.now(timezone.utc)

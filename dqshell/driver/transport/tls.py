@@ -22,6 +22,7 @@ import socket
 import ssl
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from datetime import datetime, timezone
 from select import POLLIN, POLLOUT
 
 from ...errors.classes import ConfigurationError, NodeUnreachable
@@ -441,7 +442,7 @@ def _mismatched(address: str, problem: str, mismatch: Mismatch, *details: str) -
 
 
 def _check_clocks() -> str:
-    return f"Check the clocks of both machines: here it is {certificate.today()}."
+    return f"Check the clocks of both machines: here it is {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC."
 
 
 def _lacks_name(error: ssl.SSLCertVerificationError) -> bool:

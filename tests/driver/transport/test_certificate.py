@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import ssl
-import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -31,7 +30,8 @@ def test_a_certificate_tells_its_names_and_dates(tmp_path: Path) -> None:
     assert certificate.subject == "CN=node"
     assert certificate.dns_names == ["node", "other"]
     assert certificate.addresses == ["10.0.0.1", "fd00::1"]
-    assert (certificate.not_before, certificate.not_after) == ("20200101000000", "20210607080910")
+    assert certificate.not_before.isoformat() == "2020-01-01T00:00:00+00:00"
+    assert certificate.not_after.isoformat() == "2021-06-07T08:09:10+00:00"
     assert not certificate.is_current
     assert certificate.days_left < -1000
     assert str(certificate) == (
@@ -58,9 +58,8 @@ def test_the_authorities_of_this_machine_are_read_as_the_standard_library_does()
         common, organization = subject.get("commonName"), subject.get("organizationName")
         certificate = ours[der]
         assert certificate.subject == (f"CN={common}" if common else f"O={organization}" if organization else "no name")
-        for name, value in (("notBefore", certificate.not_before), ("notAfter", certificate.not_after)):
-            seconds = ssl.cert_time_to_seconds(str(theirs[name]))
-            assert value == time.strftime("%Y%m%d%H%M%S", time.gmtime(seconds))
+        assert certificate.not_before.timestamp() == ssl.cert_time_to_seconds(theirs["notBefore"])
+        assert certificate.not_after.timestamp() == ssl.cert_time_to_seconds(theirs["notAfter"])
 
 
 @given(st.binary(max_size=200))
