@@ -159,17 +159,17 @@ def from_directory(base: str, values: Mapping[str, Setting]) -> dict[str, Settin
     found = dict(values)
     for name, value in values.items():
         text, kind = str(value), CLUSTER[name].kind
-        if kind.is_path and not (kind is PIN and is_fingerprint(text)):
+        if kind.is_path and not (kind is PIN and fingerprint_in(text)):
             found[name] = absolute(text)
         elif name == "servers" and text.startswith("file://"):
             found[name] = f"file://{absolute(text[7:])}"
     return found
 
 
-def is_fingerprint(text: str) -> bool:
-    """Whether this is a SHA-256 in hexadecimal rather than a path."""
+def fingerprint_in(text: str) -> str:
+    """The digits of a SHA-256 in hexadecimal, with or without colons; "" if the text is something else, like a path."""
     digits = text.lower().removeprefix("sha256:").replace(":", "")
-    return len(digits) == 64 and all(digit in "0123456789abcdef" for digit in digits)
+    return digits if re.fullmatch("[0-9a-f]{64}", digits) else ""
 
 
 @dataclass(eq=False)

@@ -13,7 +13,7 @@ import os
 from collections.abc import Iterable
 from typing import Any
 
-from ..errors.classes import ConfigurationError, reason_of
+from ..errors.classes import ConfigurationError
 from ..system import small_files
 from ..temporary_spare import is_temporary
 from ..wording import did_you_mean, similar
@@ -102,10 +102,7 @@ def _read_entries(path: str) -> list[dict[str, Any]]:
     import yaml  # slow to import
 
     try:
-        entries = yaml.safe_load(small_files.read(path, small_files.MAX_YAML_BYTES))
-    except OSError as error:
-        hint = "Try sudo." if isinstance(error, PermissionError) else None
-        raise ConfigurationError(f"cannot read {path}: {reason_of(error)}", advice=hint) from None
+        entries = yaml.safe_load(small_files.read_configured(path, small_files.MAX_YAML_BYTES))
     except (yaml.YAMLError, RecursionError) as error:
         place = path
         if (mark := getattr(error, "problem_mark", None)) is not None:

@@ -11,6 +11,7 @@ import os
 import stat
 from select import POLLIN
 
+from ..errors.classes import ConfigurationError, reason_of
 from .deadline import Deadline
 from .interrupts import wait
 
@@ -42,6 +43,15 @@ def read(path: str | os.PathLike[str], limit: int = MAX_FILE_BYTES) -> bytes:
         raise _too_large(limit)
     finally:
         os.close(descriptor)
+
+
+def read_configured(path: str, limit: int = MAX_FILE_BYTES) -> bytes:
+    """As `read`, for a file that the user's settings name. Raises ConfigurationError."""
+    try:
+        return read(path, limit)
+    except OSError as error:
+        advice = "Try sudo." if isinstance(error, PermissionError) else None
+        raise ConfigurationError(f"cannot read {path}: {reason_of(error)}", advice=advice) from None
 
 
 def _read_piece(descriptor: int) -> bytes:

@@ -16,7 +16,7 @@ from typing import NamedTuple
 from ...config import settings
 from ...config.file import ConfigFile, Problem, read
 from ...config.merged import Configuration
-from ...config.schema import CLUSTER, is_fingerprint
+from ...config.schema import CLUSTER, fingerprint_in
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import is_pem, where_from
 from ...errors import ConfigurationError, Error, InterfaceError
@@ -116,7 +116,7 @@ def _findings_of_cluster(call: Call, file: ConfigFile, alone: Configuration, nam
 
 def _is_usable(value: str) -> bool:
     """Whether a certificate or key is given in place, or as a file that can be read."""
-    return is_fingerprint(value) or is_pem(value) or os.access(value, os.R_OK)
+    return bool(fingerprint_in(value)) or is_pem(value) or os.access(value, os.R_OK)
 
 
 def _is_denied(path: str) -> bool:

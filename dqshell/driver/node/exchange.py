@@ -241,8 +241,8 @@ class Exchange:
     def has_unread_results(self) -> bool:
         """Whether the node may still have rows to send.
 
-        The caller has yet to read one answer if `is_awaiting` is true, and one for each request in `_ahead`. If `read_on`
-        has stored all of those answers already, the node has nothing left to send.
+        The caller has yet to read one answer if `is_awaiting` is true, and one for each request in `_ahead`. If
+        `read_on` has stored all of those answers already, the node has nothing left to send.
         """
         stored = 0 if self._spool is None else self._spool.answers
         return self._has_queries and not self.closed and self.is_awaiting + len(self._ahead) > stored

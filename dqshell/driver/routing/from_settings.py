@@ -151,8 +151,7 @@ def network_of(
     hosts = dict.fromkeys(addresses, host) if host else None
     dial = None
     if tls is not None or via.routes:
-        tunnels = via if via.routes else None
-        dial = transport.dialer(chosen.text("transport"), tls, passphrase, hosts, tunnels)
+        dial = transport.dialer(chosen.text("transport"), tls, passphrase, hosts, via)
     network = Network(chosen.seconds("timeout"), dial, chosen.text("transport") or "")
     network.via = via
     network.is_timeout_given = chosen.is_given("timeout")

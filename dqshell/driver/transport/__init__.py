@@ -13,7 +13,7 @@ from functools import partial
 
 from ...config.schema import TRANSPORTS
 from ...errors import ConfigurationError
-from .dial import Dial, Tls, dial
+from .dial import Dial, Tls
 from .via import Via
 
 __all__ = ["Tls", "Via", "dialer"]
@@ -34,11 +34,12 @@ def dialer(
     expects. `via` says where to dial members that are not reached at their own addresses. Raises ConfigurationError.
     """
     tls = tls or Tls()
+    via = via or Via()
     transport = transport or ("tls" if tls else "tcp")
     if transport not in TRANSPORTS:
         raise ConfigurationError(f"no transport {transport!r}", advice=f"There are: {', '.join(TRANSPORTS)}.")
     if transport == "tcp":
-        return dial if via is None else via.marking(via.dial)
+        return via.marking(via.dial)
     from .renewal import Renewing
     from .tls import Client
 
@@ -49,7 +50,7 @@ def dialer(
         upgrade = UPGRADES[transport]
 
     def dial_with(client: Client) -> Dial:
-        secured = client.dial if via is None else via.marking(client.dial)
+        secured = via.marking(client.dial)
         if upgrade is None:
             return secured
         from .upgrade import Upgrade

@@ -12,7 +12,7 @@ import socket
 from collections.abc import Iterator
 from datetime import datetime, timedelta, timezone
 
-from ...errors.classes import ConfigurationError, reason_of
+from ...errors.classes import ConfigurationError
 from ...system import small_files
 
 _BEGIN = "-----BEGIN CERTIFICATE-----"
@@ -177,11 +177,7 @@ def text_of(pem: str) -> str:
             "the value given for a certificate or key is neither PEM nor the path of a file",
             advice=f"Check the settings cert, key, ca and pin. PEM begins with a line like {_BEGIN}",
         )
-    try:
-        return small_files.read(pem).decode("utf-8", "replace")
-    except OSError as error:
-        hint = "Try sudo." if isinstance(error, PermissionError) else None
-        raise ConfigurationError(f"cannot read {pem}: {reason_of(error)}", advice=hint) from None
+    return small_files.read_configured(pem).decode("utf-8", "replace")
 
 
 def _elements(data: bytes) -> Iterator[tuple[int, bytes]]:

@@ -25,12 +25,13 @@ from contextlib import closing, contextmanager, suppress
 from datetime import datetime, timezone
 from select import POLLIN, POLLOUT
 
+from ...config.schema import fingerprint_in
 from ...errors.classes import ConfigurationError, NodeUnreachable
 from ...errors.short_form import Mismatch
 from ...system import clock, small_files
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
-from .dial import HOW_TO_RENEW, Answered, OtherProgram, Rejected, Tls, connect, split_address
+from .dial import HOW_TO_RENEW, Answered, OtherProgram, Rejected, Tls, split_address
 from .stream import Stream
 from .via import Via
 
@@ -139,13 +140,7 @@ class Client:
     `newest_only`, only TLS 1.3 is used. Raises ConfigurationError for unusable files.
     """
 
-    def __init__(
-        self,
-        tls: Tls,
-        passphrase: Callable[[str], str] | None = None,
-        newest_only: bool = False,
-        via: Via | None = None,
-    ) -> None:
+    def __init__(self, tls: Tls, passphrase: Callable[[str], str] | None, newest_only: bool, via: Via) -> None:
         if tls.key and not tls.cert:
             raise ConfigurationError(
                 "a key without a certificate was given", advice="Name the certificate with --cert."
@@ -316,8 +311,9 @@ class Client:
         raise self._untrusted_error(*first_failure, address, deadline) from Answered()
 
     def _shake_hands(self, context: ssl.SSLContext, address: str, name: str | None, deadline: float) -> TlsStream:
-        reach = connect if self._via is None else self._via.connect
-        with socket.socket(fileno=reach(address, deadline).detach()) as sock:  # wrapping takes its descriptor
+        with socket.socket(
+            fileno=self._via.connect(address, deadline).detach()
+        ) as sock:  # wrapping takes its descriptor
             sock.setblocking(False)
             try:
                 secured = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
@@ -384,7 +380,7 @@ class Client:
             problem = f"no end of the handshake within {seconds:.3g} s: {causes}"
         elif isinstance(error, (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)):
             problem = "the node closed the connection during the handshake"
-            if self._via is None or address not in self._via.routes:
+            if address not in self._via.routes:
                 mismatch = Mismatch(("closes", "close"), "the connection when we begin TLS", _TRY_TCP, is_guess=True)
                 return _mismatched(address, problem, mismatch)
             advice = f"Check that the other end of {self._via.routes[address]} reaches it."
@@ -471,11 +467,8 @@ def _as_os_error(error: OSError) -> OSError:
 
 def _fingerprint(pin: str) -> str:
     """The SHA-256 that `pin` stands for: hexadecimal with or without colons, or that of the certificate in a file."""
-    digits = pin.lower().removeprefix("sha256:").replace(":", "")
-    if len(digits) == 64 and set(digits) <= set("0123456789abcdef"):
-        return digits
     try:
-        return certificate.read(pin)[0].sha256
+        return fingerprint_in(pin) or certificate.read(pin)[0].sha256
     except ConfigurationError as error:
         advice = error.advice or "A pin is a certificate's file, or its SHA-256: 64 hexadecimal digits."
         raise error.amended(advice=advice) from None
