@@ -371,7 +371,7 @@ def _no_such_cluster(name: str, known: Sequence[str], variables: Mapping[str, st
     return ConfigurationError(f"there is no cluster {name!r}", advice=advice)
 
 
-def drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:
+def _drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> list[str]:
     """Drop the settings and queries that can run any program, if another user can change the file.
 
     The user's own file is always trusted. A file below DQSHELL_ROOT never is, because it belongs to a container or
@@ -416,7 +416,7 @@ class Preferences(ChosenSettings):
         if configuration is not None:
             self.clusters = configuration.clusters
             for file in configuration.files:
-                ignored = drop_foreign_commands(file, variables)
+                ignored = _drop_foreign_commands(file, variables)
                 self.about_ignored += ignored
                 self.notices += ignored + file.messages()[:1]  # the file's first mistake, if it has any
                 self.queries = file.queries | self.queries

@@ -99,7 +99,8 @@ def test_check_finds_files_that_are_not_there(path: Path) -> None:
     done = within("config", "check", DQSHELL_CONFIG=str(path))
     gone = f"cannot read {path.parent}/gone"
     assert done.stdout.splitlines() == [
-        f"{path}, line {line}: {key}: {gone}: no such file" for line, key in ((3, "cert"), (4, "key"), (6, "pin"))
+        f"{path}, line {line}: {key}: {gone}: no such file or directory"
+        for line, key in ((3, "cert"), (4, "key"), (6, "pin"))
     ]
 
 

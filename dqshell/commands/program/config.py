@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from itertools import groupby
 
 import click
@@ -23,7 +24,7 @@ from ..framework.call import Call
 from ..framework.options import message_options, output_options, show_options
 from ..framework.parsing import Command
 from ..framework.result import CommandResult, Row
-from .config_mistakes import mistakes, mistakes_of_machine, settings_left_out
+from .config_mistakes import mistakes, mistakes_of_machine
 
 
 @click.command(cls=Command)
@@ -157,8 +158,9 @@ def check(call: Call) -> CommandResult:
         rows += [{"file": path, "mistake": text} for text in found]
     for path in faultless:
         call.console.notice(f"{path}: no mistakes")
-    for notice in settings_left_out(variables):
-        call.console.notice(notice)
+    with suppress(ConfigurationError):  # a mistake in the user's file, which is among the rows
+        for notice in settings.Preferences(variables).about_ignored:  # valid settings that do not apply
+            call.console.notice(notice)
     messages = [row["mistake"] for row in rows]
     exit_code = ExitCode.FAILED if messages else ExitCode.OK
     return CommandResult(rows, columns=[], text=messages, wraps=True, exit_code=exit_code)

@@ -9,16 +9,14 @@ There can be two files: the user's own, and the machine's file, /etc/dqshell/con
 
 from __future__ import annotations
 
-import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import NamedTuple
 
-from ...config import settings
 from ...config.file import ConfigFile, Problem, read
 from ...config.merged import Configuration
 from ...config.schema import CLUSTER, fingerprint_in
 from ...driver.routing.from_settings import select
-from ...driver.transport.certificate import is_pem, where_from
+from ...driver.transport.certificate import text_of
 from ...errors import ConfigurationError, Error, InterfaceError
 from ...render.settings import Settings as Format
 from ...system.interrupts import raise_if_interrupted
@@ -48,21 +46,6 @@ def mistakes_of_machine(call: Call, path: str) -> tuple[list[str], list[str]]:
     found = file.messages()
     file.problems = [finding.problem for finding in findings if finding.is_denied]  # replaced, to word them separately
     return found, file.messages()
-
-
-def settings_left_out(variables: Mapping[str, str]) -> Iterator[str]:
-    """Notices about valid settings of the machine's file that do not apply. They are no mistakes.
-
-    Settings that can run programs are ignored if the file cannot be trusted (`drop_foreign_commands`).
-    """
-    try:
-        configuration = settings.load(variables)
-    except ConfigurationError:  # a mistake in the user's file, which `mistakes` reports
-        return
-    if configuration is None:
-        return
-    for file in configuration.files:
-        yield from settings.drop_foreign_commands(file, variables)
 
 
 class _Finding(NamedTuple):
@@ -96,36 +79,23 @@ def _findings_of_cluster(call: Call, file: ConfigFile, alone: Configuration, nam
     A Problem is a message and the path of its key in the file. `alone` is the configuration of this file only.
     """
     values = file.clusters[name]
-    unreadable = [key for key, value in values.items() if CLUSTER[key].kind.is_path and not _is_usable(str(value))]
-    for key in unreadable:
-        path = str(values[key])
-        is_denied = _is_denied(path)
-        cause = "permission denied" if is_denied else "no such file"
-        yield _Finding((f"{key}: cannot read {where_from(path)}: {cause}", ("clusters", name, key)), is_denied)
-    if "servers" in values and not unreadable:
+    has_all_files = True
+    for key, value in values.items():
+        try:
+            if CLUSTER[key].kind.is_path and not fingerprint_in(str(value)):
+                text_of(str(value))
+        except ConfigurationError as error:
+            has_all_files = False
+            yield _Finding((f"{key}: {error.message}", ("clusters", name, key)), _was_denied(error))
+    if "servers" in values and has_all_files:
         # Prepare the cluster as a command would. That reads its addresses and certificates, and connects to nothing.
         trial = Call(call.environment, {})
         try:
             trial.chosen = select({"cluster": name}, {}, alone)
             trial.reach(quietly=True)
         except Error as error:
-            yield _Finding(
-                (f"in the cluster {name!r}, {error.message}", ("clusters", name, "servers")), _was_denied(error)
-            )
-
-
-def _is_usable(value: str) -> bool:
-    """Whether a certificate or key is given in place, or as a file that can be read."""
-    return bool(fingerprint_in(value)) or is_pem(value) or os.access(value, os.R_OK)
-
-
-def _is_denied(path: str) -> bool:
-    """Whether a file that cannot be read exists, or lies in a folder into which we may not look."""
-    try:
-        os.stat(path)
-    except (OSError, ValueError) as error:
-        return isinstance(error, PermissionError)
-    return True
+            problem = f"in the cluster {name!r}, {error.message}", ("clusters", name, "servers")
+            yield _Finding(problem, _was_denied(error))
 
 
 def _was_denied(error: BaseException | None) -> bool:
