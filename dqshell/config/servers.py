@@ -61,21 +61,7 @@ def read(text: str) -> GivenServers:
             "DQSHELL_SERVERS. "
             "`dqshell sandbox` starts a cluster to play with.",
         )
-    if any(map(_has_other_separator, addresses)):
-        meant = text.replace(";", " ").replace("|", " ").replace(",", " ").split()
-        # The error quotes the text, so it is raised only if every word ends in a port. Other text may be anything,
-        # such as a private key, which no message may repeat.
-        if all(word.rpartition(":")[2].isdecimal() for word in meant):
-            raise ConfigurationError(
-                f"only commas separate servers, not as in {text!r}", advice=f"Did you mean {','.join(meant)}?"
-            )
     return GivenServers(addresses)
-
-
-def _has_other_separator(address: str) -> bool:
-    if address.startswith("unix:"):  # a path may contain anything
-        return False
-    return ";" in address or "|" in address or len(address.split()) > 1
 
 
 def _read_cluster_yaml(path: str) -> GivenServers:

@@ -40,6 +40,7 @@ def failure(text: str) -> ConfigurationError:
 def test_a_list_is_cut_at_its_commas() -> None:
     assert read("a.invalid:1").addresses == ["a.invalid:1"]
     assert read(" a.invalid:1 , b.invalid:2,,[::1]:3, ").addresses == ["a.invalid:1", "b.invalid:2", "[::1]:3"]
+    assert read("a.invalid:1, unix:/a b;c").addresses == ["a.invalid:1", "unix:/a b;c"]
 
 
 def test_an_address_that_is_named_twice_is_asked_once() -> None:
@@ -123,20 +124,3 @@ def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> 
     assert failure(f"file://{tmp_path}/none").message == f"cannot read {tmp_path}/none: no such file or directory"
     assert failure(f"file://{tmp_path}").message == f"cannot read {tmp_path}: is a directory"
     assert failure("file://").message.startswith("cannot read ")
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "a.invalid:1;b.invalid:2",
-        "a.invalid:1 b.invalid:2",
-        "a.invalid:1|b.invalid:2",
-        "a.invalid:1\nb.invalid:2",
-        "a.invalid:1, b.invalid:2 ;c.invalid:3",
-    ],
-)
-def test_only_commas_separate_servers(text: str) -> None:
-    with pytest.raises(ConfigurationError, match="only commas separate servers") as caught:
-        read(text)
-    assert str(caught.value.advice).startswith("Did you mean a.invalid:1,b.invalid:2")
-    assert read("a.invalid:1, unix:/a b;c").addresses == ["a.invalid:1", "unix:/a b;c"]

@@ -61,8 +61,9 @@ def config(call: Call) -> CommandResult:
     files = configuration.files if configuration is not None else []
     if configuration is None or configuration.own is None:
         console.notice(f"configuration file: {settings.locate(variables) or 'none'} (not there)")
-    if configuration is not None:
-        _tell_of_files(call, configuration)
+    for file in files:
+        clusters = f", which defines these clusters: {', '.join(sorted(file.clusters))}" if file.clusters else ""
+        console.notice(f"configuration file: {file.path}{clusters}")
     if configuration is not None and configuration.unreadable is not None and not chosen.notices:
         console.notice(configuration.unreadable.message)  # otherwise, `chosen.notices` says that below
     for notice in chosen.notices + prompt.notices:
@@ -80,21 +81,6 @@ def config(call: Call) -> CommandResult:
         folder = os.path.join(os.path.dirname(files[0].path), "") if len(files) == 1 else ""  # the notice has named it
         return result._replace(text=list(_setting_lines(result.rows, folder, call.environment.width)))
     return result
-
-
-def _tell_of_files(call: Call, configuration: Configuration) -> None:
-    """Name the files and their clusters, and say which file counts for a cluster that both define."""
-    console, files = call.console, configuration.files
-    for file in files:
-        clusters = f", which defines these clusters: {', '.join(sorted(file.clusters))}" if file.clusters else ""
-        console.notice(f"configuration file: {file.path}{clusters}")
-    if len(files) < 2:
-        return
-    for name in sorted(files[0].clusters.keys() & files[1].clusters.keys()):
-        if configuration.is_own(name):
-            console.notice(f"for the cluster {name!r}, only the first file is used")
-        else:
-            console.notice(f"for the cluster {name!r}, both files are used. Where they differ, the first one wins")
 
 
 def _setting_lines(rows: Sequence[Row], folder: str, width: int) -> Iterator[str]:

@@ -109,7 +109,7 @@ def split_address(address: str) -> tuple[str, int]:
     host, _, port = address.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
         host = host[1:-1]
-    elif any(map(str.isspace, address)):
+    elif any(char.isspace() or char in ";|" for char in address):
         raise ConfigurationError(f"{address!r} is not an address: separate addresses by commas, without blanks")
     elif ":" in host:
         raise ConfigurationError(f"{address!r}: write an IPv6 address in brackets, like [::1]:9001")
