@@ -38,6 +38,7 @@ from ..system import clock
 from ..system.directories import how_to_mend
 from . import processes
 from .forming import HOST, PortTaken, check_ports, form, make_certificate
+from .processes import STOP_LIMIT_SECONDS
 from .starting import log_of, start_nodes, wait_for_port, wait_until
 
 FIRST_PORT = 9001
@@ -47,8 +48,6 @@ BOOTSTRAP_ID = 1
 
 # The default launcher of sandboxes. The tests use it to run the nodes on another libdqlite.
 LAUNCHER_VARIABLE = "DQSHELL_TEST_LAUNCHER"
-
-STOP_LIMIT_SECONDS = 30.0  # a limit for a machine in trouble. An idle node stops in 0.1 s
 
 
 @dataclass(frozen=True)
@@ -107,10 +106,7 @@ class Sandbox(SandboxRecord):
             raise SandboxError(
                 f"port {port} is not possible for {nodes} nodes", advice=f"Choose a port from 1 to {last}."
             )
-        first_ports: Sequence[int] = range(FIRST_PORT, last + 1)
-        if port is not None:
-            first_ports = [port]
-        for first in first_ports:
+        for first in range(FIRST_PORT, last + 1) if port is None else [port]:
             try:
                 check_ports(range(first, first + count))
                 return cls._create(home, first, count, latency_ms, launcher, spares, tls)

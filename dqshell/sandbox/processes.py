@@ -22,6 +22,7 @@ from typing import NamedTuple
 
 SCRIPT = "node.py"
 
+STOP_LIMIT_SECONDS = 30.0  # a limit for a machine in trouble. An idle node stops in 0.1 s
 _POLL_SECONDS = 0.002  # between two checks whether a process has ended
 
 
@@ -154,16 +155,13 @@ def send(
     return True
 
 
-def kill_all(directory: str, wait: float = 30.0) -> bool:
-    """Kill all nodes of a sandbox, even paused ones. Returns False if one still runs after `wait` seconds."""
+def kill_all(directory: str) -> bool:
+    """Kill all nodes of a sandbox, even paused ones. Returns False if one does not end."""
     nodes = find(directory)
     # All get the signal before we wait for any, so that they end at the same time.
     for home, pid in nodes.items():
         send(pid, home, signal.SIGKILL)
-    deadline = time.monotonic() + wait
-    return all(
-        send(pid, home, signal.SIGKILL, wait=max(0.0, deadline - time.monotonic())) for home, pid in nodes.items()
-    )
+    return all(send(pid, home, signal.SIGKILL, wait=STOP_LIMIT_SECONDS) for home, pid in nodes.items())
 
 
 def destroy(directory: str) -> bool:

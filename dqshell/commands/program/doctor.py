@@ -17,7 +17,6 @@ from ...cluster.status.health import GREEN
 from ...cluster.status.probe import probe
 from ...config import settings
 from ...data_directory import lz4
-from ...driver.routing.reply import are_compiled
 from ...errors import ConfigurationError, Error, Interrupted
 from ...errors.facts import ExitCode
 from ...monitoring.context import CheckScope
@@ -28,6 +27,7 @@ from ...sandbox.local import Sandbox
 from ...sandbox.node import WITHOUT_VERSION, NodeError, library_version
 from ...shell_command import shell_command
 from ...system import directories
+from ...wire.rows import compiled
 from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command
@@ -167,7 +167,7 @@ def _check_sandbox(call: Call) -> CheckResult:
 
 def _check_compiled(call: Call) -> CheckResult:
     """Whether the module that writes long results was built (see packages/hatch_build.py)."""
-    if are_compiled():
+    if compiled() is not None:
         return CheckResult(OK, "compiled")
     return CheckResult(OK, "slower than they could be: the compiled module is not installed")
 

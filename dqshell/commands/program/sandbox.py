@@ -231,14 +231,14 @@ def _act_on_node(call: Call, name: str, number: str, directory: str | None, *mor
     Under sudo, `start` and `wipe` would leave root's files in the user's own sandbox. So they are refused if the
     sandbox is in a directory of the user who ran sudo (`is_of_caller`), unless it belongs to root (`st_uid` is 0).
     """
-    if ":" in number and number in (addresses := _open_sandbox(call, directory).addresses):
-        number = str(addresses.index(number) + 1)
+    sandbox = _open_sandbox(call, directory)
+    if number in sandbox.addresses:
+        number = str(sandbox.addresses.index(number) + 1)
     if not number.isdecimal():
         status = ".status" if call.at_prompt else sandbox_command("status", _home(call, directory))
         raise InterfaceError(
             f"{number!r} is not the number of a node, nor its address", advice=f"To list them:\n  {status}"
         )
-    sandbox = _open_sandbox(call, directory)
     if name in ("start", "wipe") and directories.is_of_caller(sandbox.directory) and os.stat(sandbox.directory).st_uid:
         raise Refused(
             f"not done: this would leave root's files in your sandbox, {sandbox.directory}",

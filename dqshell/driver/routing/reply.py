@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from ...errors.classes import NoAnswer, TimedOut
 from ...errors.facts import Contact, Effect
 from ...system import clock
-from ...wire.rows import Form, Page, Rows, compiled
+from ...wire.rows import Form, Page, Rows
 from ...wire.values import Value
 from ..node.connection import Connection
 from ..quirks.releases import CRASHES_ON_LATE_READERS
@@ -38,11 +38,6 @@ _CHECK_INTERVAL_SECONDS = 1.0  # seconds between two checks of the other nodes
 # If we pause for longer than this between two pieces of an answer, the leadership may have moved in the meantime.
 _MAX_ANSWER_GAP_SECONDS = 0.1
 _NO_PAGES: Iterator[Page] = iter(())
-
-
-def are_compiled() -> bool:
-    """Whether the compiled module decodes long results (see packages/hatch_build.py)."""
-    return compiled() is not None
 
 
 class ReplyTimeout:
