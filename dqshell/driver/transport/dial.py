@@ -106,11 +106,11 @@ def split_address(address: str) -> tuple[str, int]:
             f"{address!r} is a URL, but an address has the form host:port. If the node "
             "needs TLS or HTTPS, also use --transport"
         )
+    if any(char.isspace() or char in ";|" for char in address):
+        raise ConfigurationError(f"{address!r} is not an address: separate addresses by commas, without blanks")
     host, _, port = address.rpartition(":")
     if host.startswith("[") and host.endswith("]"):
         host = host[1:-1]
-    elif any(char.isspace() or char in ";|" for char in address):
-        raise ConfigurationError(f"{address!r} is not an address: separate addresses by commas, without blanks")
     elif ":" in host:
         raise ConfigurationError(f"{address!r}: write an IPv6 address in brackets, like [::1]:9001")
     if not (host and port.isascii() and port.isdigit()):
