@@ -17,6 +17,7 @@ from dqshell.driver.transport.dial import check_address, dial, split_address
 from dqshell.errors import ConfigurationError, DatabaseError, Error, NodeUnreachable, Outcome
 from dqshell.errors.classes import ConnectionLost, NoAnswer, RemoteProtocolError
 from dqshell.errors.facts import ExitCode
+from dqshell.wire.messages import Server
 from tests.addresses import NOBODY
 from tests.driver.strangers import LEADS, answers, hangs_up, hangs_up_at_once, listener, nobody, resets, stays_silent
 from tests.facts import Facts
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 SOON = 0.2  # seconds: for those who do not answer anyway
 
 
-def leader_of(address: str, limit: float) -> object:
+def leader_of(address: str, limit: float = LIMIT) -> Server:
     with Connection.connect(address, limit) as connection:
         return connection.leader()
 
@@ -43,6 +44,13 @@ def failure(address: str, limit: float = LIMIT) -> Error:
     error = caught.value
     assert error.outcome is Outcome.NOT_APPLIED
     return error.__cause__ if isinstance(error.__cause__, Error) else error
+
+
+def unreachable(address: str, limit: float = LIMIT) -> str:
+    """The message for an address to which no connection can be made."""
+    error = failure(address, limit)
+    assert (type(error), error.node) == (NodeUnreachable, address)
+    return error.message
 
 
 def has_ipv6() -> bool:
@@ -62,24 +70,18 @@ def has_ipv6() -> bool:
     ],
 )
 def test_a_node_is_reached_over_tcp(family: int, at: str) -> None:
-    with listener(answers(LEADS), family, at) as address, Connection.connect(address, LIMIT) as connection:
-        leader = connection.leader()
-    assert (leader.id, leader.address) == (7, "peer.invalid:1")
+    with listener(answers(LEADS), family, at) as address:
+        assert leader_of(address) == Server(7, "peer.invalid:1")
 
 
 def test_a_node_is_reached_over_a_unix_socket(tmp_path: Path) -> None:
-    server = listener(answers(LEADS), socket.AF_UNIX, str(tmp_path / "socket"))
-    with server as address, Connection.connect(address, LIMIT) as connection:
-        assert connection.leader().id == 7
+    with listener(answers(LEADS), socket.AF_UNIX, str(tmp_path / "socket")) as address:
+        assert leader_of(address).id == 7
 
 
 def test_a_name_is_resolved_and_all_its_addresses_are_tried() -> None:
-    # localhost is ::1 as well on most machines, where nobody listens.
-    with (
-        listener(answers(LEADS)) as address,
-        Connection.connect(f"localhost:{address.rpartition(':')[2]}", LIMIT) as connection,
-    ):
-        assert connection.leader().id == 7
+    with listener(answers(LEADS)) as address:  # localhost is ::1 as well on most machines, where nobody listens
+        assert leader_of(address.replace("127.0.0.1", "localhost")).id == 7
 
 
 def test_a_silent_address_of_a_name_leaves_time_for_the_next(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -87,8 +89,7 @@ def test_a_silent_address_of_a_name_leaves_time_for_the_next(monkeypatch: pytest
         endpoints = [(host, int(port)) for host, _, port in (silent.rpartition(":"), address.rpartition(":"))]
         answer = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", endpoint) for endpoint in endpoints]
         monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: answer)
-        with Connection.connect("two.invalid:1", 4.0) as connection:
-            assert connection.leader().id == 7
+        assert leader_of("two.invalid:1", 4.0).id == 7
 
 
 @contextmanager
@@ -108,18 +109,9 @@ def full() -> Iterator[str]:
             sock.close()
 
 
-def test_an_unknown_host() -> None:
-    error = failure("no-such-host.invalid:9001", 10.0)
-    assert isinstance(error, NodeUnreachable)
-    assert error.message == Facts("cannot resolve", "'no-such-host.invalid'")
-    assert error.node == "no-such-host.invalid:9001"
-
-
-@pytest.mark.parametrize("host", ["a" * 70 + ".invalid", "a..b", "x" * 300, "\udcff"])
-def test_a_host_name_that_cannot_be_one(host: str) -> None:
-    error = failure(f"{host}:9001", 10.0)
-    assert isinstance(error, NodeUnreachable)
-    assert "cannot resolve" in error.message
+@pytest.mark.parametrize("host", ["no-such-host.invalid", "a" * 70 + ".invalid", "a..b", "x" * 300, "\udcff"])
+def test_a_host_name_that_is_unknown_or_cannot_be_one(host: str) -> None:
+    assert unreachable(f"{host}:9001", 10.0) == Facts("cannot resolve", repr(host))
 
 
 def test_a_resolver_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -131,28 +123,30 @@ def test_a_resolver_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
     monkeypatch.setattr(socket, "getaddrinfo", hang)
-    error = failure("name.invalid:9001", SOON)
+    message = unreachable("name.invalid:9001", SOON)
     over.set()
-    assert isinstance(error, NodeUnreachable)
-    assert error.message == Facts("cannot resolve", "'name.invalid'", "timed out")
+    assert message == Facts("cannot resolve", "'name.invalid'", "timed out")
 
 
-def test_a_port_where_nobody_listens() -> None:
+def test_an_address_where_nobody_listens(tmp_path: Path) -> None:
     with nobody() as address:
-        error = failure(address)
-    assert isinstance(error, NodeUnreachable)
-    assert (error.message, error.node) == ("cannot connect: connection refused", address)
+        assert unreachable(address) == "cannot connect: connection refused"
+    (tmp_path / "file").write_text("no socket")
+    assert unreachable(f"unix:{tmp_path}/file") == "cannot connect: connection refused"
+    assert unreachable(f"unix:{tmp_path}/none") == "cannot connect: no such file or directory"
+    assert unreachable("unix:/" + "x" * 200) == "cannot connect: af_unix path too long"
+
+
+def test_a_connection_that_is_never_established() -> None:
+    with full() as address:
+        begun = time.monotonic()
+        assert unreachable(address, SOON) == "cannot connect: timed out"
+        assert time.monotonic() - begun >= SOON * 0.9
 
 
 def test_a_network_that_cannot_be_reached(monkeypatch: pytest.MonkeyPatch) -> None:
-    class Unrouted(socket.socket):
-        def connect_ex(self, _):
-            return errno.EHOSTUNREACH
-
-    monkeypatch.setattr(socket, "socket", Unrouted)
-    error = failure(NOBODY)
-    assert isinstance(error, NodeUnreachable)
-    assert error.message == "cannot connect: no route to host"
+    monkeypatch.setattr(socket.socket, "connect_ex", lambda *_: errno.EHOSTUNREACH)
+    assert unreachable(NOBODY) == "cannot connect: no route to host"
 
 
 def test_a_machine_without_ipv6(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -164,33 +158,7 @@ def test_a_machine_without_ipv6(monkeypatch: pytest.MonkeyPatch) -> None:
         return real(family, *more)
 
     monkeypatch.setattr(socket, "socket", no_ipv6)
-    assert isinstance(failure("[::ffff:{}]:{}".format(*NOBODY.split(":"))), NodeUnreachable)
-
-
-def test_a_connection_that_is_never_established() -> None:
-    with full() as address:
-        begun = time.monotonic()
-        error = failure(address, SOON)
-        assert time.monotonic() - begun >= SOON * 0.9
-    assert isinstance(error, NodeUnreachable)
-    assert (error.message, error.node) == ("cannot connect: timed out", address)
-
-
-def test_a_unix_socket_that_is_not_there(tmp_path: Path) -> None:
-    error = failure(f"unix:{tmp_path}/none")
-    assert isinstance(error, NodeUnreachable)
-    assert error.message == "cannot connect: no such file or directory"
-
-
-def test_a_unix_socket_whose_path_is_too_long() -> None:
-    error = failure("unix:/" + "x" * 200)
-    assert isinstance(error, NodeUnreachable)
-    assert error.message == "cannot connect: af_unix path too long"
-
-
-def test_a_file_that_is_no_socket(tmp_path: Path) -> None:
-    (tmp_path / "file").write_text("no socket")
-    assert failure(f"unix:{tmp_path}/file").message == "cannot connect: connection refused"
+    assert unreachable("[::ffff:{}]:{}".format(*NOBODY.split(":")))
 
 
 # Somebody else answers.
@@ -307,10 +275,6 @@ def test_an_address_that_is_none_is_refused_before_anything_is_done(address: str
         dial(address, time.monotonic() + LIMIT)
     assert repr(address) in caught.value.message
     assert caught.value.exit_code is ExitCode.USAGE
-
-
-def test_what_could_not_be_reached_was_not_applied() -> None:
-    assert NodeUnreachable.outcome is Outcome.NOT_APPLIED
 
 
 def test_nothing_is_left_open_by_a_failure() -> None:

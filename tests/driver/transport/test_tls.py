@@ -11,7 +11,7 @@ import struct
 import subprocess
 import threading
 import time
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -39,6 +39,27 @@ def sha256(cert: str) -> str:
     return read(cert)[0].sha256
 
 
+def lets_in(node: Behaviour, tls: Tls) -> bool:
+    with listener(node) as address:
+        return leader_through(address, tls) == 7
+
+
+def failure_at(node: Behaviour, tls: Tls, transport: str = "tls", limit: float = LIMIT) -> NodeUnreachable:
+    with listener(node) as address:
+        return failure(address, tls, transport, limit)
+
+
+@contextmanager
+def connected(node: Behaviour, pair: Pair) -> Iterator[Connection]:
+    with listener(node) as address, Network(LIMIT, dialer("tls", Tls(*pair))).connect(address) as connection:
+        yield connection
+
+
+@pytest.fixture(scope="module")
+def authority(home: Path) -> Pair:
+    return make(home, "authority", authority=True)
+
+
 def open_files() -> Iterator[str]:
     """The names of what this process has open; threads of earlier tests may be about to close theirs."""
     for entry in os.listdir("/proc/self/fd"):
@@ -51,23 +72,26 @@ def open_files() -> Iterator[str]:
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
 def test_the_pair_of_the_cluster_opens_it_whatever_its_address(shared: Pair, version: ssl.TLSVersion) -> None:
-    with listener(over_tls(shared, at_most=version)) as address:
-        assert leader_through(address, Tls(*shared)) == 7
+    assert lets_in(over_tls(shared, at_most=version), Tls(*shared))
 
 
 def test_a_node_that_asks_for_no_certificate_is_reached_with_one_or_without(shared: Pair) -> None:
-    with listener(over_tls(shared, trusts=None)) as address:
-        assert leader_through(address, Tls(*shared)) == 7
-        assert leader_through(address, Tls(ca=shared.cert)) == 7
+    assert lets_in(over_tls(shared, trusts=None), Tls(*shared))
+    assert lets_in(over_tls(shared, trusts=None), Tls(ca=shared.cert))
 
 
 def test_who_we_are_and_whom_we_trust_may_be_two_things(shared: Pair, other: Pair) -> None:
-    with listener(over_tls(shared, trusts=other.cert)) as address:
-        assert leader_through(address, Tls(*other, ca=shared.cert)) == 7
+    assert lets_in(over_tls(shared, trusts=other.cert), Tls(*other, ca=shared.cert))
+    assert lets_in(over_tls(shared, trusts=other.cert), Tls(*other, insecure=True))
 
 
-def test_nodes_with_certificates_of_their_own_under_one_authority(home: Path) -> None:
-    authority = make(home, "authority", authority=True)
+def test_a_pair_that_is_in_no_file(shared: Pair) -> None:
+    cert, key = (Path(path).read_text("ascii") for path in shared)
+    assert lets_in(over_tls(shared), Tls(cert, key))
+    assert lets_in(over_tls(shared), Tls(cert + key))
+
+
+def test_nodes_with_certificates_of_their_own_under_one_authority(home: Path, authority: Pair) -> None:
     node = make(home, "node1", "DNS:node1", "IP:127.0.0.1", issuer=authority)
     client = make(home, "client", issuer=authority)
     with listener(over_tls(node, trusts=authority.cert)) as address:
@@ -77,36 +101,30 @@ def test_nodes_with_certificates_of_their_own_under_one_authority(home: Path) ->
     assert error.message == Facts("not trusted", "not for the expected name 'node2'")
 
 
-def test_with_an_authority_a_node_has_its_own_name_and_not_ours(home: Path) -> None:
-    authority = make(home, "ca", authority=True)
+def test_with_an_authority_a_node_has_its_own_name_and_not_ours(home: Path, authority: Pair) -> None:
     ours = make(home, "admin", "DNS:admin", issuer=authority)
     by_address = make(home, "node2", "DNS:node2", "IP:127.0.0.1", issuer=authority)
     by_name = make(home, "node3", "DNS:localhost", issuer=authority)
     stranger = make(home, "node4", "DNS:node4", issuer=authority)
     impostor = make(home, "node5", "DNS:admin", issuer=authority)
     tls = Tls(*ours, ca=authority.cert)
-    with listener(over_tls(by_address, trusts=authority.cert)) as address:
-        assert leader_through(address, tls) == 7
+    assert lets_in(over_tls(by_address, trusts=authority.cert), tls)
     with listener(over_tls(by_name, trusts=authority.cert)) as address:
         assert leader_through(address.replace("127.0.0.1", "localhost"), tls) == 7
     for pair in (stranger, impostor):
-        with listener(over_tls(pair, trusts=authority.cert)) as address:
-            error = failure(address, tls)
+        error = failure_at(over_tls(pair, trusts=authority.cert), tls)
         assert error.message == Facts("not trusted", "not for the expected name '127.0.0.1'")
 
 
-def test_with_an_authority_a_pair_may_still_be_shared(home: Path) -> None:
-    authority = make(home, "ca2", authority=True)
+def test_with_an_authority_a_pair_may_still_be_shared(home: Path, authority: Pair) -> None:
     pair = make(home, "everybody", "DNS:cluster", issuer=authority)
-    with listener(over_tls(pair, trusts=authority.cert)) as address:
-        assert leader_through(address, Tls(*pair, ca=authority.cert)) == 7
+    assert lets_in(over_tls(pair, trusts=authority.cert), Tls(*pair, ca=authority.cert))
 
 
 def test_an_authority_may_have_a_name_itself(home: Path) -> None:
     authority = make(home, "ca3", "DNS:ca", authority=True)
     ours, node = make(home, "us", issuer=authority), make(home, "node6", "IP:127.0.0.1", issuer=authority)
-    with listener(over_tls(node, trusts=authority.cert)) as address:
-        assert leader_through(address, Tls(*ours, ca=authority.cert)) == 7
+    assert lets_in(over_tls(node, trusts=authority.cert), Tls(*ours, ca=authority.cert))
 
 
 def test_a_pinned_certificate_needs_no_name_and_no_date(home: Path, other: Pair) -> None:
@@ -117,13 +135,6 @@ def test_a_pinned_certificate_needs_no_name_and_no_date(home: Path, other: Pair)
             assert leader_through(address, Tls(*other, pin=pin)) == 7
 
 
-def test_a_pair_that_is_in_no_file(shared: Pair) -> None:
-    cert, key = (Path(path).read_text("ascii") for path in shared)
-    with listener(over_tls(shared)) as address:
-        assert leader_through(address, Tls(cert, key)) == 7
-        assert leader_through(address, Tls(cert + key)) == 7
-
-
 def test_an_encrypted_key_opens_with_its_passphrase(home: Path, shared: Pair) -> None:
     key = encrypted(shared.key, "open sesame", home)
     with listener(over_tls(shared)) as address:
@@ -132,16 +143,8 @@ def test_an_encrypted_key_opens_with_its_passphrase(home: Path, shared: Pair) ->
             assert connection.leader().id == 7
 
 
-def test_insecure_believes_everybody(shared: Pair, other: Pair) -> None:
-    with listener(over_tls(other, trusts=shared.cert)) as address:
-        assert leader_through(address, Tls(*shared, insecure=True)) == 7
-
-
 def test_session_tickets_are_no_end_of_the_connection(shared: Pair) -> None:
-    with (
-        listener(over_tls(shared)) as address,
-        Network(LIMIT, dialer("tls", Tls(*shared))).connect(address) as connection,
-    ):
+    with connected(over_tls(shared), shared) as connection:
         select.select([connection._stream._socket], [], [], LIMIT)  # the tickets are there
         assert connection.is_valid()
         connection.leader()
@@ -158,10 +161,7 @@ def test_an_end_while_the_connection_is_idle_is_seen(shared: Pair, end: Behaviou
         gone.wait(LIMIT)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", end is resets, 0))
 
-    with (
-        listener(over_tls(shared, behave)) as address,
-        Network(LIMIT, dialer("tls", Tls(*shared))).connect(address) as connection,
-    ):
+    with connected(over_tls(shared, behave), shared) as connection:
         connection.leader()
         assert connection.is_valid()
         gone.set()
@@ -171,10 +171,7 @@ def test_an_end_while_the_connection_is_idle_is_seen(shared: Pair, end: Behaviou
 
 
 def test_what_nobody_asked_for_spoils_an_idle_connection(shared: Pair) -> None:
-    with (
-        listener(over_tls(shared, answers(LEADS + LEADS))) as address,
-        Network(LIMIT, dialer("tls", Tls(*shared))).connect(address) as connection,
-    ):
+    with connected(over_tls(shared, answers(LEADS + LEADS)), shared) as connection:
         connection.leader()
         assert not connection.is_valid()
 
@@ -186,33 +183,25 @@ def test_what_nobody_asked_for_spoils_an_idle_connection(shared: Pair) -> None:
 def test_a_certificate_of_another_cluster_is_refused_by_the_node(
     shared: Pair, other: Pair, version: ssl.TLSVersion
 ) -> None:
-    with listener(over_tls(shared, at_most=version)) as address:
-        error = failure(address, Tls(*other, ca=shared.cert))
+    error = failure_at(over_tls(shared, at_most=version), Tls(*other, ca=shared.cert))
     assert error.message == Facts("TLS", "rejected our certificate")
     assert other.cert in error.advice
     assert sha256(other.cert) in error.advice
     assert "CN=other, names: cluster, valid 2020-01-01 to 2100-01-01" in error.advice
-
-
-def test_the_nodes_own_certificate_is_told_beside_the_refused_one(shared: Pair, other: Pair) -> None:
-    with listener(over_tls(shared)) as address:
-        error = failure(address, Tls(*other, ca=shared.cert))
-    assert "The node's certificate is CN=shared, names: cluster, 10.0.0.1, " in error.advice
-    assert sha256(shared.cert) in error.advice
+    if version is ssl.TLSVersion.TLSv1_3:  # our handshake has ended, so the node's certificate is known
+        assert "The node's certificate is CN=shared, names: cluster, 10.0.0.1, " in error.advice
+        assert sha256(shared.cert) in error.advice
 
 
 def test_a_node_that_demands_a_certificate_gets_none(shared: Pair) -> None:
-    with listener(over_tls(shared)) as address:
-        error = failure(address, Tls(ca=shared.cert))
+    error = failure_at(over_tls(shared), Tls(ca=shared.cert))
     assert error.message == Facts("requires a certificate", "none")
     assert "--cert and --key" in error.advice
 
 
-def test_an_expired_certificate_is_refused_by_the_node(home: Path, shared: Pair) -> None:
-    authority = make(home, "another-authority", authority=True)
+def test_an_expired_certificate_is_refused_by_the_node(home: Path, authority: Pair, shared: Pair) -> None:
     expired = make(home, "expired", "DNS:expired", issuer=authority, until="20210101000000Z")
-    with listener(over_tls(shared, trusts=authority.cert)) as address:
-        error = failure(address, Tls(*expired, ca=shared.cert))
+    error = failure_at(over_tls(shared, trusts=authority.cert), Tls(*expired, ca=shared.cert))
     assert error.message == Facts("rejected our certificate", "expired")
     assert "valid 2020-01-01 to 2021-01-01 (EXPIRED)" in error.advice
 
@@ -221,8 +210,7 @@ def test_an_expired_certificate_is_refused_by_the_node(home: Path, shared: Pair)
 def test_a_node_that_hangs_up_at_the_first_request_may_have_refused_our_certificate(
     shared: Pair, end: Behaviour
 ) -> None:
-    with listener(over_tls(shared, end)) as address:
-        error = failure(address, Tls(*shared))
+    error = failure_at(over_tls(shared, end), Tls(*shared))
     assert "clos" in error.message or "lost" in error.message
     assert error.advice == Facts("may have rejected", "CN=shared")
 
@@ -231,8 +219,7 @@ def test_a_node_that_hangs_up_at_the_first_request_may_have_refused_our_certific
 
 
 def test_a_node_of_another_cluster_is_not_trusted(shared: Pair, other: Pair) -> None:
-    with listener(over_tls(other)) as address:
-        error = failure(address, Tls(*shared))
+    error = failure_at(over_tls(other), Tls(*shared))
     assert error.message == Facts("not trusted", "self-signed certificate")
     assert f"SHA-256 {sha256(other.cert)}" in error.advice
     assert f"SHA-256 {sha256(shared.cert)}" in error.advice
@@ -240,28 +227,23 @@ def test_a_node_of_another_cluster_is_not_trusted(shared: Pair, other: Pair) -> 
 
 def test_a_node_whose_certificate_has_expired(home: Path) -> None:
     pair = make(home, "past", "DNS:past", until="20210101000000Z")
-    with listener(over_tls(pair)) as address:
-        error = failure(address, Tls(*pair))
+    error = failure_at(over_tls(pair), Tls(*pair))
     assert error.message == Facts("not trusted", "has expired")
     assert error.advice == Facts("EXPIRED", "Renew")
 
 
 def test_only_our_copy_of_the_shared_pair_has_expired(home: Path, shared: Pair) -> None:
     pair = make(home, "left-behind", "DNS:past", until="20210101000000Z")
-    with listener(over_tls(shared)) as address:
-        assert failure(address, Tls(*pair)).advice == Facts("EXPIRED", "Renew our certificate")
+    assert failure_at(over_tls(shared), Tls(*pair)).advice == Facts("EXPIRED", "Renew our certificate")
 
 
-def test_a_certificate_of_the_future_means_that_a_clock_is_wrong(home: Path, shared: Pair) -> None:
+def test_a_certificate_of_the_future_means_that_a_clock_is_wrong(home: Path, authority: Pair, shared: Pair) -> None:
     pair = make(home, "future", "DNS:future", since="20990101000000Z")
-    with listener(over_tls(pair)) as address:
-        error = failure(address, Tls(*pair))
+    error = failure_at(over_tls(pair), Tls(*pair))
     assert "not yet valid" in error.message
     assert "Check the clocks" in error.advice
-    authority = make(home, "third-authority", authority=True)
     ours = make(home, "ours", "DNS:ours", issuer=authority, since="20990101000000Z")
-    with listener(over_tls(shared, trusts=authority.cert)) as address:
-        error = failure(address, Tls(*ours, ca=shared.cert))
+    error = failure_at(over_tls(shared, trusts=authority.cert), Tls(*ours, ca=shared.cert))
     assert "Check the clocks" in error.advice
 
 
@@ -300,8 +282,7 @@ def test_a_wildcard_is_a_name_as_good_as_any(home: Path) -> None:
 
 
 def test_a_node_that_shows_another_certificate_than_the_pinned_one(shared: Pair, other: Pair) -> None:
-    with listener(over_tls(shared)) as address:
-        error = failure(address, Tls(*shared, pin=other.cert))
+    error = failure_at(over_tls(shared), Tls(*shared, pin=other.cert))
     assert error.message == Facts("not the pinned")
     assert sha256(shared.cert) in error.advice
     assert sha256(other.cert) in error.advice
@@ -310,25 +291,22 @@ def test_a_node_that_shows_another_certificate_than_the_pinned_one(shared: Pair,
 # Two who do not speak the same.
 
 
-def test_tls_to_a_plain_port(shared: Pair) -> None:
-    for behave in (resets, hangs_up):
-        with listener(behave) as address:
-            error = failure(address, Tls(*shared))
-        assert error.message == Facts("TLS", "closed the connection", "handshake")
-        assert "--transport tcp" in error.advice
-
-
-def test_tls_to_a_port_that_answers_in_the_clear(shared: Pair) -> None:
-    with listener(answers(b"HTTP/1.1 400 Bad Request\r\n\r\n")) as address:
-        error = failure(address, Tls(*shared))
-    assert error.message == Facts("not speak TLS")
-    assert "--transport tcp" in error.advice
+@pytest.mark.parametrize(
+    ("node", "message"),
+    [
+        (resets, Facts("TLS", "closed the connection", "handshake")),
+        (hangs_up, Facts("TLS", "closed the connection", "handshake")),
+        (answers(b"HTTP/1.1 400 Bad Request\r\n\r\n"), Facts("not speak TLS")),
+    ],
+)
+def test_tls_to_a_plain_port(shared: Pair, node: Behaviour, message: Facts) -> None:
+    error = failure_at(node, Tls(*shared))
+    assert (error.message, error.advice) == (message, Facts("--transport tcp"))
 
 
 @pytest.mark.parametrize("time_left", [1.0, 0.998])  # a busy machine dials a little later
 def test_a_port_that_accepts_and_says_nothing(shared: Pair, time_left: float) -> None:
-    with listener(stays_silent) as address:
-        error = failure(address, Tls(*shared), limit=time_left)
+    error = failure_at(stays_silent, Tls(*shared), limit=time_left)
     assert (error.message, error.advice) == (Facts("TLS", "no end", "handshake", "1 s"), "")
 
 
@@ -344,22 +322,19 @@ def test_plain_to_a_tls_port(shared: Pair) -> None:
 
 
 def test_tls_without_upgrade_to_an_https_port_stays_silent(shared: Pair) -> None:
-    with listener(over_tls(shared, stays_silent)) as address:
-        error = failure(address, Tls(*shared), limit=2.0)
+    error = failure_at(over_tls(shared, stays_silent), Tls(*shared), limit=2.0)
     assert error.message == "handshake: no answer within 2 s"
     assert "--transport lxd" in error.advice
 
 
 def test_an_https_server_that_answers_what_is_no_request_for_it(shared: Pair) -> None:
-    with listener(over_tls(shared, answers(b"HTTP/1.1 400 Bad Request\r\n\r\n"))) as address:
-        error = failure(address, Tls(*shared))
+    error = failure_at(over_tls(shared, answers(b"HTTP/1.1 400 Bad Request\r\n\r\n")), Tls(*shared))
     assert error.message == Facts("handshake", "HTTP", "not dqlite")
     assert "--transport lxd" in error.advice
 
 
 def test_a_peer_without_a_version_in_common(shared: Pair) -> None:
-    with listener(over_tls(shared, at_most=ssl.TLSVersion.TLSv1_2)) as address:
-        error = failure(address, Tls(*shared), "lxd")
+    error = failure_at(over_tls(shared, at_most=ssl.TLSVersion.TLSv1_2), Tls(*shared), "lxd")
     assert error.message == Facts("TLS", "handshake failed", "protocol version")
 
 
@@ -407,8 +382,7 @@ def test_files_that_do_not_do_are_named(home: Path, shared: Pair, other: Pair) -
 def test_a_certificate_without_names_needs_one_said(home: Path) -> None:
     pair = make(home, "nameless")
     assert "names no host" in refusal(Tls(*pair))
-    with listener(over_tls(pair)) as address:
-        assert leader_through(address, Tls(*pair, pin=pair.cert)) == 7
+    assert lets_in(over_tls(pair), Tls(*pair, pin=pair.cert))
 
 
 def test_the_path_of_a_unix_socket_is_no_name(home: Path) -> None:

@@ -150,12 +150,6 @@ def test_an_answer_that_is_no_upgrade(said: bytes, message: str, advice: str, sh
     assert re.search(advice, error.advice)
 
 
-def test_a_server_that_does_not_answer_the_upgrade(shared: Pair) -> None:
-    with listener(over_tls(shared, stays_silent)) as address:
-        error = failure(address, Tls(*shared), "lxd", limit=1.0)
-    assert error.message == Facts("HTTP", "no answer")
-
-
 def drips(connection: socket.socket) -> None:
     connection.sendall(b"HTTP/1.1 200 OK\r\n")
     while True:
@@ -169,7 +163,10 @@ def endless_body(connection: socket.socket) -> None:
         connection.sendall(b"x" * 65536)
 
 
-@pytest.mark.parametrize(("behave", "message"), [(drips, "HTTP: no answer"), (endless_body, "HTTP: 500 Oh: xxx")])
+@pytest.mark.parametrize(
+    ("behave", "message"),
+    [(stays_silent, "HTTP: no answer"), (drips, "HTTP: no answer"), (endless_body, "HTTP: 500 Oh: xxx")],
+)
 def test_a_server_that_never_ends_its_answer(behave: Behaviour, message: str, shared: Pair) -> None:
     with listener(over_tls(shared, behave)) as address:
         begun = time.monotonic()
