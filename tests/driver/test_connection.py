@@ -10,7 +10,7 @@ import sqlite3
 import struct
 import threading
 import time
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING
 
 import pytest
@@ -114,6 +114,8 @@ def test_rows_come_page_by_page(connection: Connection) -> None:
     assert len(pages) > 50
     assert [row for page in pages for row in page] == [(i, f"row {i}") for i in range(1, 20_001)]
     assert list(rows) == []
+    rows.close()  # which does no harm after the end
+    assert connection.is_valid()
     assert one(connection, "SELECT 1") == (1,)
 
 
@@ -138,13 +140,6 @@ def test_a_result_that_is_given_up_takes_its_connection_along_and_nothing_else(
     with pytest.raises(NotSent):
         connection.exec("SELECT 1")
     assert one(connect(database), "SELECT 1") == (1,)
-
-
-def test_a_result_that_was_read_to_its_end_can_be_closed_without_harm(connection: Connection) -> None:
-    rows = connection.query("SELECT 1")
-    assert all_of(rows) == [(1,)]
-    rows.close()
-    assert connection.is_valid()
 
 
 def test_nothing_is_sent_while_rows_are_to_come(connection: Connection) -> None:
@@ -275,28 +270,19 @@ def test_a_second_database_on_one_connection_is_refused(connection: Connection) 
 
 
 def test_a_statement_before_a_database_is_open(cluster: Sandbox) -> None:
-    with (
-        Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as connection,
-        pytest.raises(DatabaseClosed) as caught,
-    ):
-        connection.exec("CREATE TABLE t (a)")
-    assert caught.value.outcome is Outcome.NOT_APPLIED
-    assert connection.closed
+    with Connection.connect(cluster.addresses[leader_of(cluster) - 1]) as connection:
+        with pytest.raises(DatabaseClosed) as caught:
+            connection.exec("CREATE TABLE t (a)")
+        assert (caught.value.outcome, connection.closed) == (Outcome.NOT_APPLIED, True)
 
 
-def open_and_run(connection: Connection, database: str, sql: str) -> None:
-    """Some servers say at the first, others at the second step that they do not lead."""
-    connection.open(database)
-    connection.exec(sql)
-
-
-def test_a_follower_refuses(cluster: Sandbox, database: str) -> None:
-    follower = cluster.addresses[leader_of(cluster) % 3]
-    for request in ("CREATE TABLE t (a)", "SELECT 1"):
-        with Connection.connect(follower) as connection, pytest.raises(NotLeader) as caught:
-            open_and_run(connection, database, request)
-        assert (caught.value.code, caught.value.outcome) == (10250, Outcome.NOT_APPLIED)
-        assert connection.closed
+@pytest.mark.parametrize("sql", ["CREATE TABLE t (a)", "SELECT 1"])
+def test_a_follower_refuses(cluster: Sandbox, database: str, sql: str) -> None:
+    with Connection.connect(cluster.addresses[leader_of(cluster) % 3]) as connection:
+        with pytest.raises(NotLeader) as caught:  # noqa: PT012, because servers refuse at either step
+            connection.open(database)
+            connection.exec(sql)
+        assert (caught.value.code, caught.value.outcome, connection.closed) == (10250, Outcome.NOT_APPLIED, True)
 
 
 # Parameters.
@@ -459,9 +445,9 @@ def test_a_connection_whose_node_lost_the_leadership_is_found_out(cluster: Sandb
 class Peer:
     """Both ends of a connection: what is said before it is asked is what it answers."""
 
-    def __init__(self, timeout: float = LIMIT) -> None:
+    def __init__(self) -> None:
         ours, self._theirs = socket.socketpair()
-        self.connection = Connection(Stream(ours), "peer", timeout)
+        self.connection = Connection(Stream(ours), "peer", LIMIT)
 
     def says(self, *what: messages.Response | bytes) -> None:
         for message in what:
@@ -476,6 +462,16 @@ class Peer:
 
     def hangs_up(self) -> None:
         self._theirs.close()
+
+
+@contextmanager
+def ending_after(answer: bytes) -> Iterator[Connection]:
+    """A connection to a peer that says only this."""
+    ours, theirs = socket.socketpair()
+    with theirs, Connection(Stream(ours), "peer", LIMIT) as connection:
+        theirs.sendall(answer)
+        theirs.shutdown(socket.SHUT_WR)
+        yield connection
 
 
 @pytest.fixture
@@ -530,8 +526,9 @@ def test_an_answer_that_nobody_asked_for_spoils_the_connection(peer: Peer) -> No
     assert not peer.connection.is_valid()
 
 
-def test_an_answer_too_many_is_not_taken_for_the_next_one(peer: Peer) -> None:
-    peer.says(LEADS, Result(1, 1))
+@pytest.mark.parametrize("surplus", [Result(1, 1), messages.encode(LEADS)[:5]], ids=["whole", "half"])
+def test_an_answer_too_many_is_not_taken_for_the_next_one(peer: Peer, surplus: Result | bytes) -> None:
+    peer.says(LEADS, surplus)
     peer.connection.leader()
     assert not peer.connection.is_valid()
     peer.heard()
@@ -570,12 +567,6 @@ def test_where_answers_to_queries_behind_another_do_not_come_nothing_else_is_sen
         peer.connection.exec("INSERT")
     assert peer.connection.closed
     assert peer.heard() == b""
-
-
-def test_half_an_answer_too_many_is_noticed(peer: Peer) -> None:
-    peer.says(LEADS, messages.encode(LEADS)[:5])
-    peer.connection.leader()
-    assert not peer.connection.is_valid()
 
 
 @pytest.mark.parametrize("interrupted_at", range(3))
@@ -678,16 +669,12 @@ RESPONSES: dict[str, tuple[bytes, Callable[[Connection], object]]] = {
 @pytest.mark.parametrize("name", RESPONSES)
 def test_an_answer_that_ends_too_early_is_no_answer(name: str) -> None:
     answer, ask = RESPONSES[name]
+    lost = NodeUnreachable if name == "open" else ConnectionLost  # opening leaves nothing unknown
     for length in range(len(answer)):
-        peer = Peer()
-        peer.says(answer[:length])
-        peer._theirs.shutdown(socket.SHUT_WR)
-        lost = NodeUnreachable if name == "open" else ConnectionLost  # opening leaves nothing unknown
-        with pytest.raises(lost) as caught:
-            ask(peer.connection)
-        assert caught.value.node == "peer"
-        assert peer.connection.closed
-        peer.hangs_up()
+        with ending_after(answer[:length]) as connection:
+            with pytest.raises(lost) as caught:
+                ask(connection)
+            assert (caught.value.node, connection.closed) == ("peer", True)
 
 
 @pytest.mark.slow
@@ -710,16 +697,12 @@ def test_a_real_result_that_ends_too_early_shows_its_first_rows_and_no_more(
     assert (answer.count(PART), answer.count(DONE)) == (1, 1)
     shown_before = 0
     for length in range(len(answer)):
-        peer = Peer()
-        peer.says(bytes(answer[:length]))
-        peer._theirs.shutdown(socket.SHUT_WR)
         shown: list[tuple[Value, ...]] = []
-        with pytest.raises(ConnectionLost):
-            shown.extend(row for page in peer.connection.query("SELECT") for row in page)
+        with ending_after(bytes(answer[:length])) as cut_off, pytest.raises(ConnectionLost):
+            shown.extend(row for page in cut_off.query("SELECT") for row in page)
         assert shown == expected[: len(shown)]
         assert len(shown) >= shown_before
         shown_before = len(shown)
-        peer.hangs_up()
     assert 0 < shown_before < 300
 
 
@@ -728,7 +711,7 @@ def test_an_answer_may_come_in_pieces(name: str) -> None:
     answer, ask = RESPONSES[name]
     results = set()
     for length in range(len(answer)):
-        peer = Peer(LIMIT)
+        peer = Peer()
         peer.says(answer[:length])
         timer = threading.Timer(0.002, peer.says, [answer[length:]])
         timer.start()
@@ -790,12 +773,8 @@ def test_whatever_answer_comes_to_whatever_request_no_message_shows_an_object(na
     """The fixture _no_object_in_a_message looks at all errors."""
     answer = b"\xff'\0\1" * 8 if name == "strange" else recorded.received(name)
     for request in _REQUESTS:
-        ours, theirs = socket.socketpair()
-        with theirs, Connection(Stream(ours), "x.invalid:1", 0.05) as connection:
-            theirs.sendall(answer)
-            theirs.shutdown(socket.SHUT_WR)
-            with suppress(Error):
-                request(connection)
+        with ending_after(answer) as connection, suppress(Error):
+            request(connection)
 
 
 def test_the_failure_of_a_dump_comes_behind_the_number_of_files() -> None:

@@ -8,6 +8,7 @@ from dqshell.driver import Limits, Session
 from dqshell.errors import Outdated
 from dqshell.wire.messages import Server
 from tests.driver.islands import can_be_had, running
+from tests.driver.kinds import kind_of
 from tests.driver.nodes import leads, wait_until
 from tests.driver.pretender import Pretender, pretending
 from tests.driver.simulated import V1_18_1
@@ -18,9 +19,14 @@ NOBODY = Server(0, "")
 
 
 @pytest.fixture
-def nodes():
+def kind():
+    return V1_18_1
+
+
+@pytest.fixture
+def nodes(kind):
     """The first one has the value 1, and the others have 2."""
-    nodes = [Pretender(V1_18_1) for _ in range(3)]
+    nodes = [Pretender(kind) for _ in range(3)]
     with pretending(*nodes):
         for node in nodes:
             node.answer_with("n", 1 if node is nodes[0] else 2)
@@ -96,3 +102,62 @@ def test_no_old_value_of_a_real_leader_is_accepted(tmp_path):
         with pytest.raises(Outdated):
             early.doubt()
         assert early.run(READ).fetchall() == [(2,)]
+
+
+# dqlite 1.18.2 keeps databases and transactions open when it loses the leadership. It is in no package, but MicroK8s
+# and Canonical Kubernetes run it.
+
+on_1_18_2 = pytest.mark.parametrize("kind", [kind_of("1.18.2")], ids=["1.18.2"])
+
+
+@on_1_18_2
+def test_what_a_leader_answers_is_confirmed(session):
+    for _ in range(2):
+        assert session.run(READ).fetchall() == [(1,)]
+        assert session.doubt() == ""
+
+
+@on_1_18_2
+def test_an_unconfirmed_answer_is_in_doubt_though_its_node_leads_again(session, nodes):
+    session.run(READ).fetchall()
+    let_name(nodes, nodes[0], NOBODY, NOBODY)
+    assert session.run(READ).fetchall() == [(1,)]
+    let_name(nodes, nodes[0], nodes[0], nodes[0])
+    assert session.doubt() == f"only 1 of 3 voters confirms that {nodes[0].address} is the leader"
+    assert session.run(READ).fetchall() == [(1,)]
+    assert session.doubt() == ""
+
+
+@on_1_18_2
+def test_a_read_goes_to_the_leader_that_the_voters_name(session, nodes):
+    session.run(READ).fetchall()
+    let_name(nodes, nodes[0], nodes[1], nodes[1])
+    assert session.run(READ).fetchall() == [(2,)]
+    assert session.node == nodes[1].address
+
+
+@pytest.mark.slow
+@on_1_18_2
+def test_a_transaction_that_may_hide_rows_leaves_them_in_doubt(session, nodes):
+    nodes[0].is_locked = True
+    session.limits.wait = 0.2
+    session.run(READ).fetchall()
+    assert session.doubt() == Facts("transaction", f"open on {nodes[0].address}", "may hide")
+    session.run(READ).fetchall()
+    with pytest.raises(Outdated) as raised:
+        session.confirm()
+    assert raised.value.message == Facts("restart")
+    assert "transfer" not in raised.value.message  # with the transaction open, that would crash the node
+    nodes[0].is_locked = False
+    session.run(READ).fetchall()
+    session.confirm()
+
+
+@on_1_18_2
+def test_what_a_transaction_reads_is_confirmed_after_its_end(session):
+    session.run("BEGIN")
+    session.run(READ).fetchall()
+    assert session.start_read_check() is None
+    assert "before the transaction ends" in session.doubt()
+    session.run("COMMIT")
+    assert session.doubt() == ""

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import socket
 import threading
 import time
-from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 from unittest.mock import Mock
 
@@ -21,6 +19,7 @@ from tests.conftest import LATENCY_MS, running_sandbox
 from tests.limits import AT_ONCE, LIMIT
 
 from .nodes import leader_of, leads, mend, transfer, wait_until
+from .strangers import answers, hangs_up, listener, nobody, stays_silent
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -28,6 +27,8 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
+
+WEB_SERVER = answers(b"HTTP/1.1 400 Bad Request\r\n\r\n")
 
 
 @pytest.fixture(scope="module")
@@ -63,43 +64,6 @@ def test_a_search_ends_in_time_though_answers_come_just_before_it_wakes_up(monke
             Search(["a.invalid:1", "b.invalid:1", "c.invalid:1"], network).run(0.05, patient=True)
 
 
-@contextmanager
-def listener(answer: bytes | None) -> Iterator[str]:
-    """A port that answers whatever it is sent, and hangs up; with None, it never says a word."""
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        over = threading.Event()
-
-        def serve() -> None:
-            taken = []
-            while not over.is_set():
-                try:
-                    peer, _ = server.accept()
-                except OSError:
-                    break
-                taken.append(peer)
-                if answer is not None:
-                    with suppress(OSError):  # whoever has found the leader is gone
-                        peer.recv(4096)
-                        peer.sendall(answer)
-                    peer.close()
-            for peer in taken:
-                peer.close()
-
-        thread = threading.Thread(target=serve)
-        thread.start()
-        try:
-            yield f"127.0.0.1:{server.getsockname()[1]}"
-        finally:
-            over.set()
-            server.shutdown(socket.SHUT_RDWR)
-            thread.join()
-
-
-@pytest.fixture
-def closed_port(free_port: int) -> str:
-    return f"127.0.0.1:{free_port}"
-
-
 def test_the_list_of_a_spare_may_be_old_so_that_of_a_voter_is_believed() -> None:
     now = [ServerInfo(number, f"n{number}.invalid:1", VOTER if number < 4 else SPARE) for number in (1, 2, 3, 4)]
     old = [ServerInfo(number, f"n{number}.invalid:1", VOTER if number > 1 else SPARE) for number in (1, 2, 3, 4)]
@@ -111,6 +75,7 @@ def test_the_list_of_a_spare_may_be_old_so_that_of_a_voter_is_believed() -> None
 def test_any_node_leads_to_the_leader(three_nodes: Sandbox) -> None:
     for address in three_nodes.addresses:
         assert find([address]) == three_nodes.addresses[0]
+        assert find([address.replace("127.0.0.1", "localhost")]) == three_nodes.addresses[0]  # under its own address
 
 
 @pytest.mark.parametrize("role", [STANDBY, SPARE])
@@ -124,35 +89,24 @@ def test_a_node_that_knows_no_leader_leads_to_the_members_which_do(three_nodes: 
             connection.assign(other.id, VOTER, 10.0)
 
 
-def test_a_host_name_finds_the_leader_under_its_own_address(three_nodes: Sandbox) -> None:
-    port = three_nodes.addresses[0].rpartition(":")[2]
-    assert find([f"localhost:{port}"]) == three_nodes.addresses[0]
-
-
-def test_a_dead_and_a_frozen_node_cost_nothing(three_nodes: Sandbox) -> None:
-    three_nodes.kill(2)
-    begun = time.monotonic()
-    assert find(three_nodes.addresses[::-1]) == three_nodes.addresses[0]
-    assert time.monotonic() - begun < AT_ONCE
-
-    three_nodes.start(2)
-    leader_of(three_nodes)
-    three_nodes.pause(3)
+@pytest.mark.parametrize("fault", ["kill", "pause"])
+def test_a_dead_or_frozen_node_costs_nothing(three_nodes: Sandbox, fault: str) -> None:
+    getattr(three_nodes, fault)(3)
     begun = time.monotonic()
     assert find(three_nodes.addresses[::-1]) == three_nodes.addresses[0]
     assert time.monotonic() - begun < AT_ONCE
 
 
-def test_strangers_among_the_addresses_cost_nothing(three_nodes: Sandbox, closed_port: str) -> None:
-    with listener(b"HTTP/1.1 400 Bad Request\r\n\r\n") as web, listener(None) as silent:
+def test_strangers_among_the_addresses_cost_nothing(three_nodes: Sandbox) -> None:
+    with listener(WEB_SERVER) as web, listener(stays_silent) as silent, nobody() as closed:
         begun = time.monotonic()
-        assert find([silent, web, closed_port, three_nodes.addresses[1]]) == three_nodes.addresses[0]
+        assert find([silent, web, closed, three_nodes.addresses[1]]) == three_nodes.addresses[0]
         assert time.monotonic() - begun < AT_ONCE
 
 
-def test_when_nobody_answers_each_address_has_its_own_cause(closed_port: str) -> None:
-    with listener(b"HTTP/1.1 400 Bad Request\r\n\r\n") as web, listener(None) as silent, listener(b"") as mute:
-        addresses = [silent, web, mute, closed_port, "no-such-host.invalid:9001"]
+def test_when_nobody_answers_each_address_has_its_own_cause() -> None:
+    with listener(WEB_SERVER) as web, listener(stays_silent) as silent, listener(hangs_up) as mute, nobody() as closed:
+        addresses = [silent, web, mute, closed, "no-such-host.invalid:9001"]
         begun = time.monotonic()
         with pytest.raises(NoLeader) as caught:
             find(addresses, timeout=3.0)
@@ -162,7 +116,7 @@ def test_when_nobody_answers_each_address_has_its_own_cause(closed_port: str) ->
     assert "no answer within 3 s" in report[silent]
     assert "dqlite" in report[web]
     assert "closed the connection" in report[mute]
-    assert "connection refused" in report[closed_port]
+    assert "connection refused" in report[closed]
     assert "cannot resolve" in report["no-such-host.invalid:9001"]
     assert "0 of 5" in caught.value.message
     assert caught.value.exit_code == ExitCode.NO_LEADER
@@ -180,7 +134,6 @@ def test_when_all_nodes_are_dead_that_is_said_at_once(three_nodes: Sandbox) -> N
     assert all("connection refused" in line for line in caught.value.report)
 
 
-@pytest.mark.slow
 def test_a_lost_majority_is_counted(three_nodes: Sandbox) -> None:
     three_nodes.kill(2)
     three_nodes.kill(3)
@@ -196,7 +149,6 @@ def test_a_lost_majority_is_counted(three_nodes: Sandbox) -> None:
     assert "connection refused" in report[three_nodes.addresses[1]]
 
 
-@pytest.mark.slow
 def test_a_session_waits_for_the_majority_to_come_back(three_nodes: Sandbox, database: str) -> None:
     with Session(three_nodes.addresses, database, create=True, limits=Limits(wait=LIMIT)) as session:
         session.run("CREATE TABLE t (n)")

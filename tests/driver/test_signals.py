@@ -34,25 +34,34 @@ KINDS = [KeyboardInterrupt, TimeoutError, ConnectionResetError, TooLate, SystemE
 
 
 @contextmanager
+def handled_by(handler):
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+
+
+def raising(kind):
+    def handler(*_):
+        raise kind
+
+    return handler
+
+
+@contextmanager
 def signalled(kind, method="receive_into"):
     """A real signal arrives when the driver next calls this method of its stream."""
     original = getattr(stream.Stream, method)
-
-    def handler(*_):
-        raise kind
 
     def first(*arguments):
         patch.undo()
         signal.raise_signal(signal.SIGUSR1)
         return original(*arguments)
 
-    before = signal.signal(signal.SIGUSR1, handler)
-    try:
-        with pytest.MonkeyPatch.context() as patch, pytest.raises(kind) as raised:  # noqa: PT012
-            patch.setattr(stream.Stream, method, first)
-            yield raised
-    finally:
-        signal.signal(signal.SIGUSR1, before)
+    with handled_by(raising(kind)), pytest.MonkeyPatch.context() as patch, pytest.raises(kind) as raised:  # noqa: PT012
+        patch.setattr(stream.Stream, method, first)
+        yield raised
 
 
 @contextmanager
@@ -61,24 +70,18 @@ def signalled_before_call(kind, owner, method, calls):
     original = getattr(owner, method)
     numbers = count()
 
-    def handler(*_):
-        raise kind
-
     def call(*arguments):
         if current_thread() is main_thread() and next(numbers) == calls:
             signal.raise_signal(signal.SIGUSR1)
         return original(*arguments)
 
     caught = []
-    before = signal.signal(signal.SIGUSR1, handler)
     try:
-        with pytest.MonkeyPatch.context() as patch:
+        with handled_by(raising(kind)), pytest.MonkeyPatch.context() as patch:
             patch.setattr(owner, method, call)
             yield caught
     except kind as error:
         caught.append(error)
-    finally:
-        signal.signal(signal.SIGUSR1, before)
 
 
 @pytest.fixture

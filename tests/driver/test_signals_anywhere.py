@@ -7,7 +7,7 @@ import gc
 import signal
 import socket
 import sys
-from contextlib import closing, contextmanager
+from contextlib import closing
 from functools import partial
 from inspect import CO_GENERATOR
 from itertools import count
@@ -17,23 +17,11 @@ import pytest
 
 from dqshell import driver
 from dqshell.errors import Outcome
+from tests.driver.test_signals import handled_by, raising
 
 pytestmark = pytest.mark.usefixtures("trusting")
 
 MANY = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000) SELECT i FROM n"
-
-
-@contextmanager
-def handled_by(handler):
-    before = signal.signal(signal.SIGUSR1, handler)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGUSR1, before)
-
-
-def interrupt(_number, _frame):
-    raise KeyboardInterrupt
 
 
 def run_with_signal(work, moment):
@@ -51,7 +39,7 @@ def run_with_signal(work, moment):
 
     gc.disable()  # finalizers lose exceptions, too
     try:
-        with handled_by(interrupt):
+        with handled_by(raising(KeyboardInterrupt)):
             sys.setprofile(at_call)
             try:
                 work()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import TYPE_CHECKING
 
 import pytest
@@ -50,8 +50,14 @@ def session(unhurried: Sandbox) -> Iterator[Session]:
         yield session
 
 
-def number(cluster: Sandbox, address: str | None) -> int:
-    return next(node.number for node in cluster.status() if node.address == address)
+@contextmanager
+def frozen(cluster: Sandbox, *addresses: str) -> Iterator[None]:
+    with ExitStack() as afterwards:
+        for address in addresses:
+            number = cluster.addresses.index(address) + 1
+            cluster.pause(number)
+            afterwards.callback(cluster.resume, number)
+        yield
 
 
 def test_a_majority_confirms_what_was_read(session: Session) -> None:
@@ -79,13 +85,10 @@ def test_with_one_follower_frozen_the_other_one_does(unhurried: Sandbox) -> None
     with Session(unhurried.addresses, "demo", limits=Limits(step=LIMIT)) as session:
         session.run("SELECT * FROM t").fetchall()
         follower = next(address for address in unhurried.addresses if address != session.node)
-        unhurried.pause(number(unhurried, follower))
-        try:
+        with frozen(unhurried, follower):
             begun = time.monotonic()
             assert session.doubt(LIMIT) == ""
             assert time.monotonic() - begun < AT_ONCE
-        finally:
-            unhurried.resume(number(unhurried, follower))
 
 
 def test_the_connection_to_a_voter_that_was_restarted_is_closed() -> None:
@@ -102,19 +105,13 @@ def test_the_connection_to_a_voter_that_was_restarted_is_closed() -> None:
 def test_with_all_followers_frozen_nobody_does(unhurried: Sandbox, session: Session) -> None:
     session.run("SELECT * FROM t").fetchall()
     node = session.node
-    followers = [number(unhurried, address) for address in unhurried.addresses if address != node]
-    for follower in followers:
-        unhurried.pause(follower)
-    try:
+    with frozen(unhurried, *(address for address in unhurried.addresses if address != node)):
         session.run("SELECT * FROM t").fetchall()
         assert session.doubt(0.5) == f"only 1 of 3 voters confirms that {node} is the leader"
         session.run("SELECT * FROM t").fetchall()
         session.limits.wait = 0.1
         with pytest.raises(Outdated, match="may be out of date"):
             session.confirm()
-    finally:
-        for follower in followers:
-            unhurried.resume(follower)
 
 
 def test_what_was_read_before_the_leadership_moved_is_in_doubt(session: Session, unhurried: Sandbox) -> None:
@@ -144,16 +141,13 @@ def old_reads_of_a_leader_that_returns(cluster: Sandbox) -> int:
                 assert leader is not None
                 found: list[object] = []
                 query = threading.Thread(target=read, args=(reader, found))
-                cluster.pause(number(cluster, leader))
-                try:
+                with frozen(cluster, leader):
                     if is_early := count % 2 == 0:
                         query.start()
                     writer.reconnect("its leader is frozen")
                     writer.run("UPDATE counter SET n = n + 1")
                     if not is_early:
                         query.start()
-                finally:
-                    cluster.resume(number(cluster, leader))
                 query.join()
                 lead(cluster, leader)
                 if found == [(count - 1,)]:
@@ -178,7 +172,6 @@ def lead(cluster: Sandbox, address: str) -> None:
                 connection.transfer(wanted)
 
 
-@pytest.mark.slow
 def test_no_old_value_is_confirmed_because_its_node_leads_again() -> None:
     with running_sandbox(3, LATENCY_MS) as cluster:
         old_reads_of_a_leader_that_returns(cluster)
@@ -242,7 +235,6 @@ def next_leader(cluster: Islands | Sandbox, leader: str) -> str:
                     return address
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not can_be_had(), reason="needs network namespaces")
 def test_no_old_value_of_a_leader_that_was_cut_off_is_confirmed(tmp_path: Path) -> None:
     with running(tmp_path, LATENCY_MS) as cluster:
@@ -250,7 +242,6 @@ def test_no_old_value_of_a_leader_that_was_cut_off_is_confirmed(tmp_path: Path) 
         assert any(stale_reads(cluster, TRIES) for _ in range(10))
 
 
-@pytest.mark.slow
 def test_no_old_value_is_confirmed_while_the_leadership_moves() -> None:
     with running_sandbox(3, LATENCY_MS) as cluster:
         stop = threading.Event()
@@ -261,21 +252,17 @@ def test_no_old_value_is_confirmed_while_the_leadership_moves() -> None:
 
             def write() -> None:
                 while not stop.is_set():
-                    try:
+                    with suppress(Error):  # then perhaps one more is there
                         writer.run("UPDATE counter SET n = n + 1")
                         written[0] += 1
-                    except Error:
-                        written[0] += 0  # perhaps one more is there
 
             def move() -> None:
                 while not stop.wait(0.03):
-                    try:
+                    with suppress(Error):
                         for address in cluster.addresses:
                             with Connection.connect(address, 1.0) as connection:
                                 if connection.leader().address == address:
                                     connection.transfer(0)
-                    except Error:
-                        pass
 
             threads = [threading.Thread(target=write), threading.Thread(target=move)]
             for thread in threads:
