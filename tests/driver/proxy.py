@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Literal, NamedTuple
 import pytest
 
 from dqshell.driver.routing import network as network_module
-from dqshell.driver.transport import tls as tls_module
+from dqshell.driver.transport import via as via_module
 from dqshell.driver.transport.dial import connect, dial, split_address
 
 if TYPE_CHECKING:
@@ -172,7 +172,7 @@ def through(nodes: Iterable[str]) -> Iterator[dict[str, Proxy]]:
     try:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(network_module, "dial", lambda address, deadline: dial(by_proxy(address), deadline))
-            patch.setattr(tls_module, "connect", lambda address, deadline: connect(by_proxy(address), deadline))
+            patch.setattr(via_module, "connect", lambda address, deadline: connect(by_proxy(address), deadline))
             yield proxies
     finally:
         for proxy in proxies.values():
