@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import sys
 from contextlib import ExitStack, suppress
@@ -13,12 +14,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver.node.connection import Connection
-from dqshell.errors import NodeUnreachable
-from dqshell.errors.classes import NoAnswer, SandboxError
+from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import local
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import dqshell
 from tests.conftest import LATENCY_MS, UNHURRIED_MS, reserved_ports
+from tests.driver.nodes import named_leader
 from tests.limits import LIMIT
 from tests.sandbox.conftest import eventually, leader_of, processes_about
 
@@ -45,15 +46,6 @@ def execute(address: str, database: str, *statements: str) -> None:
             connection.exec(sql)
 
 
-def answers(address: str, timeout: float = 0.2) -> bool:
-    try:
-        with Connection.connect(address, timeout) as connection:
-            connection.leader()
-    except (NoAnswer, NodeUnreachable):
-        return False
-    return True
-
-
 def test_three_voters_are_ready_as_soon_as_it_is_there(fresh_cluster: ClusterFactory) -> None:
     sandbox = fresh_cluster(latency_ms=UNHURRIED_MS)
     for address in sandbox.addresses:
@@ -61,26 +53,12 @@ def test_three_voters_are_ready_as_soon_as_it_is_there(fresh_cluster: ClusterFac
             members = {server.address: server.role for server in connection.cluster()}
             assert members == dict.fromkeys(sandbox.addresses, 0)
             assert connection.leader().address in sandbox.addresses
-
-
-def test_each_node_has_a_failure_domain_of_its_own(fresh_cluster: ClusterFactory) -> None:
-    domains = []
-    for address in fresh_cluster(latency_ms=UNHURRIED_MS).addresses:
-        with Connection.connect(address) as connection:
-            domains.append(connection.describe().failure_domain)
-    assert domains == [1, 2, 3]
-
-
-def test_status_says_what_each_node_is(fresh_cluster: ClusterFactory) -> None:
-    sandbox = fresh_cluster(latency_ms=UNHURRIED_MS)
+            assert connection.describe().failure_domain == sandbox.addresses.index(address) + 1
     status = sandbox.status(LIMIT)
-    assert [node.number for node in status] == [1, 2, 3]
-    assert [node.address for node in status] == sandbox.addresses
-    assert [node.state for node in status] == ["running"] * 3
-    assert [node.role for node in status] == [0, 0, 0]
+    assert [(node.number, node.address) for node in status] == list(enumerate(sandbox.addresses, 1))
+    assert [(node.state, node.role) for node in status] == [("running", 0)] * 3
     assert [node.is_leader for node in status].count(True) == 1
-    assert len({node.id for node in status}) == 3
-    assert len({node.pid for node in status}) == 3
+    assert len({node.id for node in status}) == len({node.pid for node in status}) == 3
 
 
 def test_a_paused_leader_is_replaced_and_learns_of_it(fresh_cluster: ClusterFactory) -> None:
@@ -88,17 +66,12 @@ def test_a_paused_leader_is_replaced_and_learns_of_it(fresh_cluster: ClusterFact
     old = leader_of(sandbox)
     sandbox.pause(old)
     assert states(sandbox)[old - 1] == "paused"
-    assert not answers(sandbox.addresses[old - 1])
+    assert not named_leader(sandbox.addresses[old - 1], 0.2)
     assert leader_of(sandbox) != old
     sandbox.resume(old)
     assert states(sandbox)[old - 1] == "running"
-
-    def follows() -> bool:
-        with Connection.connect(sandbox.addresses[old - 1]) as connection:
-            leader: str = connection.leader().address
-            return leader not in ("", sandbox.addresses[old - 1])
-
-    assert eventually(follows)
+    address = sandbox.addresses[old - 1]
+    assert eventually(lambda: named_leader(address) not in ("", address))
 
 
 @pytest.mark.slow
@@ -180,28 +153,6 @@ def test_down_leaves_no_process_and_no_directory(fresh_cluster: ClusterFactory) 
     sandbox.down()
 
 
-def test_a_detached_sandbox_outlives_its_maker_and_is_found_again(
-    tmp_path: Path, free_port: int, launcher: list[str]
-) -> None:
-    directory = tmp_path / "sandbox"
-    script = (
-        "from dqshell.sandbox.local import Sandbox; "
-        f"Sandbox.create({str(directory)!r}, 1, port={free_port}, latency_ms={LATENCY_MS}, "
-        f"launcher={launcher!r})"
-    )
-    subprocess.run([sys.executable, "-c", script], cwd=ROOT, check=True)
-    sandbox = Sandbox.open(directory)
-    assert sandbox.addresses == [f"127.0.0.1:{free_port}"]
-    assert leader_of(sandbox) == 1
-    sandbox.kill(1)
-    sandbox.start(1)
-    assert states(Sandbox.open(directory)) == ["running"]
-    sandbox.down()
-    assert not directory.exists()
-    with pytest.raises(SandboxError, match="there is no sandbox"):
-        Sandbox.open(directory)
-
-
 def test_nodes_keep_nothing_open_that_their_maker_had_open(tmp_path: Path, fresh_cluster: ClusterFactory) -> None:
     with open(tmp_path / "lock", "w", encoding="utf-8") as lock:
         os.set_inheritable(lock.fileno(), True)
@@ -217,24 +168,23 @@ def test_nodes_keep_nothing_open_that_their_maker_had_open(tmp_path: Path, fresh
     assert str(tmp_path / "lock") not in held
 
 
-def test_the_launcher_is_put_before_the_interpreter(tmp_path: Path, free_port: int) -> None:
-    launcher = ["env", "MARKED=yes"]
-    with Sandbox.create(tmp_path / "sandbox", 1, port=free_port, launcher=launcher):
-        sandbox = Sandbox.open(tmp_path / "sandbox")
+def test_a_detached_sandbox_outlives_its_maker_and_is_found_again_with_its_launcher(
+    tmp_path: Path, free_port: int, launcher: list[str]
+) -> None:
+    directory = tmp_path / "sandbox"
+    options = "--dir", str(directory), "--nodes", "1", "--port", str(free_port)
+    assert dqshell("sandbox", "up", *options, DQSHELL_TEST_LAUNCHER=shlex.join(["env", "A=b c", *launcher])).code == 0
+    with Sandbox.open(directory) as sandbox:
+        assert (sandbox.addresses, leader_of(sandbox)) == ([f"127.0.0.1:{free_port}"], 1)
         for _ in range(2):
             (node,) = sandbox.status()
-            assert b"MARKED=yes" in Path(f"/proc/{node.pid}/environ").read_bytes()
+            assert b"A=b c" in Path(f"/proc/{node.pid}/environ").read_bytes()
             sandbox.kill(1)
             sandbox.start(1)
-
-
-def test_a_sandbox_of_the_command_line_uses_the_launcher_of_the_tests(tmp_path: Path, free_port: int) -> None:
-    where = ["--dir", str(tmp_path / "sandbox")]
-    up = dqshell("sandbox", "up", *where, "--nodes", "1", "--port", str(free_port), DQSHELL_TEST_LAUNCHER="env 'A=b c'")
-    assert up.code == 0
-    with Sandbox.open(tmp_path / "sandbox") as sandbox:
-        (node,) = sandbox.status()
-        assert b"A=b c" in Path(f"/proc/{node.pid}/environ").read_bytes()
+        assert states(Sandbox.open(directory)) == ["running"]
+    assert not directory.exists()
+    with pytest.raises(SandboxError, match="there is no sandbox"):
+        Sandbox.open(directory)
 
 
 @pytest.mark.slow

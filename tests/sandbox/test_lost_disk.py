@@ -43,16 +43,13 @@ def test_a_wiped_node_belongs_to_no_cluster_and_can_be_added_again(fresh_cluster
     assert eventually(lambda: members(sandbox.addresses[0]) == {node.id for node in sandbox.nodes})
 
 
-def test_a_node_that_has_ended_can_be_wiped(single: Sandbox) -> None:
-    single.stop(1)
-    single.wipe(1)
-    assert os.listdir(single.nodes[0].home) == []
-
-
-def test_a_node_starts_on_another_port(single: Sandbox) -> None:
+def test_a_node_starts_on_another_port_and_can_be_wiped_when_it_has_ended(single: Sandbox) -> None:
     port = int(single.addresses[0].rpartition(":")[2]) + 1
     single.stop(1)
     single.start(1, f"127.0.0.1:{port}")
     assert single.addresses == [f"127.0.0.1:{port}"]
     assert Sandbox.open(single.directory).addresses == single.addresses
     assert members(single.addresses[0]) == {1}
+    single.stop(1)
+    single.wipe(1)
+    assert os.listdir(single.nodes[0].home) == []

@@ -50,10 +50,6 @@ class Owner:
     def nodes(self) -> list[int]:
         return sorted(processes.find(self.directory).values())
 
-    def assert_nothing_is_left(self) -> None:
-        assert eventually(lambda: not processes_about(self.directory))
-        assert not os.path.exists(self.directory)
-
 
 @pytest.fixture
 def owner(free_port: int, launcher: list[str]) -> Iterator[Owner]:
@@ -62,20 +58,19 @@ def owner(free_port: int, launcher: list[str]) -> Iterator[Owner]:
     owner.terminal.close(force=True)
 
 
-def test_an_owner_that_is_killed_leaves_no_process_and_no_directory(owner: Owner) -> None:
+ENDS = {
+    "killed": lambda terminal: terminal.kill(signal.SIGKILL),
+    "just ends": lambda terminal: terminal.sendline(""),
+    "terminal closed": lambda terminal: terminal.close(force=False),
+}
+
+
+@pytest.mark.parametrize("end", ENDS)
+def test_an_owner_that_ends_leaves_no_process_and_no_directory(owner: Owner, end: str) -> None:
     assert len(owner.nodes()) == 3
-    owner.terminal.kill(signal.SIGKILL)
-    owner.assert_nothing_is_left()
-
-
-def test_an_owner_that_just_ends_leaves_no_process_and_no_directory(owner: Owner) -> None:
-    owner.terminal.sendline("")
-    owner.assert_nothing_is_left()
-
-
-def test_an_owner_whose_terminal_is_closed_leaves_nothing(owner: Owner) -> None:
-    owner.terminal.close(force=False)
-    owner.assert_nothing_is_left()
+    ENDS[end](owner.terminal)
+    assert eventually(lambda: not processes_about(owner.directory))
+    assert not os.path.exists(owner.directory)
 
 
 def test_ctrl_c_on_the_terminal_reaches_the_owner_alone(owner: Owner) -> None:

@@ -26,33 +26,23 @@ def directory(tmp_path: Path) -> Path:
     return tmp_path / "sandbox"
 
 
-def assert_nothing_is_left(directory: Path) -> None:
+def refusal(directory: Path, words: str, **options: object) -> SandboxError:
+    """The error with these words, for a sandbox of which nothing is left."""
+    with pytest.raises(SandboxError, match=words) as refused:
+        Sandbox.create(directory, **options)
     assert not directory.exists()
     assert not processes_about(str(directory))
+    return refused.value
 
 
-@pytest.mark.parametrize("taken", [0, 2])
-def test_a_port_that_is_taken_is_named(directory: Path, free_port: int, taken: int) -> None:
-    port = free_port + taken
-    with (
-        socket.create_server(("127.0.0.1", port)),
-        pytest.raises(SandboxError, match=rf"port {port} .* is taken") as refused,
-    ):
-        Sandbox.create(directory, port=free_port)
-    assert "--port" in refused.value.advice
-    assert_nothing_is_left(directory)
-
-
-def test_a_port_that_is_taken_at_the_last_moment_is_named(
-    directory: Path, free_port: int, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(("taken", "at_the_last_moment"), [(0, False), (2, False), (1, True)])
+def test_a_port_that_is_taken_is_named(
+    directory: Path, free_port: int, taken: int, at_the_last_moment: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(local, "check_ports", lambda ports: None)
-    with (
-        socket.create_server(("127.0.0.1", free_port + 1)),
-        pytest.raises(SandboxError, match=rf"port {free_port + 1} .* is taken"),
-    ):
-        Sandbox.create(directory, port=free_port)
-    assert_nothing_is_left(directory)
+    if at_the_last_moment:
+        monkeypatch.setattr(local, "check_ports", lambda ports: None)
+    with socket.create_server(("127.0.0.1", free_port + taken)):
+        assert "--port" in refusal(directory, f"port {free_port + taken} .* is taken", port=free_port).advice
 
 
 def test_a_node_whose_port_was_taken_meanwhile_does_not_start_again(single: Sandbox) -> None:
@@ -71,36 +61,28 @@ def test_a_node_whose_port_was_taken_meanwhile_does_not_start_again(single: Sand
 
 @pytest.mark.parametrize("port", [0, -1, 65534, 70000])
 def test_ports_that_do_not_exist_are_refused(directory: Path, port: int) -> None:
-    with pytest.raises(SandboxError, match="is not possible for 3 nodes"):
-        Sandbox.create(directory, port=port)
-    assert_nothing_is_left(directory)
+    refusal(directory, "is not possible for 3 nodes", port=port)
 
 
 def test_a_missing_libdqlite_is_named_with_its_package(
     directory: Path, free_port: int, launcher: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(node.LIBRARY_VARIABLE, "/nonexistent")
-    with pytest.raises(SandboxError, match="cannot be loaded from /nonexistent"):
-        Sandbox.create(directory, port=free_port, launcher=launcher)
-    assert_nothing_is_left(directory)
+    refusal(directory, "cannot be loaded from /nonexistent", port=free_port, launcher=launcher)
     monkeypatch.setattr(node, "LIBRARY_VARIABLE", "UNSET")
-    with pytest.raises(SandboxError, match="libdqlite is not installed") as refused:
-        Sandbox.create(directory, port=free_port, launcher=launcher)
-    assert "apt-get install libdqlite0" in refused.value.advice
-    assert_nothing_is_left(directory)
+    error = refusal(directory, "libdqlite is not installed", port=free_port, launcher=launcher)
+    assert "apt-get install libdqlite0" in error.advice
 
 
-def test_a_launcher_that_does_not_exist_is_named(directory: Path, free_port: int) -> None:
-    with pytest.raises(SandboxError, match="no sandbox can be made"):
-        Sandbox.create(directory, port=free_port, launcher=["/nonexistent"])
-    assert_nothing_is_left(directory)
+def test_a_launcher_that_does_not_exist_or_fails_is_named(directory: Path, free_port: int) -> None:
+    refusal(directory, "no sandbox can be made", port=free_port, launcher=["/nonexistent"])
+    failing = ["sh", "-c", "echo no such thing; exit 9"]
+    refusal(directory, "node 1 did not start: no such thing", port=free_port, launcher=failing)
 
 
-def test_a_launcher_that_fails_is_quoted(directory: Path, free_port: int) -> None:
-    launcher = ["sh", "-c", "echo no such thing; exit 9"]
-    with pytest.raises(SandboxError, match="node 1 did not start: no such thing"):
-        Sandbox.create(directory, 1, port=free_port, launcher=launcher)
-    assert_nothing_is_left(directory)
+def test_without_openssl_there_is_no_certificate(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", str(directory.parent))
+    assert "apt-get install openssl" in refusal(directory, "openssl", nodes=1, tls=True).advice
 
 
 def test_a_second_sandbox_in_the_same_directory_is_refused(single: Sandbox) -> None:

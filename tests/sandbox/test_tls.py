@@ -9,10 +9,10 @@ import pytest
 
 from dqshell.driver import Limits, Network, Session
 from dqshell.driver.transport import Tls, dialer
-from dqshell.errors.classes import NodeUnreachable, SandboxError
+from dqshell.errors.classes import NodeUnreachable
 from dqshell.sandbox.local import Sandbox
 from tests.certificates import make
-from tests.conftest import LATENCY_MS, UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS
 from tests.limits import LIMIT
 from tests.sandbox.conftest import leader_of
 
@@ -27,7 +27,6 @@ def count(sandbox: Sandbox) -> object:
         return next(iter(session.run("SELECT count(*) FROM t").pages))[0][0]
 
 
-@pytest.mark.slow
 def test_a_cluster_lives_through_kill_pause_and_stop_over_tls(launcher: list[str], free_port: int) -> None:
     with Sandbox.private(3, port=free_port, latency_ms=UNHURRIED_MS, launcher=launcher, tls=True) as sandbox:
         with Session(
@@ -45,7 +44,8 @@ def test_a_cluster_lives_through_kill_pause_and_stop_over_tls(launcher: list[str
         sandbox.stop(leader)
         sandbox.start(leader)
         assert count(sandbox) == 2
-        assert leader_of(sandbox)
+        assert leader_of(Sandbox.open(sandbox.directory))  # it is found again with its certificate
+        assert os.stat(sandbox.key).st_mode & 0o077 == 0
         assert [status.state for status in sandbox.status()] == ["running"] * 3
 
 
@@ -64,19 +64,3 @@ def test_nobody_else_is_let_in(tls_cluster: Sandbox, tmp_path: Path) -> None:
             connection.leader()
     with tls_cluster.network.connect(tls_cluster.addresses[0]) as connection:
         assert connection.leader().id
-
-
-def test_it_is_found_again_with_its_certificate(launcher: list[str], free_port: int, tmp_path: Path) -> None:
-    made = Sandbox.create(tmp_path / "here", 1, port=free_port, latency_ms=LATENCY_MS, launcher=launcher, tls=True)
-    with Sandbox.open(made.directory) as found:
-        assert found.tls
-        assert leader_of(found) == 1
-        assert os.stat(found.key).st_mode & 0o077 == 0
-
-
-def test_without_openssl_there_is_no_certificate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(SandboxError, match="openssl") as caught:
-        Sandbox.create(tmp_path / "here", 1, tls=True)
-    assert "apt-get install openssl" in caught.value.advice
-    assert not (tmp_path / "here").exists()
