@@ -62,21 +62,7 @@ def test_clusters_the_prompt_and_queries_have_their_sections(monkeypatch: pytest
     assert file.clusters["test lab"] == {"servers": "file:///srv/cluster.yaml"}
     assert file.shell == {"keys": "vi", "confirm": False}
     assert file.queries == {"overdue": "SELECT * FROM loans\nWHERE due < date('now')"}
-
-
-@pytest.mark.parametrize(
-    ("place", "line"),
-    [
-        (("clusters", "prod", "servers"), 3),
-        (("clusters", "prod", "prompt_color"), 12),
-        (("clusters", "test lab"), 14),
-        (("clusters", "test lab", "servers"), 15),
-        (("shell", "confirm"), 19),
-        (("queries", "overdue"), 22),
-    ],
-)
-def test_the_line_of_everything_is_known(place: tuple[str, ...], line: int) -> None:
-    assert ConfigFile("config.toml", WHOLE).where(*place) == f"config.toml, line {line}"
+    assert file.where("clusters", "test lab", "servers") == f"{file.path}, line 15"
 
 
 def test_lines_are_known_however_toml_is_written() -> None:

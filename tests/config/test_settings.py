@@ -49,12 +49,10 @@ def test_without_anything_there_are_defaults() -> None:
 
 
 def test_an_option_beats_the_environment() -> None:
-    assert cluster(DQSHELL_SERVERS="a.invalid:1,b.invalid:2").servers().addresses == ["a.invalid:1", "b.invalid:2"]
-    assert cluster({"servers": "c.invalid:3"}, DQSHELL_SERVERS="a.invalid:1").servers().addresses == ["c.invalid:3"]
-    assert told(cluster({"servers": "c.invalid:3"}, DQSHELL_DATABASE="db"), "servers", "database") == [
-        ("c.invalid:3", "--servers"),
-        ("db", "DQSHELL_DATABASE"),
-    ]
+    variables = {"DQSHELL_SERVERS": "a.invalid:1,b.invalid:2", "DQSHELL_DATABASE": "db"}
+    assert cluster(**variables).servers().addresses == ["a.invalid:1", "b.invalid:2"]
+    found = cluster({"servers": "c.invalid:3"}, **variables)
+    assert told(found, "servers", "database") == [("c.invalid:3", "--servers"), ("db", "DQSHELL_DATABASE")]
 
 
 def test_an_option_beats_the_file_and_the_file_the_defaults() -> None:
@@ -138,6 +136,7 @@ def test_a_dsn_ranks_where_it_stands() -> None:
         ("me.crt", "--servers"),
         (9.0, "--timeout"),
     ]
+    assert cluster({"servers": "dqlite://a.invalid:1/db?"}).servers().addresses == ["a.invalid:1"]
     filed = cluster({"cluster": "other"})
     assert (filed.servers().addresses, filed["database"], filed["timeout"]) == (["o.invalid:1"], "books", 3.0)
     assert (filed["wait"], filed["read_only"]) == (4.0, True)
@@ -151,17 +150,13 @@ def test_a_dsn_ranks_where_it_stands() -> None:
         ("dqlite://me:secret@a.invalid:1/db", Facts("--servers", "DSN cannot have", "password")),
         ("dqlite://a.invalid:1/db?tmeout=3", "--servers: unknown parameter 'tmeout'"),
         ("dqlite://a.invalid:1/db?servers=b.invalid:1", "--servers: unknown parameter 'servers'"),
-        ("dqlite://a.invalid:1/db?", None),
         ("dqlite://a.invalid:1/db?timeout=soon", "--servers: timeout: expected a number of seconds, not 'soon'"),
         ("dqlite://a.invalid:1/db?timeout", "--servers: timeout: expected a number of seconds, not ''"),
         ("dqlite://a.invalid:1/db?wait=1&wait=2", "--servers: wait occurs twice"),
         ("dqlite://a.invalid:1/db/table", Facts("--servers", "slash", "'db/table'")),
     ],
 )
-def test_a_dsn_that_is_wrong_is_refused_in_one_line(dsn: str, problem: str | None) -> None:
-    if problem is None:
-        assert cluster({"servers": dsn}).servers().addresses == ["a.invalid:1"]
-        return
+def test_a_dsn_that_is_wrong_is_refused_in_one_line(dsn: str, problem: str) -> None:
     with pytest.raises(ConfigurationError) as caught:
         cluster({"servers": dsn})
     assert caught.value.message == problem

@@ -19,7 +19,7 @@ PLACES = [
 
 @pytest.mark.parametrize(("place", "variable", "usual"), PLACES)
 @pytest.mark.parametrize("value", [None, "", "relative/path"])  # the specification: a relative path is ignored
-def test_files_are_below_the_home_directory(
+def test_files_are_below_the_home_directory_unless_a_variable_says_otherwise(
     place: Callable[[], str], variable: str, usual: str, value: str | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOME", "/home/somebody")
@@ -28,20 +28,14 @@ def test_files_are_below_the_home_directory(
     else:
         monkeypatch.setenv(variable, value)
     assert place() == usual
+    monkeypatch.setenv(variable, "/srv/files")
+    assert place() == "/srv/files/dqshell"
 
 
 def test_who_has_no_home_has_no_files_in_a_directory_named_after_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("XDG_STATE_HOME", raising=False)
     monkeypatch.setattr("os.path.expanduser", lambda path: path)  # as for a user whom the system does not know
     assert directories.state() == "/.local/state/dqshell"
-
-
-@pytest.mark.parametrize(("place", "variable", "usual"), PLACES)
-def test_a_variable_says_otherwise(
-    place: Callable[[], str], variable: str, usual: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv(variable, "/srv/files")
-    assert place() == "/srv/files/dqshell"
 
 
 def test_what_cannot_be_kept_is_kept_in_memory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

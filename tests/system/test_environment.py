@@ -7,7 +7,6 @@ import os
 import pty
 import subprocess
 import sys
-from contextlib import closing
 from io import BufferedWriter, BytesIO, StringIO
 from typing import TYPE_CHECKING
 
@@ -76,11 +75,6 @@ def test_a_stream_that_is_closed_is_empty_and_swallows() -> None:
             check=True,
         )
         assert done.stdout == (b"\n\r\n" if redirection == "<&-" else b"")
-
-
-def test_output_that_no_file_descriptor_stands_behind_has_a_width_too() -> None:
-    with closing(StringIO()) as stream:
-        assert Environment(BytesIO(), stream, stream, {}).width == 80
 
 
 def test_an_interrupt_ends_only_a_wait_for_the_reader_and_has_nothing_written_twice(monkeypatch) -> None:

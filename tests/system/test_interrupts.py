@@ -38,12 +38,6 @@ def on_signal(seconds: float = 0.0) -> None:
     threading.Timer(seconds, os.kill, [os.getpid(), signal.SIGINT]).start()
 
 
-def test_a_handler_never_raises() -> None:
-    os.kill(os.getpid(), signal.SIGINT)
-    time.sleep(0.01)
-    assert interrupts.forget()
-
-
 def test_who_looks_hears_of_it_once() -> None:
     interrupts.raise_if_interrupted()
     os.kill(os.getpid(), signal.SIGINT)

@@ -11,13 +11,6 @@ from dqshell.errors import OperationalError
 from dqshell.system.threads import Inbox, start_thread
 
 
-def test_who_waits_is_woken_and_takes_the_item() -> None:
-    inbox = Inbox()
-    threading.Timer(0.01, inbox.put, ["late"]).start()
-    assert inbox.take(60.0) == "late"
-    assert inbox.take(0.0) is None
-
-
 def test_items_may_come_before_and_only_the_last_ones_are_kept() -> None:
     inbox = Inbox(most=1)
     inbox.put("first")
@@ -43,6 +36,7 @@ def test_a_long_wait_is_cut_and_lasts_as_long_all_the_same() -> None:
     assert 1.2 <= time.monotonic() - begun < 60.0
     threading.Timer(0.7, inbox.put, ["late"]).start()
     assert inbox.take(60.0) == "late"
+    assert inbox.take(0.0) is None
 
 
 def test_a_lack_of_threads_is_reported_also_while_another_error_is_handled(monkeypatch: pytest.MonkeyPatch) -> None:
