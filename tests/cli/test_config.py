@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import pwd
+import shlex
 import subprocess
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -15,7 +16,6 @@ from dqshell.config.schema import CLUSTER, SHELL
 from dqshell.errors.facts import ExitCode
 from tests.cli.program import command, dqshell, surroundings, within
 from tests.config.machines import MICROK8S, closed, cluster_yaml, go_dqlite, juju, lxd, public, write
-from tests.conftest import LATENCY_MS
 from tests.facts import Facts
 from tests.on_path import with_dqshell
 from tests.screen import Screen
@@ -171,23 +171,24 @@ def test_a_juju_controller_s_certificate_serves_from_memory(tmp_path: Path, tls_
     assert all(row["online"] for row in json.loads(done.stdout))
 
 
-@pytest.mark.sampled(1)
-@pytest.mark.parametrize("tls", [False, True])
-def test_the_sandbox_that_stays_is_a_profile_too(tls: bool, tmp_path: Path, free_port: int) -> None:
-    from dqshell.sandbox.local import Sandbox
-
+@pytest.mark.parametrize("options", [[], ["--tls"]], ids=["plain", "tls"])
+def test_the_sandbox_that_stays_is_a_profile_too(options: list[str], tmp_path: Path, free_port: int) -> None:
     where = {"DQSHELL_ROOT": "", "XDG_STATE_HOME": str(tmp_path)}
     missing = dqshell("-C", "sandbox", "leader", **where)
     assert missing.first == Facts("error: dqshell cannot use the sandbox", f"no sandbox in {tmp_path}/dqshell/sandbox")
-    sandbox = Sandbox.create(tmp_path / "dqshell/sandbox", 1, port=free_port, latency_ms=LATENCY_MS, tls=tls)
+    up = dqshell("sandbox", "up", *options, "--nodes", "1", "--port", str(free_port), **where)
     try:
+        assert up.stdout == f"127.0.0.1:{free_port}\n"
         done = dqshell("-C", "sandbox", stdin="CREATE TABLE t (a); SELECT 'reached';", **where)
         assert (done.code, done.stdout, done.stderr) == (0, "reached\n", "")
         done = dqshell("-C", "sandbox", "nosuch", "SELECT 1", **where)
         assert (done.code, done.first) == (1, "error: there is no database 'nosuch'")
         assert "profiles|ok|sandbox" in dqshell("doctor", "-f", "list", **where).stdout
+        if options:  # a notice has the command that connects, with the certificate
+            words = up.stderr.splitlines()[-1].removeprefix("  dqshell ")
+            assert within(*shlex.split(words), "SELECT 1").stdout == "1\n"
     finally:
-        sandbox.down()
+        assert dqshell("sandbox", "down", **where).code == 0
 
 
 def test_a_script_is_told_of_the_only_cluster_on_this_machine_but_does_not_take_it(
@@ -236,8 +237,3 @@ def test_the_sample_in_the_help_names_a_cluster_that_profiles_points_to(tmp_path
     assert within("profiles", HOME=str(tmp_path)).stderr == Facts("-C", "prod")
     file.write_text("[")
     assert within("profiles", HOME=str(tmp_path)).code == 0
-
-
-def test_a_wrong_value_is_shown_as_the_file_has_it(tmp_path: Path) -> None:
-    (tmp_path / "config.toml").write_text("[clusters.a]\nwait = 00:00:30\n")
-    assert within("config", "check", DQSHELL_CONFIG=str(tmp_path / "config.toml")).stdout.endswith("not 00:00:30\n")

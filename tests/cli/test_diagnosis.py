@@ -7,6 +7,7 @@ import re
 import stat
 import sys
 import threading
+from functools import partial
 from io import BytesIO, StringIO
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
@@ -118,26 +119,22 @@ def test_a_bug_in_a_change_of_the_cluster_leaves_its_work_unknown(
     assert "unknown" not in with_a_bug("-s", node.address, "transfer", "--dry-run").stderr.split("KeyError")[1]
 
 
-def test_a_bug_in_other_threads_is_reported_once(node: Pretender, bugs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def fail_in_threads(*_: object) -> None:
-        for _number in range(2):
-            thread = threading.Thread(target=bug)
-            thread.start()
-            thread.join()
+def bug_in_threads(*_: object, count: int = 2) -> None:
+    for _number in range(count):
+        thread = threading.Thread(target=bug)
+        thread.start()
+        thread.join()
 
-    monkeypatch.setattr(Console, "line", fail_in_threads)
+
+def test_a_bug_in_other_threads_is_reported_once(node: Pretender, bugs: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Console, "line", bug_in_threads)
     ended = with_a_bug("-s", node.address, "--errors", "json", "leader")
     [file] = bugs.iterdir()
     assert f"in the background has failed: a bug in dqshell, recorded in {file}" in json.loads(ended.stderr)["message"]
 
 
 def test_a_bug_in_another_thread_is_reported_without_the_recorder(node: Pretender, monkeypatch) -> None:
-    def fail_in_a_thread(*_: object) -> None:
-        thread = threading.Thread(target=bug)
-        thread.start()
-        thread.join()
-
-    monkeypatch.setattr(Console, "line", fail_in_a_thread)
+    monkeypatch.setattr(Console, "line", partial(bug_in_threads, count=1))
     monkeypatch.setitem(sys.modules, "dqshell.cli.bug_report", None)
     ended = with_a_bug("-s", node.address, "--errors", "json", "leader")
     assert re.search("in the background has failed: .* could not be recorded", json.loads(ended.stderr)["message"])

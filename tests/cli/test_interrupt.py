@@ -33,9 +33,11 @@ pytestmark = pytest.mark.slow
 TRANSACTION = "CREATE TABLE IF NOT EXISTS t (a);\nBEGIN;\nINSERT INTO t VALUES (1);"
 
 
-def test_while_rows_stream(cluster: Sandbox, database: str) -> None:
+@pytest.mark.parametrize("pause", [0, 0.5], ids=["at once", "when the pipe is full"])
+def test_while_rows_stream(cluster: Sandbox, database: str, pause: float) -> None:
     with Running("-s", cluster.addresses[0], database, MANY + "SELECT n FROM c") as running:
         assert running.stdout.readline() == b"1\n"
+        time.sleep(pause)
         running.interrupt()
         seconds, done = running.seconds_to_finish()
     assert done.code == 130
@@ -79,37 +81,46 @@ def test_while_a_script_is_awaited(cluster: Sandbox, database: str) -> None:
     assert seconds < AT_ONCE
 
 
-@pytest.mark.parametrize("statement", ["INSERT INTO t VALUES (1)", "CREATE TABLE another (a)"])
-def test_during_a_write_the_outcome_is_unknown(statement: str, fresh_cluster: ClusterFactory) -> None:
-    script = f"{statement};\nSELECT 'not reached';\n"
-    with frozen_with(script, fresh_cluster(1), before=TABLE) as running:
-        running.interrupt()
+@pytest.mark.parametrize(
+    ("before", "statement", "signals"),
+    [
+        (TABLE, "INSERT INTO t VALUES (1)", [signal.SIGINT]),
+        (TABLE, "CREATE TABLE another (a)", [signal.SIGINT]),
+        (TRANSACTION, "COMMIT", [signal.SIGINT]),
+        (TABLE, "INSERT INTO t VALUES (1)", [signal.SIGTERM]),  # as systemd and timeout(1) send it
+        (TABLE, "INSERT INTO t VALUES (1)", [signal.SIGINT] * 20),  # as where another program gets it, and hands it on
+    ],
+    ids=["insert", "create", "commit", "sigterm", "several at once"],
+)
+def test_during_a_write_the_outcome_is_unknown(
+    before: str, statement: str, signals: list[signal.Signals], fresh_cluster: ClusterFactory
+) -> None:
+    with frozen_with(f"{statement};\nSELECT 'not reached';\n", fresh_cluster(1), before=before) as running:
+        for number in signals:
+            running.interrupt(number)
         seconds, done = running.seconds_to_finish()
     assert (done.code, done.stdout) == (5, "")
     assert seconds < AT_ONCE
-    assert done.first.startswith("error: line 3: interrupted while waiting")
+    assert done.first.startswith(f"error: line {len(before.splitlines()) + 2}: interrupted while waiting")
     assert done.first.endswith("; outcome UNKNOWN")
     assert statement in done.stderr
 
 
-def test_in_a_transaction_nothing_of_it_was_applied(fresh_cluster: ClusterFactory) -> None:
+@pytest.mark.parametrize(
+    ("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM), (signal.SIGHUP, -signal.SIGHUP)]
+)
+def test_in_a_transaction_nothing_of_it_was_applied(
+    number: signal.Signals, code: int, fresh_cluster: ClusterFactory
+) -> None:
     cluster = fresh_cluster(1)
     with frozen_with("INSERT INTO t VALUES (2);\nCOMMIT;\n", cluster, before=TRANSACTION) as running:
-        running.interrupt()
+        running.interrupt(number)
         _, done = running.seconds_to_finish()
-    assert done.code == 130
+    assert done.code == code
     assert "nothing of it was applied" in done.first
     mend(cluster)
     with Session(cluster.addresses, "db") as session:
         assert [row for page in session.run("SELECT * FROM t").pages for row in page] == []
-
-
-def test_during_a_commit_the_outcome_is_unknown(fresh_cluster: ClusterFactory) -> None:
-    with frozen_with("COMMIT;\n", fresh_cluster(1), before=TRANSACTION) as running:
-        running.interrupt()
-        _, done = running.seconds_to_finish()
-    assert done.code == 5
-    assert done.first.endswith("; outcome UNKNOWN")
 
 
 def test_while_a_leader_is_looked_for(fresh_cluster: ClusterFactory) -> None:
@@ -125,35 +136,6 @@ def test_while_a_leader_is_looked_for(fresh_cluster: ClusterFactory) -> None:
             seconds, done = running.seconds_to_finish()
         assert (done.code, done.stdout) == (130, "")
         assert seconds < AT_ONCE
-
-
-def test_while_all_nodes_are_asked(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(1)
-    cluster.pause(1)
-    with Running("-s", cluster.addresses[0], "--timeout", "100", "nodes") as running:
-        wait_until(running.has_begun_to_ask, "it does not ask")
-        running.interrupt()
-        seconds, done = running.seconds_to_finish()
-    assert (done.code, done.stdout) == (130, "")
-    assert seconds < AT_ONCE
-
-
-def test_a_ctrl_c_that_comes_several_times_at_once_is_one(fresh_cluster: ClusterFactory) -> None:
-    """As where another program got it, too, and hands it on."""
-    with frozen_with("INSERT INTO t VALUES (1);\n", fresh_cluster(1), before=TABLE) as running:
-        for _ in range(20):
-            running.interrupt()
-        _, done = running.seconds_to_finish()
-    assert (done.code, done.first.endswith("; outcome UNKNOWN")) == (5, True), done
-
-
-def test_sigterm_during_a_write_says_that_its_outcome_is_unknown(fresh_cluster: ClusterFactory) -> None:
-    """As systemd and timeout(1) send it."""
-    with frozen_with("INSERT INTO t VALUES (1);\n", fresh_cluster(1), before=TABLE) as running:
-        running.interrupt(signal.SIGTERM)
-        seconds, done = running.seconds_to_finish()
-    assert (done.code, done.first.endswith("; outcome UNKNOWN")) == (5, True), done
-    assert seconds < AT_ONCE
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, -signal.SIGTERM)])
@@ -193,17 +175,6 @@ def test_an_interrupt_of_the_last_statement_that_is_applied_all_the_same_has_end
     assert (done.code, done.stderr) == (0, "")
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
-def test_where_nothing_is_unknown_a_signal_ends_the_program_after_it_has_said_so(
-    number: signal.Signals, fresh_cluster: ClusterFactory
-) -> None:
-    with frozen_with("INSERT INTO t VALUES (2);\nCOMMIT;\n", fresh_cluster(1), before=TRANSACTION) as running:
-        running.interrupt(number)
-        _, done = running.seconds_to_finish()
-    assert (done.code, "nothing of it was applied" in done.first) == (-number, True), done
-
-
-@pytest.mark.slow
 def test_a_signal_that_comes_when_all_was_applied_does_not_look_as_if_it_had_ended_that(
     fresh_cluster: ClusterFactory,
 ) -> None:
@@ -369,6 +340,7 @@ def _stays_partly_filled(session: Session) -> bool:
         ["weight", "{follower}", "1"],
         ["describe", "{leader}"],
         ["health"],
+        ["nodes"],
         ["backup", "db", "copy.db"],
         ["leader"],
     ],
@@ -391,7 +363,8 @@ def test_while_an_administration_command_waits_for_a_frozen_cluster(
         running.interrupt()
         running.process.wait(LIMIT)
         assert time.monotonic() - begun < AT_ONCE
-        assert running.finish().code == 130
+        done = running.finish()
+    assert (done.code, done.stdout) == (130, "")
 
 
 STARTING = """
@@ -425,13 +398,3 @@ def test_while_the_program_starts(milliseconds: int) -> None:
         process.wait(LIMIT)
         _, stderr = process.communicate()
     assert (process.returncode, b"Traceback" in stderr) == (130, False), stderr
-
-
-def test_while_nobody_reads_the_output(cluster: Sandbox, database: str) -> None:
-    with Running("-s", cluster.addresses[0], database, MANY + "SELECT n FROM c") as running:
-        assert running.stdout.readline() == b"1\n"
-        time.sleep(0.5)  # the pipe is full
-        running.interrupt()
-        _, done = running.seconds_to_finish()
-    assert done.code == 130
-    assert "the result is incomplete" in done.first

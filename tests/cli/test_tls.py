@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 import stat
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -177,15 +176,3 @@ def test_without_a_terminal_nobody_can_be_asked_for_a_passphrase(pair: Pair, ser
     done = dqshell("-s", servers, "-c", pair.cert, "-k", key, "leader")
     assert done.code == 2
     assert done.stderr == Facts(f"{key} is encrypted", "no terminal")
-
-
-def test_a_sandbox_with_tls_is_reached_by_its_name(tmp_path: Path, free_port: int) -> None:
-    variables = {"XDG_STATE_HOME": str(tmp_path), "DQSHELL_ROOT": ""}
-    up = dqshell("sandbox", "up", "--tls", "--nodes", "1", "--port", str(free_port), **variables)
-    try:
-        assert up.stdout == f"127.0.0.1:{free_port}\n"
-        words = up.stderr.splitlines()[-1].removeprefix("  dqshell ")
-        assert within(*shlex.split(words), "SELECT 1").stdout == "1\n"
-        assert dqshell("-C", "sandbox", "-e", "SELECT 2", **variables).stdout == "2\n"
-    finally:
-        assert dqshell("sandbox", "down", **variables).code == 0

@@ -100,6 +100,7 @@ def test_lines_are_known_however_toml_is_written() -> None:
         ("[clusters.a]\ntimeout = '3'", "line 2: timeout: expected a number of seconds, not '3'"),
         ("[clusters.a]\ntimeout = -1", "line 2: timeout: expected a number of seconds, not -1"),
         ("[clusters.a]\ntimeout = nan", "line 2: timeout: expected a number of seconds, not nan"),
+        ("[clusters.a]\nwait = 00:00:30", "line 2: wait: expected a number of seconds, not 00:00:30"),
         ("[clusters.a]\nwait = true", "line 2: wait: expected a number of seconds, not true"),
         ("[clusters.a]\nread_only = 'yes'", "line 2: read_only: expected true or false, not 'yes'"),
         ("[clusters.a]\nservers = ['a.invalid:1', 2]", "line 2: servers: expected text or a list of texts, "),
