@@ -259,7 +259,7 @@ def test_an_address_has_a_host_and_a_port(address: str, host: str, port: int) ->
         ("one.invalid:9001;two.invalid:9001", "separate addresses by commas"),
         ("one.invalid:9001|two.invalid:9001", "separate addresses by commas"),
         ("one.invalid:9001\ntwo.invalid:9001", "separate addresses by commas"),
-        ("[::1]:9001;[::1]:9002", "separate addresses by commas"),
+        ("[one.invalid]:9001;[two.invalid]:9001", "separate addresses by commas"),
         ("node:-1", "expected host:port"),
         ("node:9001x", "expected host:port"),
         ("node:\u0661", "expected host:port"),
