@@ -60,7 +60,7 @@ def test_a_configuration_with_a_mistake_is_bad_and_its_line_is_told(tmp_path: Pa
     config.write_text("[shell]\nkeys = 'vi'\n")
     assert findings(**where)[0]["configuration"] == ("ok", str(config))
     config.write_text("[clusters.a]\ncert = 'gone'\n")
-    mistake = f"{config}, line 2: cert: cannot read {tmp_path}/gone: no such file"
+    mistake = f"{config}, line 2: cert: cannot read {tmp_path}/gone: no such file or directory"
     assert findings(**where)[0]["configuration"][1] == mistake
     config.write_text("[shell]\nkeys = 'ed'\n")
     found, stderr, code = findings(**where)
