@@ -1,6 +1,6 @@
 """Remove the values from SQL, and from a server's text about it, so that both can go into a public ticket.
 
-The driver's trace (driver/node/trace_text.py) shows statements and failures in this form:
+The driver's trace (driver/node/trace.py) shows statements and failures in this form:
 
     UPDATE users SET token = 'secret' WHERE id = 7    UPDATE users SET token = <text> WHERE id = <number>
     near "secret": syntax error                       near <text>: syntax error
