@@ -173,7 +173,8 @@ def test_a_finite_query_that_has_timed_out_is_awaited_beyond_the_wait(
     writer.session.limits.statement = 0.2
     with pytest.raises((TimedOut, TransactionLost)):
         writer.execute(f"SELECT zeroblob(500) FROM json_each(?1) WHERE ({slow})", [str([0] * 4000)])
-    assert "restart" not in caplog.text
+    # On a busy machine, the discarding lasts long enough for the notice of what a second Ctrl-C would cost.
+    assert [message for message in caplog.messages if "restart" in message and "second Ctrl-C" not in message] == []
 
 
 @pytest.mark.timing
