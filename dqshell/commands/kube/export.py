@@ -37,8 +37,7 @@ _PEM_FILE = PathKind("FILE", NO_KEY_FROM_STDIN)
 
 @click.command(cls=Command)
 @click.argument("dir", type=DIRECTORY, required=False)
-@options.namespace_option
-@options.all_namespaces_option
+@options.namespace_options
 @click.option(
     "--etcd",
     type=ValueKind("URL"),
@@ -47,9 +46,7 @@ _PEM_FILE = PathKind("FILE", NO_KEY_FROM_STDIN)
 @click.option("--etcd-ca", type=_PEM_FILE, help="trust this CA certificate when connecting to etcd")
 @click.option("--etcd-cert", type=_PEM_FILE, help="present this client certificate to etcd")
 @click.option("--etcd-key", type=_PEM_FILE, help="read the private key for --etcd-cert from this file")
-@options.database_option
-@options.directory_option
-@options.at_option
+@options.source_options
 @yes_option
 @show_options
 def export(

@@ -14,9 +14,7 @@ from . import options
 @click.command(cls=Command)
 @click.argument("words", type=ValueKind("WORD"), nargs=-1, metavar="COMMAND")
 @options.namespace_option
-@options.database_option
-@options.directory_option
-@options.at_option
+@options.source_options
 @connection_options
 def kube(call: Call, *words: str) -> None:
     """Work with the objects of Kubernetes directly in the datastore of MicroK8s or Canonical Kubernetes. No API server

@@ -44,8 +44,7 @@ _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "nam
 @click.command(cls=Command)
 @options.resource_argument(required=False)
 @click.argument("name", type=ValueKind("NAME"), required=False)
-@options.namespace_option
-@options.all_namespaces_option
+@options.namespace_options
 @click.option("--all", is_flag=True, help="also list leases and events, which are left out if you name no RESOURCE")
 @click.option(
     "--since", type=ValueKind("TIME"), help="list only the changes since this time, such as 02:13 or '2 hours ago'"
@@ -53,9 +52,7 @@ _COLUMNS = ("revision", "entry", "time", "change", "resource", "namespace", "nam
 @click.option("--last", type=ValueKind("N", number(1, of=int).parse), help="list only the last N changes")
 @click.option("-o", "--output", type=one_of("yaml|json"), help="print the changes in this format, for programs")
 @options.secrets_option
-@options.database_option
-@options.directory_option
-@options.at_option
+@options.source_options
 @show_options
 def history(
     call: Call,

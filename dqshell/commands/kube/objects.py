@@ -37,8 +37,7 @@ _PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printin
 @click.command(cls=Command)
 @options.resource_argument(required=False)
 @click.argument("names", type=ValueKind("NAME"), nargs=-1)
-@options.namespace_option
-@options.all_namespaces_option
+@options.namespace_options
 @click.option(
     "-o",
     "--output",
@@ -47,9 +46,7 @@ _PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printin
 )
 @click.option("--show-managed-fields", is_flag=True, help="include the field managedFields in YAML and JSON output")
 @options.secrets_option
-@options.database_option
-@options.directory_option
-@options.at_option
+@options.source_options
 @show_options
 def get(
     call: Call, *words: str, output: str | None, format: str | None, show_managed_fields: bool, show_secrets: bool

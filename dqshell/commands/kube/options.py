@@ -22,7 +22,7 @@ from ...tools.kube.kine import Kine
 from ...tools.kube.resources import BUILT_IN, Resource
 from ...tools.kube.sources import HistoryLimits, KineSource, open_source
 from ..framework.call import Call
-from ..framework.parsing import PathKind, ValueKind
+from ..framework.parsing import PathKind, ValueKind, together
 
 DATABASE = "k8s"
 SOURCE = PathKind("FILE", "dqshell cannot read a data directory, an archive or a backup from standard input here")
@@ -32,7 +32,7 @@ database_option = click.option(
     type=ValueKind("DATABASE"),
     help=f"use this database of Kubernetes  [default: the configured database, or else {DATABASE}]",
 )
-directory_option = click.option(
+_directory_option = click.option(
     "--directory",
     type=SOURCE,
     help="read a node's data directory, an archive or a backup, instead of a running cluster",
@@ -45,12 +45,14 @@ at_option = click.option(
 namespace_option = click.option(
     "-n", "--namespace", type=ValueKind("NAMESPACE"), help="work only with the objects in this namespace"
 )
-all_namespaces_option = click.option(
+_all_namespaces_option = click.option(
     "-A", "--all-namespaces", is_flag=True, help="include the objects of all namespaces"
 )
 secrets_option = click.option(
     "--show-secrets", is_flag=True, help="show the data of Secrets, which is otherwise hidden"
 )
+namespace_options = together(namespace_option, _all_namespaces_option)
+source_options = together(database_option, _directory_option, at_option)  # those that `chosen_source` reads
 
 
 def resource_argument(required: bool) -> Callable[[Callable[..., object]], Callable[..., object]]:

@@ -53,9 +53,7 @@ _LINES_PER_LIST = 5  # rows of each ranking, if the output is for a person
 @click.option(
     "-o", "--output", type=one_of("yaml|json"), help="print the whole report as one YAML or JSON object, for programs"
 )
-@options.database_option
-@options.directory_option
-@options.at_option
+@options.source_options
 @show_options
 def top(call: Call, *, watch: float | None, output: str | None, format: str | None) -> ExitCode:
     """Show why Kubernetes is stuck, or why its database is large or busy, and what to do about it.

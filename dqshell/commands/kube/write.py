@@ -26,30 +26,27 @@ from ...tools.kube.writing.restoration import restoration
 from ...tools.kube.writing.undeletion import NotInSource, PartlyInSource, undeletion
 from ..framework.call import Call
 from ..framework.options import dry_run_option, show_options, yes_option
-from ..framework.parsing import Command, ValueKind
+from ..framework.parsing import Command, ValueKind, together
 from ..framework.result import CommandResult
 from . import options
 from .carrying_out import carry_out
 
 _RECENT_ARCHIVE_ENTRIES = 10_000
 
-erase_option = click.option(
+_erase_option = click.option(
     "--erase-volumes",
     is_flag=True,
     help="let Kubernetes erase the data of volumes that lose their claim. Without this option, dqshell protects "
     "that data",
 )
+_writing_options = together(options.database_option, _erase_option, yes_option, dry_run_option, show_options)
 
 
 @click.command(cls=Command, changes=True)
 @options.resource_argument(required=True)
 @click.argument("name", type=ValueKind("NAME"), required=False, metavar="NAME")
 @options.namespace_option
-@options.database_option
-@erase_option
-@yes_option
-@dry_run_option
-@show_options
+@_writing_options
 def delete(call: Call, *words: str) -> CommandResult:
     """Delete an object that is stuck or damaged, directly in the datastore. This bypasses Kubernetes' admission control
     and finalizers, so prefer kubectl wherever it works.
@@ -77,11 +74,7 @@ def delete(call: Call, *words: str) -> CommandResult:
     help="read the deleted object from a node's data directory, an archive or a backup",
 )
 @options.at_option
-@options.database_option
-@erase_option
-@yes_option
-@dry_run_option
-@show_options
+@_writing_options
 def undelete(call: Call, *words: str) -> CommandResult:
     """Bring back a deleted object, or cancel a deletion that is in progress. This bypasses Kubernetes' admission
     control.
@@ -134,11 +127,7 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
 @click.argument("file", type=options.SOURCE)
 @options.namespace_option
 @options.at_option
-@options.database_option
-@erase_option
-@yes_option
-@dry_run_option
-@show_options
+@_writing_options
 def restore(call: Call, file: str, *, namespace: str | None) -> CommandResult:
     """Return the objects to the state that they have in FILE, while Kubernetes keeps running. This bypasses Kubernetes'
     admission control and finalizers.

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
-from .kine import END, Kine, NewestRow
+from .kine import END, Kine, NewestRow, batches
 from .protobuf import SIZED, Undecodable, encode_field, varint
 from .resources import BUILT_IN, ObjectKey, Resource, split
 from .soundness import Soundness
@@ -46,30 +46,22 @@ _CLEAR_ROWS = f"""SELECT name, id, deleted, {_CLEAR.format("value")} OR {_CLEAR.
 class _Batch:
     """Keys whose values one query reads."""
 
-    names: list[str] = field(default_factory=list)
-    ids: array[int] = field(default_factory=lambda: array("q"))
-    size: int = 0
+    names: list[str]
+    ids: array[int]
 
 
 class CurrentKeys:
     """The keys of all objects, with the ids of their newest rows, kept in little memory until their values are read."""
 
     def __init__(self) -> None:
-        self.batches = [_Batch()]
+        self.batches: list[_Batch] = []
         self.too_large: list[NewestRow] = []
 
     def add(self, heads: list[NewestRow]) -> None:
-        batch = self.batches[-1]
-        for head in heads:
-            if head.size > MAX_VALUE_BYTES:
-                self.too_large.append(head)
-                continue
-            if batch.size > _BATCH_BYTES or len(batch.ids) == _BATCH_KEYS:
-                batch = _Batch()
-                self.batches.append(batch)
-            batch.names.append(head.name)
-            batch.ids.append(head.id)
-            batch.size += head.size
+        self.too_large += [head for head in heads if head.size > MAX_VALUE_BYTES]
+        readable = ((head, head.size) for head in heads if head.size <= MAX_VALUE_BYTES)
+        for batch in batches(readable, _BATCH_KEYS, _BATCH_BYTES):
+            self.batches.append(_Batch([head.name for head in batch], array("q", [head.id for head in batch])))
 
 
 @dataclass

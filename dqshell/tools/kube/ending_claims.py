@@ -4,21 +4,21 @@ After `kubectl delete pvc data`, the claim stays until its last pod ends, which 
 application works as ever. Then Kubernetes erases the claim's volume, unless that has the reclaim policy Retain. A claim
 also ends if its namespace is being deleted.
 
-`health`, `kube top` and the commands that write objects warn of such claims. Each warning is a Rescue, with a command
-such as `dqshell kube undelete pvc data -n shop`, which cancels the deletion.
+`health`, `kube top` and the commands that write objects warn of such claims. Each warning is a *rescue*: a Cause with a
+command such as `dqshell kube undelete pvc data -n shop`, which cancels the deletion.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from typing import NamedTuple
 
 from ...shell_command import shell_command
 from ...wording import listed, plural
 from .kine import END, Query
 from .protobuf import Object
 from .resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, Resource, split
+from .stall import Cause
 from .values import MAX_VALUE_BYTES, ValueDecoder, dig, is_being_deleted, records
 
 _KEYS_PER_QUERY = 250
@@ -48,18 +48,6 @@ class EndingClaims:
 
     found: dict[str, EndingClaim] = field(default_factory=dict)  # by their keys
     unreadable: int = 0  # claims that are encrypted or damaged
-
-
-class Rescue(NamedTuple):
-    """What will happen to some claims, and the one command that prevents it."""
-
-    what: str  # what will happen
-    cure: str  # the words that introduce the command, such as "To keep the claim:"
-    command: str
-    loses_data: bool
-
-    def __str__(self) -> str:
-        return f"{self.what} {self.cure}\n  {self.command}"
 
 
 def ending_claims(query: Query) -> EndingClaims:
@@ -110,7 +98,7 @@ def objects_of(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Ob
         after = page[-1][0]
 
 
-def rescues(claims: Iterable[EndingClaim]) -> list[Rescue]:
+def rescues(claims: Iterable[EndingClaim]) -> list[Cause]:
     """Return the rescues for these claims. Those that prevent a loss of data come first.
 
     The claims in a namespace that is being deleted share one rescue, which names only the claims that would lose data.
@@ -127,10 +115,10 @@ def rescues(claims: Iterable[EndingClaim]) -> list[Rescue]:
     for namespace, inside in by_namespace.items():
         if endangered := [claim for claim in inside if claim.loses_data]:
             found.append(_of_namespace(namespace, endangered))
-    return sorted(found, key=lambda rescue: not rescue.loses_data)
+    return sorted(found, key=lambda rescue: rescue.is_warning)
 
 
-def _of_claim(claim: EndingClaim) -> Rescue:
+def _of_claim(claim: EndingClaim) -> Cause:
     namespace, name = claim.key.namespace, claim.key.name
     if not claim.loses_data:
         fate = f"The policy Retain keeps the data in its volume {claim.volume!r}, but no new pod can use the claim."
@@ -142,10 +130,10 @@ def _of_claim(claim: EndingClaim) -> Rescue:
         fate = f"Kubernetes may erase its volume {claim.volume!r}, whose reclaim policy dqshell cannot read."
     command = shell_command("dqshell", "kube", "undelete", "pvc", name, "-n", namespace)
     what = f"The claim {namespace}/{name} is being deleted. {fate}"
-    return Rescue(what, "To keep the claim:", command, claim.loses_data)
+    return Cause(what, "To keep the claim:", command, is_warning=not claim.loses_data)
 
 
-def _of_namespace(namespace: str, claims: list[EndingClaim]) -> Rescue:
+def _of_namespace(namespace: str, claims: list[EndingClaim]) -> Cause:
     names = listed([claim.key.name for claim in claims], MAX_NAMED_OBJECTS)
     volumes = f"the {plural(len(claims), 'volume')} of its {plural(len(claims), 'claim')} {names}"
     if all(claim.gets_retain for claim in claims):
@@ -156,4 +144,4 @@ def _of_namespace(namespace: str, claims: list[EndingClaim]) -> Rescue:
         fate = f"Kubernetes may erase {volumes}."
     what = f"The namespace {namespace} is being deleted. {fate}"
     command = shell_command("dqshell", "kube", "undelete", "namespace", namespace)
-    return Rescue(what, "To keep the namespace:", command, loses_data=True)
+    return Cause(what, "To keep the namespace:", command)

@@ -20,31 +20,28 @@ from ...wording import counted
 from .compaction import compaction_of
 from .ending_claims import ending_claims, rescues
 from .kine import Query
-from .stall import NO_MANAGER, lease_activity, stall_of
+from .stall import NO_MANAGER, Cause, lease_activity, stalled_watch
 
 
 def health_findings(query: Query, view: View) -> HealthFindings:
     """Check the table, which takes only a few short queries if all is well. Raises Error."""
     found = HealthFindings()
     claims = ending_claims(query)
-    for rescue in rescues(claims.found.values()):
-        findings = found.problems if rescue.loses_data else found.warnings
-        findings.append(Finding(rescue.what, f"{rescue.cure}\n  {rescue.command}"))
     if claims.unreadable:
         unreadable = counted(claims.unreadable, "claim")
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
+    causes: list[Cause | None] = [*rescues(claims.found.values())]
     leases = lease_activity(query)
     if leases.time is not None:  # the time of the last renewal; without one, a stall cannot be judged
-        if stall := stall_of(query, view.application):
-            advice = stall.advice
-            if stall.restarts_nodes:  # the table does not tell on which node the watch has stalled, hence None
-                advice = advise_restart(view, None, advice, is_fault_seen=False)
-            found.problems.append(Finding(stall.what, advice))
-        # Only a warning: dqlite is well, and the API servers may have been stopped on purpose.
-        if silence := leases.silence(time()):
-            found.warnings.append(Finding(silence.what, silence.advice))
+        causes += [stalled_watch(query, view.application), leases.silence(time())]
         if not leases.has_manager:
             found.unchecked.append(NO_MANAGER)
+    for cause in filter(None, causes):
+        advice = cause.advice
+        if cause.restarts_nodes:  # the table does not tell on which node the watch has stalled, hence None
+            advice = advise_restart(view, None, advice, is_fault_seen=False)
+        findings = found.warnings if cause.is_warning else found.problems
+        findings.append(Finding(cause.what, advice))
     compaction = compaction_of(query)
     if compaction.is_behind:
         top = shell_command("dqshell", "kube", "top")

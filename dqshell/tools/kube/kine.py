@@ -110,6 +110,7 @@ class Kine:
     def __init__(self, session: Session, shown: str = "") -> None:
         """Check that the table exists. `shown` is how messages name the database, if it is not the cluster's."""
         self.session = session
+        self.application = session.network.application
         self._shown = shown or "the database"
         if has_kine(session):
             return

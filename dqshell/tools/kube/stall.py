@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from ...applications import Application
 from ...applications.kubernetes import Kubernetes
 from ...wording import duration, listed
-from .kine import END, Kine, Query, Row, newest_row, rows_of
+from .kine import END, Query, Row, newest_row, rows_of
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
 from .revision_times import LEASE_SEARCH_REVISIONS
@@ -70,12 +70,13 @@ _PENDING_PODS = f"""SELECT id FROM kine AS pod WHERE id IN (
 
 @dataclass(frozen=True)
 class Cause:
-    """A reason why Kubernetes is stuck or slow, and what to do about it."""
+    """A reason why Kubernetes is stuck, slow or about to lose data, and what to do about it."""
 
     what: str
     cure: str = ""
     command: str = ""  # the shell command that carries out the cure, if one is known
     restarts_nodes: bool = False  # the cure restarts dqlite
+    is_warning: bool = False  # `health` reports it, but does not call the cluster degraded
 
     @property
     def advice(self) -> str:
@@ -97,6 +98,7 @@ class LeaseActivity:
             f"Kubernetes has renewed no lease for {duration(now - self.time)}, by the clock of this machine. "
             "Its API servers are stopped, or cannot write to the database.",
             "If you have not stopped them, read their log and that of k8s-dqlite.",
+            is_warning=True,  # dqlite is well, and the API servers may have been stopped on purpose
         )
 
 
@@ -107,13 +109,8 @@ def lease_activity(query: Query) -> LeaseActivity:
     return LeaseActivity(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
 
 
-def stalled_watch(kine: Kine) -> Cause | None:
-    """Find a stalled watch, or a controller manager that has stopped while the rest goes on. Raises Error."""
-    return stall_of(kine.query, kine.session.network.application)
-
-
-def stall_of(query: Query, application: Application | None) -> Cause | None:
-    """Do what `stalled_watch` does, for a caller that has no session.
+def stalled_watch(query: Query, application: Application | None) -> Cause | None:
+    """Find a stalled watch, or a controller manager that has stopped while the rest goes on. Raises Error.
 
     The first of three signs is reported: the controller manager does not answer a change, its lease is no longer
     renewed, or the scheduler or a kubelet ignores a new pod.

@@ -130,7 +130,6 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
             living = [head for head in group if not head.deleted]
             space.objects = len(living)
             usage.current += sum(head.size for head in living)
-            usage.keys.add(living)
             usage.resources[key.resource.name].add(space)
             if key.namespace:
                 usage.namespaces[key.namespace].add(space)
@@ -138,6 +137,7 @@ def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
         else:  # kine's own keys: their rows count, but they are no objects
             usage.gap_rows += sum(head.rows for head in group if head.name.startswith("gap-"))
         usage.total.add(space)
+    usage.keys.add([head for head in ranked if not head.deleted])
     usage.busiest = heapq.nlargest(MAX_SHOWN_KEYS, usage.busiest + ranked, key=attrgetter("rows", "bytes"))
     usage.largest = heapq.nlargest(MAX_SHOWN_KEYS, usage.largest + ranked, key=attrgetter("bytes"))
 

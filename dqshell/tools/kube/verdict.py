@@ -64,12 +64,12 @@ def judge(kine: Kine, usage: Usage, values: ValueFindings, is_running: bool) -> 
     """
     has_revisions = bool(usage.compaction.revision)  # a backup of `microk8s dbctl` has none
     leases = lease_activity(kine.query)
-    stalls = [leases.silence(time()) if is_running else None, stalled_watch(kine) if has_revisions else None]
-    claims = ending_claims(kine.query).found.values()
+    silence = leases.silence(time()) if is_running else None
+    stall = stalled_watch(kine.query, kine.application) if has_revisions else None
     causes = [
         # These come first, because the cure of another finding may end a claim's last pod.
-        *(Cause(rescue.what, rescue.cure, rescue.command) for rescue in rescues(claims)),
-        *filter(None, stalls),
+        *rescues(ending_claims(kine.query).found.values()),
+        *filter(None, [silence, stall]),
         *_damage(values),
         *stuck_namespaces(kine.query, leases.time or time()),
         *_clear_text(values),

@@ -70,7 +70,7 @@ def test_an_owner_is_gone_if_its_name_or_uid_is_malformed(field, warnings):
 def test_an_owner_without_a_uid_is_not_taken_for_an_encrypted_object():
     draft = table_with().draft(create=[config("b", {"ownerReferences": [{"kind": "Cat"}]})])
     draft.create(ObjectState(key_of(A), ENCRYPTED))
-    assert [needs for group in plans.plan(draft, may_erase=False).groups for _, needs in group] == [(), ()]
+    assert [step.needs for step in plans.plan(draft, may_erase=False).steps] == [(), ()]
 
 
 @pytest.mark.parametrize(

@@ -220,7 +220,7 @@ SERVICE = thing("Service", "shop/web", spec={"type": "ClusterIP"})
 
 
 def groups(plan):
-    return [[step.name for step, _ in group if step.action is not WriteAction.RETAIN] for group in plan.groups]
+    return [[step.name for step in group if step.action is not WriteAction.RETAIN] for group in plan.groups]
 
 
 def order(plan):

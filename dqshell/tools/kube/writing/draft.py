@@ -132,7 +132,7 @@ class Draft:
             f"dqshell cannot read {key}. If kubectl cannot read it either, the API servers may miss its deletion. In "
             "that case, restart the API server afterwards on each node of the control plane, one at a time"
         )
-        application = self.kine.session.network.application
+        application = self.kine.application
         if isinstance(application, Kubernetes):
             _, api_server = application.control_plane
             advice += f":\n  {Service.snap(api_server).restart}"

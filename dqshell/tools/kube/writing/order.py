@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple
+from dataclasses import replace
 
 from ....system.ordering import sort_topologically
 from ..resources import NAMESPACES
@@ -27,15 +27,7 @@ from .declared import CLAIMS
 from .references import stem_of
 from .steps import WriteAction, WriteStep
 
-
-class OrderedStep(NamedTuple):
-    """A step of a sorted plan, with the steps that it depends on."""
-
-    step: WriteStep
-    needs: tuple[str, ...]  # if the step for one of these keys is not written, this one must not be
-
-
-Group = list[OrderedStep]  # steps that belong together, and go into one statement
+Group = list[WriteStep]  # steps that belong together, and go into one statement
 
 
 def in_order(steps: Sequence[WriteStep]) -> list[Group]:
@@ -44,7 +36,7 @@ def in_order(steps: Sequence[WriteStep]) -> list[Group]:
     First come the steps that protect volumes by setting them to Retain, then those that create or change objects, and
     the deletions last.
     """
-    protections = [[OrderedStep(step, ())] for step in steps if step.action is WriteAction.RETAIN]
+    protections = [[step] for step in steps if step.action is WriteAction.RETAIN]
     deletions = [step for step in steps if step.action is WriteAction.DELETE]
     others = [step for step in steps if step.action not in (WriteAction.RETAIN, WriteAction.DELETE)]
     names_by_uid = {step.references.uid: step.name for step in (*deletions, *others) if step.references.uid}
@@ -70,7 +62,7 @@ def _groups(steps: list[WriteStep], names_by_uid: Mapping[str, str]) -> list[Gro
     names, _ = sort_topologically(parents_here)
     for name in names:
         step = by_name[name]
-        members[family_of[name]].append(OrderedStep(step, _needs(step, parents[name])))
+        members[family_of[name]].append(replace(step, needs=_needs(step, parents[name])))
 
     earlier_families: dict[str, list[str]] = {family_of[step.name]: [] for step in steps}
     for first, second in _pairs(by_name):
@@ -93,7 +85,7 @@ def _parents(step: WriteStep, names_by_uid: Mapping[str, str]) -> list[str]:
 
 
 def _needs(step: WriteStep, parents: list[str]) -> tuple[str, ...]:
-    """Return the keys and claim stems for `OrderedStep.needs`."""
+    """Return the keys and claim stems for `WriteStep.needs`."""
     if step.action in (WriteAction.CHANGE, WriteAction.DELETE):
         return tuple(parents)
     # Without its claims, a StatefulSet would make empty ones.

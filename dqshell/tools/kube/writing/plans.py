@@ -43,7 +43,7 @@ class WritePlan:
 
     @property
     def steps(self) -> list[WriteStep]:
-        return [step for group in self.groups for step, _ in group if step.is_shown]
+        return [step for group in self.groups for step in group if step.is_shown]
 
     @property
     def races_a_deletion(self) -> bool:

@@ -100,7 +100,7 @@ def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: C
     `limit` is the size of a statement in bytes. `total` counts only the steps that are shown to the user. If an
     interrupt leaves the outcome of a statement unknown, `cancelled.doubt` is the error that says so.
     """
-    total = len(written.done) + sum(step.is_shown for group in groups for step, _ in group)
+    total = len(written.done) + sum(step.is_shown for group in groups for step in group)
     _log.info("writing a plan of %d steps in %d groups", sum(map(len, groups)), len(groups))
     waiting = deque(groups)
     missing: set[str] = set()  # the keys of the steps that this plan has skipped
@@ -126,12 +126,12 @@ def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: C
 
 
 def _size(group: Group) -> int:
-    return sum(step.size + _OVERHEAD_BYTES_PER_STEP for step, _ in group)
+    return sum(step.size + _OVERHEAD_BYTES_PER_STEP for step in group)
 
 
 def _is_protection(group: Group) -> bool:
     """Whether these steps set the policy of volumes to Retain, so that later steps cannot cost their data."""
-    return group[0].step.action is WriteAction.RETAIN
+    return group[0].action is WriteAction.RETAIN
 
 
 def _next_batch(waiting: deque[Group], limit: int) -> Group:
@@ -174,13 +174,13 @@ def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) 
     every step once the protection of a volume was skipped. A step that `defers_owners` is written without its owners at
     first (see ownership.py).
     """
-    rows = kine.latest_rows([step.name for step, _ in batch])
+    rows = kine.latest_rows([step.name for step in batch])
     is_unprotected = any(step.action is WriteAction.RETAIN for step in written.skipped.values())
     ready = []
-    for step, needs in batch:
+    for step in batch:
         if step.name in missing:
             continue
-        if is_unprotected or missing.intersection(needs):
+        if is_unprotected or missing.intersection(step.needs):
             _skip(step, written, missing)
             continue
         row = rows.get(step.name)

@@ -90,7 +90,7 @@ def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
         if policy != RETAIN and name not in draft.to_retain and draft.action(name) is not WriteAction.DELETE:
             result.retained.append(RetainedVolume(volume.key, policy, fate))
     protected = {step.key.name for step in result.steps}
-    result.warnings = [str(rescue) for rescue in rescues(_still_ending(draft, protected))]
+    result.warnings = [f"{rescue.what} {rescue.advice}" for rescue in rescues(_still_ending(draft, protected))]
     return result
 
 
