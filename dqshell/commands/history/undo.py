@@ -20,7 +20,8 @@ from ...tools.history.changes import UPDATE, Change
 from ...tools.history.lines import masked
 from ...tools.history.log import open_newest
 from ...tools.history.selection import application_of, during, is_noise
-from ...tools.history.undo import Span, UndoneChanges, partial_undo, read_undone, whole_undo
+from ...tools.history.undo.rehearsal import partial_undo, whole_undo
+from ...tools.history.undo.rows import Span, UndoneChanges, read_undone
 from ...tools.kube.guards import check_undo
 from ...tools.recovery.data_places import find_data
 from ...tools.recovery.packed import PackedFolder

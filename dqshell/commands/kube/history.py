@@ -28,10 +28,11 @@ from ...output.messages import safe
 from ...output.wrapping import wrapped
 from ...shell_command import shell_command
 from ...tools.history.lines import shorten_pair
+from ...tools.history.times import beginning_of
 from ...tools.kube import printing
 from ...tools.kube.catalog import HIDDEN, ObjectCatalog
 from ...tools.kube.changes import CHANGED, FieldDifference, ObjectChange, ObjectFilter, changes
-from ...tools.kube.sources import HistoryLimits, moment
+from ...tools.kube.sources import HistoryLimits
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
 from ..framework.parsing import Command, ValueKind
@@ -80,7 +81,7 @@ def history(
     if format and output:
         raise InterfaceError("-o and -f exclude each other")
     console = call.console
-    begin = None if since is None else moment(since)
+    begin = None if since is None else beginning_of(since)
     with options.chosen_source(call, HistoryLimits(since=begin)) as source:
         if not source.has_revisions:
             advice = f"To list the objects in the backup, run:\n  {shell_command('dqshell', 'kube', 'get')}"

@@ -248,10 +248,7 @@ class RowChanges:
             touched.add_before(table.root, before(number), number)
         for number in new:
             touched.add_after(table.root, after(number) or b"", number)
-        if touched.after:
-            for key, cell in touched.after[table.name].cells.items():
-                if cell.overflow and not written.keys().isdisjoint(chain(cell, after)):
-                    touched.continued.add((table.name, key))
+        touched.note_continued(written, after)
         return self._changes_of(table.name, touched, before, after)
 
     def _find_continued(

@@ -125,6 +125,7 @@ def _with_ordered_times(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]
     yield from held
 
 
+@dataclass
 class _HistoryReader:
     """Turns the entries of a log into steps, up to the entry `last`.
 
@@ -135,33 +136,25 @@ class _HistoryReader:
     changed rows. From the entry `_follow_from` on, it can do without the rows, so a TableTracker may skip entries.
     """
 
-    def __init__(
-        self,
-        log: Log,
-        last: int,
-        database: str | None,
-        table: str | None,
-        key: str | None,
-        sift: Sift | None,
-        progress: ReportEntry | None,
-    ) -> None:
-        self._log = log
-        self._last = last
-        self._database = database
-        self._table = table
-        self._key = key
-        self._sift = sift
-        self._progress = progress
-        self._clock = EntryClock(log)
+    log: Log
+    last: int
+    database: str | None
+    table: str | None
+    key: str | None
+    sift: Sift | None
+    progress: ReportEntry | None
+
+    def __post_init__(self) -> None:
+        self._clock = EntryClock(self.log)
         self._rows: dict[str, RowChanges | TableTracker] = {}  # by database
         self._unreadable: set[str] = set()  # the databases in which an entry could not be decoded
-        self._follow_from = _timed_from(log) if table is not None else last + 1
+        self._follow_from = _timed_from(self.log) if self.table is not None else self.last + 1
         self.index = 0  # the entry that is being read
 
     def steps(self, first: int) -> Iterator[HistoryEntry]:
         """Yield the steps from this entry on. Raises DamagedSegment."""
         self.index = first
-        with closing(Moment(self._log, first - 1, self._database)) as moment:
+        with closing(Moment(self.log, first - 1, self.database)) as moment:
             try:
                 yield from self._steps_after(moment, first)
             finally:
@@ -169,25 +162,25 @@ class _HistoryReader:
                     self._rows.popitem()[1].close()
 
     def _steps_after(self, moment: Moment, first: int) -> Iterator[HistoryEntry]:
-        events = self._log.events
+        events = self.log.events
         begin = bisect_left(events, first, key=lambda event: event.index)
         earlier_members = (event.members for event in reversed(events[:begin]) if event.members is not None)
-        members = next(earlier_members, self._log.members)
+        members = next(earlier_members, self.log.members)
         for event in events[begin:]:
-            if event.index > self._last:
+            if event.index > self.last:
                 break
             raise_if_interrupted()
             self.index = event.index
-            if self._progress:
-                self._progress(event.index, first, self._last)
+            if self.progress:
+                self.progress(event.index, first, self.last)
             if event.elected or event.members is not None:
                 # The steps are made even if they are not shown, because that sets the clock.
                 steps = list(_cluster_steps(event, members, self._clock))
-                if self._table is None:
+                if self.table is None:
                     yield from steps
                 if event.members is not None:
                     members = event.members
-            if event.frames and self._database in (None, event.frames.database):
+            if event.frames and self.database in (None, event.frames.database):
                 step = self._step(moment, event, event.frames.database)
                 if step:
                     yield step
@@ -199,7 +192,7 @@ class _HistoryReader:
             if isinstance(rows, TableTracker):
                 changes = rows.take(event)
             else:
-                changes = rows.take(moment.new_pages(event), self._sift)
+                changes = rows.take(moment.new_pages(event), self.sift)
             tables = rows.schema.tables
         except (IndexError, ValueError, struct_error, UnreadableRows) as error:
             why = f"the database {database!r} is damaged in this log"
@@ -212,13 +205,13 @@ class _HistoryReader:
             self._unreadable.add(database)
             if database in self._rows:
                 self._rows.pop(database).close()
-        if self._table is not None and not changes:
+        if self.table is not None and not changes:
             return None
         # The clock gets the changes of all tables, because any of them may hold a time.
         time = self._clock.time(event, changes)
-        if self._table is not None:
-            changes = _changes_in(fold(self._table), changes)
-        if self._sift:
+        if self.table is not None:
+            changes = _changes_in(fold(self.table), changes)
+        if self.sift:
             changes = [change for change in changes if change.change != TIMES]  # only for the clock
         return HistoryEntry(event, time, database, changes, self._clock.is_exact, tables)
 
@@ -245,11 +238,11 @@ class _HistoryReader:
             else:
                 rows = rows_at(moment, database)
             self._rows[database] = rows
-        if self._table is not None and is_known and index >= self._follow_from:
+        if self.table is not None and is_known and index >= self._follow_from:
             # A TableTracker skips most entries, but to follow a whole table, it first reads all of its pages.
-            is_worth_it = self._key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self._last - index)
+            is_worth_it = self.key is not None or rows.pages.last < _PAGES_PER_ENTRY * (self.last - index)
             if is_worth_it:
-                self._rows[database] = TableTracker(moment, rows, self._table, self._key)
+                self._rows[database] = TableTracker(moment, rows, self.table, self.key)
         return self._rows[database]
 
 

@@ -24,7 +24,6 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from itertools import chain, islice
 from math import inf
-from time import time as now
 
 from ... import applications
 from ...data_directory.damage import entries
@@ -41,7 +40,7 @@ from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, R
 from .history import HistoryEntry, ReportEntry, history
 from .log import Log, open_newest, schema_changes
 from .moment import Moment
-from .times import SECONDS, read_time
+from .times import beginning_of, end_of_period, is_now
 
 _KEY_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # a quoted text may contain commas
 _WIDENING_FACTOR = 8  # how many times further back to look if too few transactions were found
@@ -106,7 +105,7 @@ class Selection:
             return False
         if self.since is None or self.since.isdecimal():
             return int(self.since or 0) < log.first
-        return not log.ends or time_span(self.since, now())[0] <= log.times[log.segment_of(log.first)]
+        return not log.ends or beginning_of(self.since) <= log.times[log.segment_of(log.first)]
 
     def _steps(self, log: Log) -> tuple[Iterator[HistoryEntry], HiddenEntries] | None:
         """Return the selected changes, or None if an archive has earlier entries that may be among them."""
@@ -187,9 +186,9 @@ class Selection:
         """The times between which to show entries."""
         begin, end = -inf, inf
         if self.since is not None and not self.since.isdecimal():
-            begin = time_span(self.since, now())[0]
-        if self.until is not None and not (self.until.isdecimal() or _is_now(self.until)):
-            end = _end_of_span(self.since, self.until)
+            begin = beginning_of(self.since)
+        if self.until is not None and not (self.until.isdecimal() or is_now(self.until)):
+            end = end_of_period(self.since, self.until)
         return begin, end
 
     def _steps_between(self, log: Log, first: int, last: int, hidden: HiddenEntries) -> Iterator[HistoryEntry]:
@@ -276,17 +275,17 @@ class Selection:
                 first = max(first, log.first)
             return log.check(first)
         # Only the last entry of a segment has a known time. So take all of the first segment that ends late enough.
-        begin = time_span(self.since, now())[0]
+        begin = beginning_of(self.since)
         end = next((end for end, time in zip(log.ends, log.times, strict=True) if time >= begin), log.last + 1)
         return max([log.first, *(index + 1 for index in log.ends if index < end)])
 
     def _last_entry(self, log: Log) -> int:
-        if self.until is None or _is_now(self.until):
+        if self.until is None or is_now(self.until):
             return log.last
         if self.until.isdecimal():
             return log.check(int(self.until))
         # Likewise, take all of the last segment that may have begun early enough.
-        end = _end_of_span(self.since, self.until)
+        end = end_of_period(self.since, self.until)
         return max([index for index in log.ends if (log.bounds(index)[0] or 0.0) <= end], default=log.first - 1)
 
 
@@ -387,19 +386,19 @@ def _archived_range(archive: PackedFolder, since: str | None, until: str | None,
     """The first and the last entry to read. The first one precedes those to show: it has their old values."""
     if since is None:
         first = 0
-    elif _is_now(since):
+    elif is_now(since):
         first = END_INDEX
     elif since.isdecimal():
         first = int(since) - 1
     else:
-        first = archive.entry_before(time_span(since, now())[0])
+        first = archive.entry_before(beginning_of(since))
 
-    if until is None or _is_now(until):
+    if until is None or is_now(until):
         last = END_INDEX
     elif until.isdecimal():
         last = int(until)
     else:
-        last = archive.entry_after(_end_of_span(since, until))
+        last = archive.entry_after(end_of_period(since, until))
 
     if count is not None:
         newest = archive.runs()[-1][-1].last
@@ -422,13 +421,13 @@ def entry_of(log: Log, database: str, text: str, certain: int = 0) -> int:
     """
     if text.isdecimal():
         return log.check(int(text))
-    time = inf if _is_now(text) else time_span(text, now())[0]
+    time = inf if is_now(text) else beginning_of(text)
     log.check_has_entries()
     passed = max(bisect_right(log.times, time), bisect_right(log.ends, certain))  # segments that had ended by then
     index = max([certain, *log.ends[:passed]])
     end = min([*log.ends[passed:], log.last])
     if end == log.last and log.lacks(database):
-        changes = "the newest changes" if _is_now(text) else f"changes from before the time {text!r}"
+        changes = "the newest changes" if is_now(text) else f"changes from before the time {text!r}"
         raise InterfaceError(
             f"the log is damaged, so {changes} may be missing",
             advice=f"Only the entries {log.first} to {log.last} have survived the damage. To use the last of them, "
@@ -469,30 +468,6 @@ def uncertain_time(log: Log, database: str, text: str, certain: int, doubtful: S
         "before or after it",
         advice=advice,
     )
-
-
-def _is_now(text: str) -> bool:
-    """Whether this means the last entry, whatever the clocks say."""
-    return text.strip().lower() == "now"
-
-
-def time_span(text: str, now: float) -> tuple[float, float]:
-    """Return the beginning and the end of the time that a text means. Raises InterfaceError."""
-    try:
-        return read_time(text, now)
-    except (ValueError, OverflowError) as error:
-        raise InterfaceError(str(error)) from None
-
-
-def _end_of_span(since: str | None, until: str) -> float:
-    """Return the time that `until` means. From 02:10 to 02:20 is today, even if it is only 02:15."""
-    end = time_span(until, now())[1]
-    if since is None or since.isdecimal():
-        return end
-    begin = time_span(since, now())[0]
-    if end < begin and ":" in until:  # a time of day that is still to come was read as yesterday's
-        return time_span(until, begin + SECONDS["d"])[1]
-    return end
 
 
 def _means_key(key: Key, text: str) -> bool:

@@ -19,7 +19,9 @@ from datetime import datetime, timedelta
 
 from dateutil import parser
 
-SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
+from ...errors import InterfaceError
+
+_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 
 _AGO = re.compile(r"-?\s*(\d+)\s*(s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?)(\s+ago)?")
 _MINUTES_OR_MONTHS = re.compile(r"-?\s*(\d+)\s*M(\s+ago)?")
@@ -42,6 +44,35 @@ class _Words(parser.parserinfo):
     HMS = []  # noqa: RUF012
 
 
+def is_now(text: str) -> bool:
+    """Whether this means the last entry, whatever the clocks say."""
+    return text.strip().lower() == "now"
+
+
+def beginning_of(text: str) -> float:
+    """Return the beginning of the time that a text means, in seconds since 1970. Raises InterfaceError."""
+    return _span(text, time.time())[0]
+
+
+def end_of_period(since: str | None, until: str) -> float:
+    """Return the time that `until` means. From 02:10 to 02:20 is today, even if it is only 02:15."""
+    end = _span(until, time.time())[1]
+    if since is None or since.isdecimal():
+        return end
+    begin = beginning_of(since)
+    if end < begin and ":" in until:  # a time of day that is still to come was read as yesterday's
+        return _span(until, begin + _SECONDS["d"])[1]
+    return end
+
+
+def _span(text: str, now: float) -> tuple[float, float]:
+    """Do what `read_time` does, but raise InterfaceError."""
+    try:
+        return read_time(text, now)
+    except (ValueError, OverflowError) as error:
+        raise InterfaceError(str(error)) from None
+
+
 def read_time(text: str, now: float) -> tuple[float, float]:
     """Return the beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
     text = text.strip().lstrip("~")  # `history` puts this sign before an estimated time
@@ -50,9 +81,9 @@ def read_time(text: str, now: float) -> tuple[float, float]:
     if re.fullmatch(r"@\d+(\.\d+)?", text):
         return float(text[1:]), float(text[1:])
     if match := _AGO.fullmatch(text.lower()):
-        then = now - int(match[1]) * SECONDS[match[2][0]]
+        then = now - int(match[1]) * _SECONDS[match[2][0]]
         return then, then
-    if text.lower() == "now":
+    if is_now(text):
         return now, now
 
     moment, given = _moment(text, now)

@@ -17,7 +17,6 @@ import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
-from time import time
 from typing import NamedTuple
 
 from ...driver import Listener
@@ -30,7 +29,8 @@ from ..history.history import history
 from ..history.log import Log, open_newest
 from ..history.opened import FileNode, open_file, open_moment, session_on
 from ..history.reach import shown_time
-from ..history.selection import during, entry_of, time_span, uncertain_time
+from ..history.selection import during, entry_of, uncertain_time
+from ..history.times import beginning_of
 from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import is_machine_failure, scratch_database
@@ -85,11 +85,6 @@ class KineSource:
         back.
         """
         return min(self.kine.mark(), min(self.entries, default=2**63) - 1)
-
-
-def moment(text: str) -> float:
-    """A time as people type it, in seconds since 1970. Raises InterfaceError."""
-    return time_span(text, time())[0]
 
 
 @contextmanager
@@ -166,8 +161,8 @@ def _parts_to_read(places: Sequence[DataPlace], at: str | None, limits: HistoryL
     """
     first = last = at
     if at is not None and not at.isdecimal():
-        first = f"@{max(moment(at) - _TIME_MARGIN_SECONDS, 0):.0f}"
-        last = f"@{max(moment(at) + _TIME_MARGIN_SECONDS, 0):.0f}"
+        first = f"@{max(beginning_of(at) - _TIME_MARGIN_SECONDS, 0):.0f}"
+        last = f"@{max(beginning_of(at) + _TIME_MARGIN_SECONDS, 0):.0f}"
     if limits and limits.since is not None:
         return during(places, f"@{max(limits.since - _TIME_MARGIN_SECONDS, 0):.0f}", last)
     if limits:
@@ -186,7 +181,7 @@ def _entry_at(log: Log, database: str, at: str) -> int:
     """
     if at.isdecimal():
         return log.check(int(at))
-    wanted = moment(at)
+    wanted = beginning_of(at)
     before = 0  # the entry of the last renewal up to that time
     doubtful: list[int] = []
     for entry, renewed_at in _timeline(log, database):

@@ -30,8 +30,3 @@ the new email stays.
     findings        the statements that record failed checks, and commit or roll back
     rehearsal       tries a script on a copy of the database, to know what to advise if it fails
 """
-
-from .rehearsal import partial_undo, whole_undo
-from .rows import Span, UndoneChanges, read_undone
-
-__all__ = ["Span", "UndoneChanges", "partial_undo", "read_undone", "whole_undo"]

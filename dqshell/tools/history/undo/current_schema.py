@@ -3,8 +3,8 @@
 An undo script runs on today's tables, so it must be planned for today's constraints and triggers. The other modules of
 undo/ learn about these from `CurrentDatabase`, which queries a private copy that was rebuilt from the log.
 
-For example, if a trigger records deleted users in the table `audit`, then `triggered_tables(users, deletes=True)`
-returns {"audit"}. SQLite only compiles a DELETE for that, and does not run it.
+For example, if a trigger records deleted users in the table `audit`, then `triggered_tables(users)` returns
+{"audit"}. SQLite only compiles statements for that, and does not run them.
 """
 
 from __future__ import annotations
@@ -223,11 +223,9 @@ class CurrentDatabase:
             self._connection.rollback()
         return False
 
-    def triggered_tables(
-        self, table: CurrentTable, *, deletes: bool = False, inserts: bool = False, updates: Collection[str] = ()
-    ) -> set[str]:
-        """The other tables that triggers may write to, if this one is changed in these ways."""
-        writes = self.writes(table, deletes=deletes, inserts=inserts, updates=updates)
+    def triggered_tables(self, table: CurrentTable, *, only_updates: bool = False) -> set[str]:
+        """The other tables that triggers may write to, if this one is changed in any way, or only by an UPDATE."""
+        writes = self.writes(table, deletes=not only_updates, inserts=not only_updates, updates=table.columns)
         return {write.table for write in writes if write.is_triggered} - {table.name}
 
     def writes(

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ....system.ordering import sort_topologically
+from ....wire.values import Value
 from .current_schema import CurrentTable, Reference
 from .rows import UndoneRow
 from .terms import loosely, values_of
@@ -53,12 +54,14 @@ def order_rows(
     rows = sorted(rows, key=_phase)
     graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}  # for each row, those that come before it
     for unique in table.uniques:
-        for row, holder in _with_holders(rows, unique, rows, unique, of_before=True):
+        wanted = {row: values_of(row.before, unique) for row in rows}
+        for row, holder in _with_holders(wanted, rows, unique):
             graph[row].append(holder)
     new_rows = [row for row in rows if row.before is None]
     for reference in references:
         if reference.child == reference.parent == table.name:
-            for child, parent in _with_holders(rows, reference.columns, new_rows, reference.to, of_before=False):
+            keys = {row: values_of(row.after, reference.columns) for row in rows}
+            for child, parent in _with_holders(keys, new_rows, reference.to):
                 graph[parent].append(child)
     order, in_circles = sort_topologically(graph)
     return order, [row for row in in_circles if row.before]
@@ -77,27 +80,11 @@ def _phase(row: UndoneRow) -> int:
 
 
 def _with_holders(
-    rows: Iterable[UndoneRow],
-    columns: Iterable[str],
-    others: Iterable[UndoneRow],
-    their_columns: Iterable[str],
-    *,
-    of_before: bool,
+    sought: Mapping[UndoneRow, Sequence[Value] | None], others: Iterable[UndoneRow], columns: Iterable[str]
 ) -> Iterator[tuple[UndoneRow, UndoneRow]]:
-    """Yield pairs of a row and its holder, for those of the `rows` that have one.
-
-    The holder is the row among `others` whose present values in `their_columns` equal the row's values in `columns`.
-    The row's old values are compared if `of_before` is true, and otherwise its present ones.
-    """
-    holders = {}
-    for other in others:
-        if values := values_of(other.after, their_columns):
-            holders[loosely(values)] = other
-    for row in rows:
-        fields = row.before if of_before else row.after
-        values = values_of(fields, columns)
-        if not values:
-            continue
-        holder = holders.get(loosely(values))
+    """Pair each row with the holder of its `sought` values: another of the `others`, which has them in `columns`."""
+    holders = {loosely(values): other for other in others if (values := values_of(other.after, columns))}
+    for row, values in sought.items():
+        holder = holders.get(loosely(values)) if values else None
         if holder is not None and holder is not row:
             yield row, holder

@@ -159,7 +159,7 @@ def _plan_audits(plan: UndoPlan, tables: dict[str, CurrentTable], rows: dict[str
     """
     triggered: set[str] = set()
     for table in tables.values():
-        triggered |= plan.current.triggered_tables(table, deletes=True, inserts=True, updates=table.columns)
+        triggered |= plan.current.triggered_tables(table)
     audits = {name for name in tables if name in triggered and not any(row.before for row in rows[name])}
     for name in sorted(audits):
         if plan.current.forbids_deleting(name):

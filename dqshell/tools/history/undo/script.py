@@ -295,7 +295,7 @@ class _ScriptWriter:
         if not self._plan.is_partial:
             yield from self._put_aside(plan, policy)
         is_parent = any(reference.parent == table.name for reference in self._current.references)
-        may_skip = self._plan.is_partial and not self._current.triggered_tables(table, updates=table.columns)
+        may_skip = self._plan.is_partial and not self._current.triggered_tables(table, only_updates=True)
         # The checks have compared the values of each row. Triggers may have changed them since, so only its key counts.
         for row in plan.rows:
             if row.before is None:
