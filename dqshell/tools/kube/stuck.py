@@ -9,7 +9,6 @@ Any other namespace counts as stuck once its deletion has taken ten minutes. `ku
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from itertools import islice
 
@@ -26,14 +25,12 @@ _STUCK_AFTER_SECONDS = 600  # pods and volumes take their time to end, and the s
 _MAX_NAMES = 3  # in one finding; so many namespaces also get a finding of their own
 _API_SERVICES = BUILT_IN["apiregistration.k8s.io/apiservices"]
 _DISCOVERY = "NamespaceDeletionDiscoveryFailure"
-_GROUP_VERSION = re.compile(r"(?<![\w./:-])([a-z0-9-]+(?:\.[a-z0-9-]+)+)/(v\d+[a-z0-9]*)\b")
 
 
 def stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
     """Judge the namespaces as of a time, in seconds since 1970. Raises Error."""
     undiscovered = []
     others = {}  # the other stuck namespaces, each with what its conditions say, or ""
-    blamed = []  # the APIServices that the conditions of namespaces name
     for key, namespace in objects_of(query, NAMESPACES):
         if not is_being_deleted(namespace):
             continue
@@ -41,10 +38,9 @@ def stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
         messages = {dig(one, "type", of=str): dig(one, "message", of=str) for one in conditions}
         if _DISCOVERY in messages:
             undiscovered.append(key.name)
-            blamed += [f"{version}.{group}" for group, version in _GROUP_VERSION.findall(messages[_DISCOVERY])]
         elif _is_long_ago(namespace["metadata"]["deletionTimestamp"], now):
             others[key.name] = "; ".join(message.rstrip(".") for message in messages.values() if message)
-    apis = _unavailable_apis(query, blamed, now, is_blocking=bool(undiscovered))
+    apis = list(_unavailable_apis(query, now, is_blocking=bool(undiscovered)))
     if undiscovered or apis:
         yield _cause_for_apis(apis, undiscovered)
     for name, reason in islice(others.items(), _MAX_NAMES):
@@ -59,23 +55,20 @@ def stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
         yield Cause(f"These namespaces stay Terminating, too: {listed(list(others)[_MAX_NAMES:], 10)}.")
 
 
-def _unavailable_apis(query: Query, blamed: list[str], now: float, is_blocking: bool) -> list[str]:
-    """The APIServices that do not answer. A short outage counts only if it `is_blocking` a namespace."""
-    named = list(blamed)
-    available = set()  # never advise deleting one of these: the namespace's message may be out of date
+def _unavailable_apis(query: Query, now: float, is_blocking: bool) -> Iterator[str]:
+    """Yield the APIServices that do not answer. A short outage counts only if it `is_blocking` a namespace.
+
+    A namespace's condition also names APIs, but may be out of date, so it is no reason to advise deleting one.
+    """
     for key, service in objects_of(query, _API_SERVICES):
         for condition in records(service, "status", "conditions"):
-            if condition.get("type") != "Available":
-                continue
-            if condition.get("status") == "True":
-                available.add(key.name)
-            elif is_blocking or _is_long_ago(condition.get("lastTransitionTime"), now):
-                named.append(key.name)
-    return [name for name in dict.fromkeys(named) if name not in available]
+            is_unavailable = condition.get("type") == "Available" and condition.get("status") != "True"
+            if is_unavailable and (is_blocking or _is_long_ago(condition.get("lastTransitionTime"), now)):
+                yield key.name
 
 
 def _cause_for_apis(apis: list[str], namespaces: list[str]) -> Cause:
-    """`apis` is empty if the `namespaces` blame only APIServices that answer by now, or name none."""
+    """`apis` is empty if no APIService is known to be unavailable now, although the `namespaces` still wait."""
     finding = "A deleted namespace stays Terminating until every API has answered."
     if namespaces:
         finding += f" These namespaces wait for an API that was unavailable: {listed(namespaces, _MAX_NAMES)}."

@@ -65,6 +65,7 @@ def test_a_namespace_that_waits_for_an_api(file: File) -> None:
     message = "1 failing: unable to retrieve the complete list of server APIs: metrics.k8s.io/v1beta1: stale"
     file.put(lease(BEGUN + 510), *[_ending(name, NamespaceDeletionDiscoveryFailure=message) for name in "ab"])
     _put_api(file, "v1.apps", "True")
+    _put_api(file, "v1beta1.metrics.k8s.io", "False")
     [text] = _texts(file)
     assert text == Facts("v1beta1.metrics.k8s.io", "namespaces wait", "a and b")
     assert text.endswith(" kubectl delete apiservice v1beta1.metrics.k8s.io")
