@@ -31,11 +31,10 @@ from ...tools.kube.kine import Kine
 from ...tools.kube.kubectl import kubectl
 from ...tools.kube.writing import plans, second_look
 from ...tools.kube.writing.draft import Draft
-from ...tools.kube.writing.old_policies import policy_advice
 from ...tools.kube.writing.ownership import adoption
 from ...tools.kube.writing.statements import WriteResult, write
 from ...tools.kube.writing.steps import WriteAction, WriteStep
-from ...tools.kube.writing.volumes import RetainedVolume, named_volumes
+from ...tools.kube.writing.volumes import RetainedVolume, named_volumes, policy_advice
 from ...wording import counted, listed
 from ..framework.call import Call
 from ..framework.result import CommandResult

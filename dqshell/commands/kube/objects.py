@@ -20,10 +20,9 @@ from ...output.console import Cell, Console
 from ...shell_command import shell_command
 from ...tools.kube import printing
 from ...tools.kube.catalog import ObjectCatalog, StoredObject, hide_secrets
-from ...tools.kube.columns import kubectl_age, status
 from ...tools.kube.protobuf import Object
 from ...tools.kube.resources import Resource, split
-from ...tools.kube.values import Encrypted, dig, seconds
+from ...tools.kube.values import Encrypted, dig, finalizers_of, is_being_deleted, records, seconds
 from ...wording import counted, readable_size
 from ..framework.call import Call
 from ..framework.options import one_of, show_options
@@ -32,6 +31,8 @@ from . import options
 
 _COLUMNS = ("resource", "namespace", "name", "status", "created", "revision", "bytes")
 _PRINTERS = {"yaml": (printing.as_yaml, printing.list_as_yaml), "json": (printing.as_json, printing.list_as_json)}
+
+_AGE_UNITS = (("y", 365 * 86400), ("d", 86400), ("h", 3600), ("m", 60))
 
 
 @click.command(cls=Command)
@@ -231,11 +232,84 @@ class _ObjectDisplay:
         key, head = stored.key, stored.head
         created = dig(stored.object, "metadata", "creationTimestamp", of=str) or None
         revision = head.id if self._has_revisions else None
-        return [key.resource.name, key.namespace or None, key.name, status(stored), created, revision, head.size]
+        return [key.resource.name, key.namespace or None, key.name, _status(stored), created, revision, head.size]
+
+
+# The columns STATUS and AGE. As in kubectl, the status depends on the kind: "2/3 ready" for a Deployment, or
+# "CrashLoopBackOff, 0/1 ready" for a pod. A kind without a rule of its own shows its phase, or else a condition such as
+# "Ready".
 
 
 def _age(created: str | None) -> str:
     created_at = seconds(created)
     if created_at:
-        return kubectl_age(time() - created_at)
+        return _kubectl_age(time() - created_at)
+    return ""
+
+
+def _kubectl_age(seconds: float) -> str:
+    """A time span as kubectl shows ages: "45s", "17m", "3d"."""
+    for unit, length in _AGE_UNITS:
+        if seconds >= 2 * length:
+            return f"{int(seconds // length)}{unit}"
+    return f"{int(max(seconds, 0))}s"
+
+
+def _status(stored: StoredObject) -> str:
+    """Return the text of the column STATUS."""
+    if stored.problem:
+        if isinstance(stored.problem, Encrypted):
+            return "encrypted"
+        return "undecodable"
+    obj = stored.object
+    if is_being_deleted(obj):
+        if finalizers := finalizers_of(obj):
+            return f"Terminating, waits for {', '.join(finalizers)}"
+        return "Terminating"
+    return _status_by_kind(stored.key.resource.kind, obj) or dig(obj, "status", "phase", of=str) or _readiness(obj)
+
+
+def _status_by_kind(kind: str, obj: Object) -> str:
+    """Return the status of a kind that has a summary of its own, and "" for the other kinds."""
+    spec, state = dig(obj, "spec", of=dict), dig(obj, "status", of=dict)
+    match kind:
+        case "Pod":
+            return _pod_status(spec, state)
+        case "Deployment" | "ReplicaSet" | "StatefulSet" | "ReplicationController":
+            return f"{state.get('readyReplicas', 0)}/{spec.get('replicas', 1)} ready"
+        case "DaemonSet":
+            return f"{state.get('numberReady', 0)}/{state.get('desiredNumberScheduled', 0)} ready"
+        case "Job":
+            return f"{state.get('succeeded', 0)}/{spec.get('completions', 1)} complete"
+        case "CronJob":
+            schedule: str = dig(spec, "schedule", of=str)
+            return f"{schedule}, suspended" if spec.get("suspend") else schedule
+        case "Service":
+            return f"{spec.get('type', '')} {spec.get('clusterIP') or spec.get('externalName', '')}".strip()
+        case "Secret":
+            return str(obj.get("type", ""))
+        case "Lease":
+            return str(spec.get("holderIdentity", ""))
+        case "Event":
+            return f"{obj.get('reason', '')}: {obj.get('message', '')}"
+    return ""
+
+
+def _pod_status(spec: Object, state: Object) -> str:
+    containers = records(state, "containerStatuses")
+    ready = [container for container in containers if container.get("ready")]
+    # Why a container waits, such as CrashLoopBackOff, tells more than the phase of the pod.
+    waiting = [dig(container, "state", "waiting", "reason", of=str) for container in containers]
+    reasons = (reason for reason in (*waiting, state.get("reason")) if reason)
+    phase = next(reasons, state.get("phase", "Pending"))
+    return f"{phase}, {len(ready)}/{len(records(spec, 'containers'))} ready"
+
+
+def _readiness(obj: Object) -> str:
+    for condition in records(obj, "status", "conditions"):
+        if condition.get("type") in ("Ready", "Available", "Established"):
+            name = str(condition["type"])
+            if condition.get("status") == "True":
+                return name
+            return f"Not{name}"
     return ""

@@ -20,8 +20,7 @@ from ...tools.backups import backup
 from ...tools.kube.catalog import ObjectCatalog
 from ...tools.kube.kine import Kine
 from ...tools.kube.sources import HistoryLimits, KineSource
-from ...tools.kube.writing.deletion import deletion
-from ...tools.kube.writing.draft import Draft
+from ...tools.kube.writing.draft import Draft, deletion
 from ...tools.kube.writing.restoration import restoration
 from ...tools.kube.writing.undeletion import NotInSource, PartlyInSource, undeletion
 from ..framework.call import Call

@@ -7,15 +7,13 @@ Kubernetes notices only new rows, so that is all that we ever write.
 
 The commands, and the parts of `health` and the prompt that concern Kubernetes, use these modules:
 
-    manifests       what `kubectl apply` takes on a new cluster
-    caveats         what will be different there
+    manifests       what `kubectl apply` takes on a new cluster, and what will be different there
     dependencies    what a namespace needs of the rest of its cluster
     etcd            copies all keys into etcd
     writing         delete, undelete and restore, by new rows
     verdict         what `kube top` concludes, and what to do
     usage           what is large, and who writes
     current_values  what all current values show
-    stuck           namespaces whose deletion does not end
     health          what `health` says of the table
     changes         what happened to objects
     sources         opens a node's directory, an archive or a backup
@@ -29,7 +27,6 @@ They build on these:
     compaction      whether it has fallen behind
     revision_times  the time of a revision, from leases
     catalog         the resources of one cluster, and its objects as the API serves them
-    columns         the table of `kube get`
     printing        YAML and JSON as kubectl writes them
     kine            queries on the table, each of them short
     built_in        the objects that each cluster makes for itself

@@ -1,7 +1,7 @@
 """Say in words why Kubernetes is stuck, or its database large or busy, and what to do.
 
 This is the conclusion of `kube top`. usage.py has measured Kubernetes' table `kine`, and current_values.py has checked
-its values. `judge` compares their numbers with the thresholds below, and adds the checks of stall.py, stuck.py and
+its values. `judge` compares their numbers with the thresholds below, and adds the checks of stall.py and
 ending_claims.py. Each problem becomes a Cause, which has a finding, a cure, and perhaps a command:
 
     pods shop/web-1 cannot be decoded: it is cut off. One damaged value makes every list of pods fail.
@@ -22,13 +22,13 @@ from time import time
 from ...shell_command import shell_command
 from ...wording import counted, listed, readable_size
 from .current_values import ValueFindings
-from .ending_claims import ending_claims, rescues
-from .kine import Kine
+from .ending_claims import ending_claims, objects_of, rescues
+from .kine import Kine, Query
 from .kubectl import kubectl
-from .resources import MAX_NAMED_OBJECTS, split
+from .resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, split
 from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
-from .stuck import stuck_namespaces
 from .usage import DELETIONS, UNNAMED, Usage
+from .values import dig, is_being_deleted, records, seconds
 
 MAX_SINGLE_FINDINGS = 3  # undecodable values that get a finding each
 
@@ -37,6 +37,11 @@ _LARGE_DATABASE_BYTES = 50_000_000  # each node holds the database in memory, an
 _HOT_KEY_ROWS = 500
 _NOTABLE_FINISHED_PODS = 2_000
 _NOTABLE_OBJECTS_PER_RESOURCE = 10_000
+
+_STUCK_AFTER_SECONDS = 600  # pods and volumes take their time to end, and the server of an API to start
+_MAX_NAMES = 3  # in one finding; so many namespaces also get a finding of their own
+_API_SERVICES = BUILT_IN["apiregistration.k8s.io/apiservices"]
+_DISCOVERY = "NamespaceDeletionDiscoveryFailure"
 
 
 @dataclass(frozen=True)
@@ -71,7 +76,7 @@ def judge(kine: Kine, usage: Usage, values: ValueFindings, is_running: bool) -> 
         *rescues(ending_claims(kine.query).found.values()),
         *filter(None, [silence, stall]),
         *_damage(values),
-        *stuck_namespaces(kine.query, leases.time or time()),
+        *_stuck_namespaces(kine.query, leases.time or time()),
         *_clear_text(values),
         *_too_many_objects(usage, values),
         *_compaction(usage),
@@ -246,3 +251,69 @@ def _size(usage: Usage) -> Iterator[Cause]:
             yield Cause(finding, cure)
         else:
             yield _too_much(finding, name)
+
+
+# Namespaces whose deletion does not end, and the APIServices that most often are the cause.
+#
+# Before Kubernetes removes a namespace, it asks every API for objects in it. So if an APIService such as
+# v1beta1.metrics.k8s.io does not answer, every deleted namespace stays Terminating. The namespace then has a condition
+# that says that the discovery has failed, and counts as `undiscovered` here. Any other namespace counts as stuck once
+# its deletion has taken ten minutes.
+
+
+def _stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
+    """Judge the namespaces as of a time, in seconds since 1970. Raises Error."""
+    undiscovered = []
+    others = {}  # the other stuck namespaces, each with what its conditions say, or ""
+    for key, namespace in objects_of(query, NAMESPACES):
+        if not is_being_deleted(namespace):
+            continue
+        conditions = [one for one in records(namespace, "status", "conditions") if one.get("status") == "True"]
+        messages = {dig(one, "type", of=str): dig(one, "message", of=str) for one in conditions}
+        if _DISCOVERY in messages:
+            undiscovered.append(key.name)
+        elif _is_long_ago(namespace["metadata"]["deletionTimestamp"], now):
+            others[key.name] = "; ".join(message.rstrip(".") for message in messages.values() if message)
+    apis = list(_unavailable_apis(query, now, is_blocking=bool(undiscovered)))
+    if undiscovered or apis:
+        yield _cause_for_apis(apis, undiscovered)
+    for name, reason in islice(others.items(), _MAX_NAMES):
+        yield Cause(
+            f"The namespace {name} stays Terminating. {reason or 'Its conditions give no reason'}.",
+            "An object with a finalizer waits for the controller that has set the finalizer, so check that this "
+            "controller runs. Do not remove the namespace by force, because kubectl could not change the objects "
+            "that are left in it. To list these objects:",
+            _kube("get", "-n", name),
+        )
+    if len(others) > _MAX_NAMES:
+        yield Cause(f"These namespaces stay Terminating, too: {listed(list(others)[_MAX_NAMES:], 10)}.")
+
+
+def _unavailable_apis(query: Query, now: float, is_blocking: bool) -> Iterator[str]:
+    """Yield the APIServices that do not answer. A short outage counts only if it `is_blocking` a namespace.
+
+    A namespace's condition also names APIs, but may be out of date, so it is no reason to advise deleting one.
+    """
+    for key, service in objects_of(query, _API_SERVICES):
+        for condition in records(service, "status", "conditions"):
+            is_unavailable = condition.get("type") == "Available" and condition.get("status") != "True"
+            if is_unavailable and (is_blocking or _is_long_ago(condition.get("lastTransitionTime"), now)):
+                yield key.name
+
+
+def _cause_for_apis(apis: list[str], namespaces: list[str]) -> Cause:
+    """`apis` is empty if no APIService is known to be unavailable now, although the `namespaces` still wait."""
+    finding = "A deleted namespace stays Terminating until every API has answered."
+    if namespaces:
+        finding += f" These namespaces wait for an API that was unavailable: {listed(namespaces, _MAX_NAMES)}."
+    cure = "Do not remove a namespace by force. Repair the service behind the API."
+    if not apis:
+        return Cause(finding, f"{cure} To see which APIService is unavailable:", kubectl("get", "apiservices"))
+    finding = f"These APIServices are unavailable: {listed(apis, _MAX_NAMES)}. {finding}"
+    command = kubectl("delete", "apiservice", "--", *apis)
+    return Cause(finding, f"{cure} If that service is gone for good, delete its APIService:", command)
+
+
+def _is_long_ago(stamp: object, now: float) -> bool:
+    time = seconds(stamp)
+    return time is not None and now - time >= _STUCK_AFTER_SECONDS

@@ -16,9 +16,9 @@ from dqshell.tools.kube import ending_claims
 from dqshell.tools.kube.health import health_findings
 from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans, second_look
-from dqshell.tools.kube.writing.old_policies import policy_advice
 from dqshell.tools.kube.writing.ownership import adoption
 from dqshell.tools.kube.writing.restoration import restoration
+from dqshell.tools.kube.writing.volumes import policy_advice
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.tools.kube.memory import as_json, keys, table_with, undeleting, with_encrypted

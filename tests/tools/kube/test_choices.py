@@ -10,7 +10,7 @@ from dqshell.errors import Error
 from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing.declared import ObjectState, is_derived
-from dqshell.tools.kube.writing.deletion import deletion
+from dqshell.tools.kube.writing.draft import deletion
 from dqshell.tools.kube.writing.editing import with_field_of, without_deletion
 from tests.facts import Facts
 from tests.tools.kube.memory import chosen, state, table_with

@@ -11,9 +11,9 @@ from dqshell.errors import Refused
 from dqshell.tools.kube.resources import BUILT_IN
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
-from dqshell.tools.kube.writing.old_policies import policy_advice
 from dqshell.tools.kube.writing.references import references_of
 from dqshell.tools.kube.writing.steps import WriteAction
+from dqshell.tools.kube.writing.volumes import policy_advice
 from tests.facts import Facts
 from tests.tools.kube.memory import keys, state, table_with, with_encrypted
 from tests.tools.kube.shop import (

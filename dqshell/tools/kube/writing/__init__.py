@@ -7,21 +7,16 @@ which the user confirms. The plan is then written, and its objects are read once
 Controllers act within a second on whatever state lies between two of our statements. So a plan protects volumes first,
 follows the references between objects, and leaves to the controllers what they derive.
 
-    deletion     chooses the step of `kube delete`
     undeletion   finds one object and what went with it, as they were before its deletion, and restores them
     restoration  chooses the steps of a restore
-    omissions    names what an undeletion leaves out
-    plans        completes and sorts the steps
-    obstacles    warns of what admission would have refused
+    plans        completes the steps, and warns of what admission would have refused
     ownership    keeps the garbage collector from deleting objects again
-    old_policies says how to set the policies of volumes back
     pods         finds the pods that use a claim, or must be deleted
-    volumes      sets the volumes that are concerned to Retain
-    draft        collects the steps
-    order        sorts steps by their references
+    volumes      sets the volumes that are concerned to Retain, and says how to set them back
+    draft        collects the steps, and chooses the only one of `kube delete`
     statements   writes the steps as new rows
     second_look  finds out how Kubernetes has reacted to them
-    steps        one step, and the rows that it needs
+    steps        one step, the rows that it needs, and the order of steps
     references   what an object refers to
     declared     tells what people declare from what Kubernetes derives
     editing      changes single fields of a stored value

@@ -20,13 +20,15 @@ from functools import cached_property
 
 from ....applications.kubernetes import Kubernetes
 from ....applications.services import Service
+from ....errors import Error
+from ....wording import counted
 from ..catalog import ObjectCatalog
 from ..ending_claims import EndingClaim, ending_claims
 from ..kine import Kine
 from ..protobuf import Object, Undecodable
-from ..resources import SERVICES, ObjectKey
-from ..values import Encrypted, decode, dig, encryption, stand_in
-from .declared import CLAIMS, PODS, VOLUMES, ObjectState
+from ..resources import SERVICES, ObjectKey, split
+from ..values import Encrypted, decode, dig, encryption, finalizers_of, stand_in
+from .declared import CLAIMS, PODS, VOLUMES, ObjectState, contents_of
 from .editing import Path, without_deletion
 from .references import references_of
 from .steps import CREATING, WriteAction, WriteStep, retained
@@ -203,3 +205,30 @@ class Draft:
 def _with_retain(name: str, edit: Edit) -> Edit:
     """Extend the edit of a volume so that it also sets the policy Retain, under which the data are never erased."""
     return lambda value: retained(ObjectState(name, edit(value)))
+
+
+def deletion(kine: Kine, name: str) -> Draft:
+    """Return the draft of `kube delete`, which deletes the key `name`. Raises Error.
+
+    The only step is a tombstone: a new row that marks the object's key as deleted. That also works for an object which
+    the API server cannot decode. But no finalizers run, so the draft warns of what stays behind, such as the objects in
+    a deleted namespace.
+    """
+    draft = Draft(kine)
+    present = draft.present(name)
+    if present is None:
+        raise Error(f"{split(name)} not found")
+    draft.delete(present)
+    key = present.key
+    if encryption(present.value):
+        draft.advise_restart(key)
+    if finalizers := finalizers_of(present.object):
+        draft.warnings.append(f"these finalizers will not run: {', '.join(finalizers)}")
+    if key.path == VOLUMES.path:
+        draft.warnings.append("the data of the volume stay on the storage until you remove them yourself")
+    # A new tombstone deletes only this key. Normally, finalizers would delete the contents first.
+    if left := sum(not head.deleted for head in contents_of(kine, key)):
+        draft.warnings.append(
+            f"this deletes only {key} itself. Kubernetes will not delete the {counted(left, 'object')} belonging to it"
+        )
+    return draft

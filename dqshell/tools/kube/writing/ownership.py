@@ -31,8 +31,7 @@ from ..resources import DEFINITIONS, MAX_NAMED_OBJECTS
 from .declared import REVISIONS
 from .draft import Draft
 from .editing import OWNERS, with_field_of
-from .order import Group, in_order
-from .steps import CREATING, WriteAction, WriteStep
+from .steps import CREATING, Group, WriteAction, WriteStep, in_order
 
 
 def defer_owners(draft: Draft) -> None:

@@ -2,7 +2,7 @@
 
 A draft has the steps on Kubernetes' objects that the command asks for. `plan` adds what the running controllers make
 necessary. It postpones references to owners (ownership.py), keeps volumes from being erased (volumes.py), sorts the
-steps (order.py), and collects warnings (obstacles.py). The user confirms the result, and statements.py writes it.
+steps (steps.py), and collects warnings. The user confirms the result, and statements.py writes it.
 
 One case takes a second plan. If the first one cancels the deletion of the namespace shop, Kubernetes goes on deleting
 objects in shop until it has seen that. So the command waits, makes a new draft, and `remainder` plans to bring back
@@ -11,17 +11,22 @@ what was lost in the meantime. The same holds for a CustomResourceDefinition and
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import dataclass
 
-from ..resources import BUILT_IN, CONTAINERS, NAMESPACES
-from ..values import dig
-from .declared import states
+from ....shell_command import shell_command
+from ....wording import listed, plural
+from ..protobuf import Object
+from ..resources import BUILT_IN, CONTAINERS, DEFINITIONS, MAX_NAMED_OBJECTS, NAMESPACES, SERVICES, ObjectKey, split
+from ..stall import stalled_watch
+from ..values import dig, job_has_finished, peek, records
+from .declared import CLAIMS, VOLUMES, ObjectState, states
 from .draft import Draft
-from .obstacles import obstacles
-from .order import Group, in_order
 from .ownership import defer_owners
-from .steps import WriteAction, WriteStep
-from .volumes import RetainedVolume, protection
+from .pods import pods_with_other_volume
+from .references import claim_of, volume_of
+from .steps import CREATING, RETAIN, Group, WriteAction, WriteStep, in_order, policy_of
+from .volumes import RetainedVolume, named_volumes, protection
 
 # The fields with the numbers of pods that a workload wants, and has.
 _COUNTS_OF_PODS = {
@@ -60,7 +65,7 @@ def plan(draft: Draft, may_erase: bool) -> WritePlan:
     defer_owners(draft)
     volumes = protection(draft, may_erase)
     groups = in_order([*volumes.steps, *draft.steps.values()])
-    warnings = list(dict.fromkeys([*draft.warnings, *obstacles(draft), *volumes.warnings]))
+    warnings = list(dict.fromkeys([*draft.warnings, *_obstacles(draft), *volumes.warnings]))
     return WritePlan(groups, warnings, volumes.erased, volumes.retained, draft.is_partial)
 
 
@@ -88,3 +93,150 @@ def _wake_controllers(draft: Draft, namespace: str) -> None:
             is_stuck = dig(workload.object, *wanted) and not dig(workload.object, *running)
             if is_stuck and not workload.is_terminating:
                 draft.create(workload, workload)  # replaces the workload by itself
+
+
+# Warnings. No API server checks a plan, so these name the steps that Kubernetes' admission control would have refused,
+# and say how controllers will react. None stops the plan. For example:
+#
+#     an object comes back without its owner         the garbage collector will delete it again
+#     a claim's volume is bound to another claim     the claim will be Lost
+#     a Job comes back unfinished                    it will run again
+#     a Service comes back                           another Service may have its address or node port by now
+#
+# `draft.present(name)` is an object as it is now, and `draft.afterwards(name)` as it will be after the plan.
+# `draft.wanted` has the claims, volumes and Services that the plan writes.
+
+
+def _obstacles(draft: Draft) -> Iterator[str]:
+    """Yield the warnings about a plan. Raises Error.
+
+    The first is about a stall: a watch or a controller manager that has stopped, so that Kubernetes does not react to
+    changes.
+    """
+    if stall := stalled_watch(draft.kine.query, draft.kine.application):
+        yield f"{stall.what} Until that is repaired, this plan will not take its full effect. {stall.advice}"
+    for step in draft.steps.values():
+        if step.action not in (WriteAction.DELETE, WriteAction.CHANGE):
+            yield from _missing_parents(draft, step)
+    for name, state in draft.wanted.items():
+        if state.key.path == CLAIMS.path and draft.action(name) is not WriteAction.CHANGE:
+            yield from _of_claim(draft, state)
+    yield from _of_volumes(draft, [state for state in draft.wanted.values() if state.key.path == VOLUMES.path])
+    yield from _of_jobs(draft)
+    services = [state for state in draft.wanted.values() if state.key.path == SERVICES.path]
+    if services:
+        yield from _of_services(draft, services)
+
+
+def _missing_parents(draft: Draft, step: WriteStep) -> Iterator[str]:
+    """Warn if an object comes back without any of its owners, or without its CustomResourceDefinition.
+
+    Only a resource with a group in its path, such as cert-manager.io/issuers, can need a definition. If the definition
+    is gone, the catalog knows no `kind` for that path.
+    """
+    key, owners = step.key, step.references.owners
+    if owners and not any(draft.has_owner_afterwards(key.namespace, owner) for owner in owners):
+        owner = f"{owners[0].get('kind')} {owners[0].get('name')}"
+        advice = "Undelete the owner first"
+        name = draft.owner_name(key.namespace, owners[0])
+        if draft.present(name) is None and (owner_key := split(name)):
+            advice += f":\n  {shell_command('dqshell', 'kube', 'undelete', *owner_key.words)}"
+        yield f"Kubernetes will delete {key} again, because its owner {owner} is gone. {advice}"
+    lacks_definition = "/" in key.path and not draft.catalog.at(key.path).kind
+    if lacks_definition and DEFINITIONS.key("", key.resource.full_name) not in draft.steps:
+        yield f"Kubernetes cannot serve {key} until its CustomResourceDefinition {key.resource.name} is back"
+
+
+def _of_claim(draft: Draft, claim: ObjectState) -> Iterator[str]:
+    """Warn of what is wrong with the volume of a claim that comes back.
+
+    The volume may be deleted, bound to another claim, or released and perhaps erased. If the claim replaces one that
+    has another volume, there is also a warning about the pods that keep using that volume.
+    """
+    name = volume_of(claim)
+    if not name:
+        return
+    volume, shown = draft.afterwards(name), name.removeprefix(VOLUMES.prefix)
+    if volume is None:
+        yield (
+            f"{claim.key} comes back without its volume {shown!r}, which has been deleted. Kubernetes may have erased "
+            "the data, so check the storage"
+        )
+    elif dig(volume.object, "spec", "claimRef", "uid", of=str) not in (claim.uid, ""):
+        yield f"{claim.key} will have the status Lost, because its volume {shown!r} is bound to another claim"
+    elif draft.action(name) is not WriteAction.CREATE and _is_being_erased(volume):  # for CREATE, see `_of_volumes`
+        yield f"the volume {shown!r} has already been released, so Kubernetes may have erased its data"
+    replaced = draft.present(claim.name) if draft.action(claim.name) is WriteAction.REPLACE else None
+    if replaced and volume_of(replaced) != name:
+        yield from pods_with_other_volume(draft, claim)
+
+
+def _is_being_erased(volume: ObjectState) -> bool:
+    return policy_of(volume) != RETAIN and dig(volume.object, "status", "phase") in ("Released", "Failed")
+
+
+def _of_jobs(draft: Draft) -> Iterator[str]:
+    jobs = [step for step in draft.steps.values() if step.key.path == "jobs" and step.action in CREATING]
+    if names := [str(step.key) for step in jobs if _will_run(peek(step.new_value(b"")))]:
+        yield (
+            "a Job that comes back unfinished will run again, even if it has finished since: "
+            f"{listed(names, MAX_NAMED_OBJECTS)}"
+        )
+
+
+def _will_run(job: Object) -> bool:
+    return bool(job) and not (dig(job, "spec", "suspend") or job_has_finished(job))
+
+
+def _of_volumes(draft: Draft, volumes: list[ObjectState]) -> Iterator[str]:
+    created = [volume for volume in volumes if draft.action(volume.name) is WriteAction.CREATE]
+    if names := [volume.key.name for volume in created if policy_of(volume) != RETAIN and claim_of(volume)]:
+        yield (
+            f"this brings back only the record of {named_volumes(names)}. If Kubernetes has already erased the data "
+            "on the storage, the data do not come back"
+        )
+    if names := [volume.key.name for volume in volumes if draft.action(volume.name) is WriteAction.REPLACE]:
+        yield f"this replaces {named_volumes(names)}. The current data stay on the storage until you remove them"
+
+
+def _of_services(draft: Draft, services: list[ObjectState]) -> Iterator[str]:
+    """Warn if the Services that are written collide with others.
+
+    `taken` has the addresses and node ports of the Services that the plan leaves alone. `reserved` has the node ports
+    of all present Services.
+    """
+    taken: dict[str, ObjectKey] = {}
+    reserved: set[int] = set()
+    for present in states(draft.kine, draft.kine.heads(SERVICES.prefix)):
+        reserved.update(_node_ports(present.object))
+        if present.name not in draft.steps:
+            taken.update(dict.fromkeys(_addresses(present.object), present.key))
+    ports: list[str] = []
+    for service in services:
+        for address in _addresses(service.object):
+            if address in taken:
+                ours, other = service.key, taken[address]
+                yield (
+                    f"the Service {ours.namespace}/{ours.name} gets {address}, which the Service "
+                    f"{other.namespace}/{other.name} now uses. The two conflict until you recreate one of them "
+                    f"without {address}"
+                )
+        ports += [str(port) for port in _node_ports(service.object) if port not in reserved]
+    if ports:
+        yield (
+            f"Kubernetes takes some minutes to reserve the node {plural(len(ports), 'port')} "
+            f"{listed(ports, MAX_NAMED_OBJECTS)} again. Avoid creating Services with node ports until then, because "
+            "a new Service may get the same port"
+        )
+
+
+def _node_ports(service: Object) -> list[int]:
+    ports = [dig(port, "nodePort", of=int) for port in records(service, "spec", "ports")]
+    ports.append(dig(service, "spec", "healthCheckNodePort", of=int))
+    return [port for port in dict.fromkeys(ports) if port]
+
+
+def _addresses(service: Object) -> list[str]:
+    """Name the addresses and node ports of a Service, which no other Service may have."""
+    addresses = [f"the address {ip}" for ip in dig(service, "spec", "clusterIPs", of=list) if ip != "None"]
+    return addresses + [f"the node port {port}" for port in _node_ports(service)]

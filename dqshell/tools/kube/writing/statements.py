@@ -9,7 +9,7 @@ commits by itself, and the lock is never held across a round trip:
 
 A statement has the rows of several steps. It inserts all of them, or none if one of their keys has been written since
 we read it. Then we read them again. A step is skipped if its object is no longer as the plan has found it, and so are
-the steps that need it. The groups come from order.py: their steps share a statement if they fit.
+the steps that need it. The groups come from steps.py: their steps share a statement if they fit.
 
 In _INSERT, each row of `wanted` has a `kind`: create, change, delete, or recreate. A "recreate" directly follows the
 *tombstone* of the same key, which is the row that deletes the old object. `place` numbers the rows from 0.
@@ -32,9 +32,8 @@ from ..kine import Kine
 from ..values import stand_in
 from .declared import ObjectState
 from .editing import OWNERS, with_field
-from .order import Group
 from .references import stem_of
-from .steps import Conflict, NewRow, WriteAction, WriteStep
+from .steps import Conflict, Group, NewRow, WriteAction, WriteStep
 
 _log = logging.getLogger(__name__)
 

@@ -32,19 +32,21 @@ from ....shell_command import shell_command
 from ....wording import listed
 from ..kine import Kine, NewestRow, Row
 from ..resources import CONTAINERS, NAMESPACES, ROOT, ObjectKey, split
+from ..revision_times import RevisionClock
 from ..sources import KineSource, Removal
 from ..values import dig, is_being_deleted, peek
 from .declared import CLAIMS, PODS, ObjectState, contents_of, is_derived, lasting, states
 from .draft import Draft
 from .editing import FINALIZERS, with_field_of, without_deletion
-from .omissions import omissions, recently_deleted
-from .references import stem_of, volume_of
+from .references import references_of, stem_of, volume_of
 from .restoration import restore_declared
 from .steps import WriteAction
 
-_MAX_NAMED_OBJECTS = 20
+_MAX_NAMED_OBJECTS = 20  # in one warning, or with a warning each
 # Finalizers that only wait, and so have done nothing yet.
 _PROTECTION_FINALIZERS = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection")
+
+_RECENT_DELETION_SECONDS = 600
 
 
 class NotInSource(Error):
@@ -86,7 +88,7 @@ def undeletion(kine: Kine, origin: KineSource, name: str) -> Draft:
     companions = _companions(kine, source, former)
     _restore(draft, source, former.state, [state for state in companions if state.name not in earlier])
     left_out = [state.name for state in companions if state.name in earlier]
-    draft.warnings += omissions(draft, source, [*_expected(draft, source, former), *left_out])
+    draft.warnings += _omissions(draft, source, [*_expected(draft, source, former), *left_out])
     draft.warnings += _missing_tombstone_warnings(draft, name, vanished)
     return draft
 
@@ -316,17 +318,6 @@ def _volumes_of_claims(draft: Draft, source: Kine) -> Iterator[ObjectState]:
             yield former.state
 
 
-def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
-    """Yield the keys that the user may expect to come back, too, so that a warning can name those that do not.
-
-    These are the claims that the returning workloads use, and the contents deleted shortly before their container.
-    """
-    for step in draft.returning():
-        yield from (name for name in step.references.uses if name.startswith(CLAIMS.prefix))
-    if former.since:
-        yield from recently_deleted(source, contents_of(source, former.state.key), former.since)
-
-
 # Steps.
 
 
@@ -381,3 +372,79 @@ def _cancel(draft: Draft, present: ObjectState, former: ObjectState) -> None:
             f"these finalizers of {present.key} may already have begun their clean-up: {', '.join(finalizers)}. "
             "dqshell cannot undo a clean-up, so check the resources that these finalizers manage"
         )
+
+
+# What is left out, although the user may expect it.
+#
+# An undeletion brings back only what was deleted because of the named object. Suppose that somebody deletes the Secret
+# shop/key, and a minute later the namespace shop. Undeleting the namespace does not bring the Secret back, so the user
+# gets a warning with the command that does.
+
+
+def _expected(draft: Draft, source: Kine, former: _Former) -> Iterator[str]:
+    """Yield the keys that the user may expect to come back, too, so that a warning can name those that do not.
+
+    These are the claims that the returning workloads use, and the contents deleted shortly before their container.
+    """
+    for step in draft.returning():
+        yield from (name for name in step.references.uses if name.startswith(CLAIMS.prefix))
+    if former.since:
+        yield from _recently_deleted(source, contents_of(source, former.state.key), former.since)
+
+
+def _recently_deleted(source: Kine, heads: Iterable[NewestRow], revision: int) -> Iterator[str]:
+    """Yield the deleted keys among `heads`, the last deletion first.
+
+    Stop at the first key that was deleted more than _RECENT_DELETION_SECONDS before `revision`. If either of the two
+    times is unknown, the key counts as recent.
+    """
+    clock = RevisionClock(source)
+    end = clock.time(revision)
+    for head in sorted((head for head in heads if head.deleted), key=lambda head: -head.id):
+        time = clock.time(head.id)
+        if end is not None and time is not None and end - time > _RECENT_DELETION_SECONDS:
+            return
+        yield head.name
+
+
+def _omissions(draft: Draft, source: Kine, names: Iterable[str]) -> Iterator[str]:
+    """Yield a warning for each of these keys that stays deleted, and that the user would have to undelete.
+
+    An object gets no warning of its own in three cases:
+
+        - Its `partner` stays deleted, too. The partner of a token is its ServiceAccount, and that of a volume is its
+          claim. Undeleting the partner brings both back.
+        - All its owners are gone, so it cannot stay by itself. It comes back when an owner is undeleted.
+        - It `is_derived`, like the pod of a Deployment, so a controller makes it again.
+
+    The warnings are in an order in which the objects can come back: first claims, then the other objects that only hold
+    data or settings (`is_passive`), such as Secrets, and then the rest, which may use them.
+    """
+    missing = {}  # the last state of each object that is deleted, and that the draft does not bring back
+    for name in names:
+        if name not in draft.steps and draft.present(name) is None and (row := source.latest(name)):
+            missing[name] = ObjectState(name, row.value or row.old_value)
+    omitted = [
+        state
+        for state in missing.values()
+        if references_of(state).partner not in missing and _can_stay(draft, state) and not is_derived(state, source)
+    ]
+    omitted.sort(key=lambda state: (state.key.path != CLAIMS.path, not references_of(state).is_passive))
+    for state in omitted[:_MAX_NAMED_OBJECTS]:
+        what = f"{state.key} is left out, because it was deleted separately"
+        if state.key.path == CLAIMS.path and not draft.present(volume_of(state)):
+            yield f"{what}. The claim's volume no longer exists"
+        else:
+            undelete = shell_command("dqshell", "kube", "undelete", *state.key.words)
+            yield f"{what}. To bring it back afterwards:\n  {undelete}"
+    if len(omitted) > _MAX_NAMED_OBJECTS:
+        history = shell_command("dqshell", "kube", "history", "-A")
+        yield (
+            f"{len(omitted):,} objects in all are left out because they were deleted separately. To find them all:\n  "
+            f"{history}"
+        )
+
+
+def _can_stay(draft: Draft, state: ObjectState) -> bool:
+    """Whether the garbage collector would keep the object: it has no owners, or one of them exists after the plan."""
+    return not state.owners or any(draft.has_owner_afterwards(state.key.namespace, owner) for owner in state.owners)

@@ -8,17 +8,19 @@ shop/data, which is newer than the backup, the plan is:
     delete persistentvolumeclaims shop/data
 
 A plan can also touch a claim indirectly, through its namespace, an owner, a StatefulSet, or the last pod that uses it.
-AffectedClaims finds those cases in the draft, which has the steps that the command has chosen, by key. `draft.wanted`
+_AffectedClaims finds those cases in the draft, which has the steps that the command has chosen, by key. `draft.wanted`
 has the claims and volumes as the command will write them, and `draft.to_retain` the volumes that get Retain in any
 case. `object` is the decoded value of a key, and is empty if that value is encrypted or damaged.
 
-Only a person sets the old policy again (see old_policies.py). With --erase-volumes (`may_erase`), a volume that loses
+Only a person sets the old policy again (see `policy_advice`). With --erase-volumes (`may_erase`), a volume that loses
 its claim is not protected.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import json
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import NamedTuple
@@ -26,10 +28,13 @@ from typing import NamedTuple
 from ....errors import Refused
 from ....wording import listed, plural
 from ..ending_claims import EndingClaim, rescues
+from ..kine import Kine
+from ..kubectl import kubectl
 from ..resources import MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, split
 from ..values import dig, encryption
-from .declared import CLAIMS, VOLUMES, ObjectState, states
+from .declared import CLAIMS, POLICY, VOLUMES, ObjectState, states
 from .draft import Draft
+from .pods import may_be_mounted
 from .references import claim_of, references_of, stem_of, volume_of
 from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
@@ -76,7 +81,7 @@ def protection(draft: Draft, may_erase: bool) -> VolumeProtection:
     written = {name: volume for name, volume in draft.wanted.items() if volume.key.path == VOLUMES.path}
     if not may_erase:
         _refuse_encrypted(draft, present, written)
-    affected = AffectedClaims(draft)
+    affected = _AffectedClaims(draft)
     for name, volume in (present | written).items():
         if not volume.object or not (name in draft.to_retain or affected.concerns(volume)):
             continue
@@ -112,7 +117,7 @@ def _retaining(volume: ObjectState) -> WriteStep:
     return WriteStep(WriteAction.RETAIN, volume.name, volume.key, references, size, volume.lease, is_shown=is_shown)
 
 
-class AffectedClaims:
+class _AffectedClaims:
     """Tells which claims the steps of a draft reach, directly or through what controllers do because of them.
 
     Claims and volumes are named by their keys. A *stem* is the key of a StatefulSet's claims without the number at its
@@ -226,3 +231,68 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
 
 def named_volumes(names: list[str]) -> str:
     return f"the {plural(len(names), 'volume')} {listed([repr(name) for name in names], MAX_NAMED_OBJECTS)}"
+
+
+# How to set the old policies again.
+#
+# Under the old policy, usually Delete, Kubernetes erases a volume as soon as it has no claim. So a command that sets it
+# is advised only where that cannot erase data that are in use:
+#
+#     the claim stays                                a kubectl command that sets the old policy
+#     it is being deleted, or is not back            no command: undelete the claim first
+#     the plan has removed it, but pods may use it   the same
+#     the plan has removed it, and no pod uses it    a kubectl command that lets Kubernetes erase the data
+#
+# The advice follows the table as it is after the writing, because a plan may have been written only in part. Each
+# command also tests the phase of its volume, because it may be typed much later.
+
+
+def policy_advice(kine: Kine, volumes: Iterable[RetainedVolume]) -> list[str]:
+    """Return the sentences and commands for these volumes. Raises Error.
+
+    `planned` is what the plan expected for the claim of a volume, and `fate` is what the table shows now. An empty
+    Draft serves to read that present state. Both have one of three values:
+
+        KEEPS_CLAIM   the claim stays
+        LOSES_CLAIM   the claim is gone, or goes because of the plan
+        CLAIM_ENDS    the claim is deleted or is being deleted, and its data may still be wanted
+
+    A command that erases data is offered only if the plan expected to lose the claim, and no pod may still use it.
+    """
+    now = Draft(kine)
+    affected = _AffectedClaims(now)
+    groups: dict[tuple[str, ClaimFate], list[str]] = defaultdict(list)
+    for key, policy, planned in volumes:
+        volume = now.present(key.resource.key("", key.name))
+        if volume is None or policy_of(volume) != RETAIN:
+            continue
+        fate = affected.fate(volume)
+        if planned is ClaimFate.LOSES_CLAIM and fate is not ClaimFate.CLAIM_ENDS:
+            fate = ClaimFate.CLAIM_ENDS if may_be_mounted(now, claim_of(volume)) else ClaimFate.LOSES_CLAIM
+        elif fate is not planned:
+            fate = ClaimFate.CLAIM_ENDS
+        groups[policy, fate].append(key.name)
+    return [line for (policy, fate), names in groups.items() for line in _advice(names, policy, fate)]
+
+
+def _advice(names: list[str], policy: str, fate: ClaimFate) -> list[str]:
+    retained = f"The reclaim policy of {named_volumes(names)} is now Retain."
+    if fate is ClaimFate.KEEPS_CLAIM:
+        return [f"{retained} To change the policy back to {policy} later, run:", _command(names, policy, "Bound")]
+    if fate is ClaimFate.CLAIM_ENDS:
+        return [
+            f"{retained} Do not change the policy back to {policy} yet. The PersistentVolumeClaim that used the data "
+            "is deleted or is being deleted, so Kubernetes would erase the data, even if pods still use them. To go "
+            "on using the data, undelete the claim first."
+        ]
+    what = f"The data stay in {named_volumes(names)}, without a claim. If you want to erase them, run:"
+    return [what, _command(names, policy, "Released")]
+
+
+def _command(names: list[str], policy: str, phase: str) -> str:
+    patch = [
+        {"op": "test", "path": "/status/phase", "value": phase},
+        {"op": "replace", "path": "/" + "/".join(POLICY), "value": policy},
+    ]
+    text = json.dumps(patch, separators=(",", ":"))
+    return "  " + kubectl("patch", "pv", *names, "--type=json", "-p", text)
