@@ -12,10 +12,12 @@ they are alive.
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import datetime
+from heapq import nlargest
 from typing import Any
 
 import click
@@ -25,14 +27,14 @@ from ...config.schema import number
 from ...data_directory import damage
 from ...errors import Error, InterfaceError, ProgrammingError
 from ...errors.facts import ExitCode
-from ...output.console import Console
+from ...output.console import Cell, Console
 from ...render.json_text import json_of
 from ...shell_command import shell_command
 from ...sqltext.quoting import fold
 from ...system.progress import Throttle
-from ...tools.history.changes import UNKNOWN, UNREADABLE
+from ...tools.history.changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Key
 from ...tools.history.history import HistoryEntry
-from ...tools.history.lines import bulk_changes, masked, step_lines
+from ...tools.history.lines import bulk_changes, masked, shown_value, step_lines
 from ...tools.history.log import Log, open_rest
 from ...tools.history.reach import reach_of
 from ...tools.history.selection import HiddenEntries, Selection, application_of, tables_at_end
@@ -42,12 +44,15 @@ from ...wording import did_you_mean, plural, similar
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
 from ..framework.parsing import Command, ValueKind
-from .summary import show_summary
 from .undo import print_undo, read_span
 
 _MAX_NAMED_ENTRIES = 10  # entries that cannot be read
 _PROGRESS_AFTER_SECONDS = 1.0  # a shorter run shows no progress
 _PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are passed on
+
+_MAX_SHOWN_ROWS = 10  # in a summary: by entries, and as many by bytes
+
+_TableName = tuple[str, str]  # the database and the table
 
 
 @click.command(cls=Command)
@@ -191,7 +196,7 @@ def _list_changes(
         caveats = _Caveats(log, hides_secrets, by_name(call.application))
         entries = caveats.watch(selected)
         if summary:
-            show_summary(console, entries, with_database=database is None)
+            _show_summary(console, entries, with_database=database is None)
         elif as_table:
             _show_table(console, entries)
         else:
@@ -423,3 +428,53 @@ def _show_table(console: Console, entries: Iterable[HistoryEntry]) -> None:
         if not count:  # the next one may be far away
             console.flush()
     renderer.finish()
+
+
+# --summary: which tables and rows are written most.
+#
+# For each, it counts the entries of the log that have changed it, the changes of rows, and the bytes of these entries.
+# An entry holds whole pages, so the bytes are an estimate: an entry of 8192 bytes that changes two rows of a table
+# counts as 8192 bytes for the table, and 4096 for each row.
+
+
+@dataclass(slots=True)
+class _Writes:
+    """How much was written to one table, or to one row."""
+
+    entries: int = 0
+    changes: int = 0  # of rows
+    bytes: float = 0.0  # of the pages in these entries; the changed rows of a table share them
+
+    def add(self, changes: int, size: float) -> None:
+        self.entries += 1
+        self.changes += changes
+        self.bytes += size
+
+
+def _show_summary(console: Console, entries: Iterable[HistoryEntry], *, with_database: bool) -> None:
+    """Show a line for each table, and then a line for each of the busiest rows. Only the latter fill the column key."""
+    tables: defaultdict[_TableName, _Writes] = defaultdict(_Writes)
+    rows: defaultdict[tuple[_TableName, Key], _Writes] = defaultdict(_Writes)
+    for entry in entries:
+        if frames := entry.event.frames:
+            size = len(frames.numbers) * frames.page_size
+            changes = [change for change in entry.changes if change.change in (INSERT, UPDATE, DELETE)]
+            counts = Counter(change.table for change in changes)
+            for name in dict.fromkeys(change.table for change in entry.changes if change.table):
+                tables[entry.database, name].add(counts[name], size)
+            for change in changes:
+                rows[(entry.database, change.table), change.key].add(1, size / counts[change.table])
+
+    def cells(table: _TableName, key: str | None, writes: _Writes) -> list[Cell]:
+        names = table if with_database else table[1:]
+        return [*names, key, writes.entries, writes.changes, round(writes.bytes)]
+
+    busiest = nlargest(_MAX_SHOWN_ROWS, rows, key=lambda row: (rows[row].entries, rows[row].bytes))
+    largest = nlargest(_MAX_SHOWN_ROWS, rows, key=lambda row: rows[row].bytes)
+    by_entries = sorted(tables, key=lambda table: -tables[table].entries)
+    result = [cells(table, None, tables[table]) for table in by_entries]
+    result += [cells(table, shown_value(key), rows[table, key]) for table, key in dict.fromkeys(busiest + largest)]
+    columns = ["table", "key", "entries", "changes", "bytes"]
+    if with_database:
+        columns.insert(0, "database")
+    console.show(columns, result)

@@ -18,7 +18,6 @@ values, and any moment can be rebuilt.
     log_writer  adds a transaction to the log of a stopped node
 
     changes     the changed rows of a transaction
-    touched     the rows on the pages of a transaction, before they are decoded
     sieve       lets a search skip rows whose bytes cannot contain its text
     following   the changes of one table or row, without reading the other entries
     trees       which table or row a page belongs to

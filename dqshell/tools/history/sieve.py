@@ -23,10 +23,9 @@ from typing import NamedTuple
 
 from ...system.interrupts import raise_if_interrupted
 from .btree import Cell, Read, record_of, varint
-from .changes import Change, RowChanges
+from .changes import Change, RowChanges, Side, TouchedRows
 from .clock import time_of
 from .schema import TableDecoder, UnreadableRows
-from .touched import Side, TouchedRows
 
 TIMES = "times"
 """The kind of a Change that is only for the clock: of the columns, it has those that may hold a time."""

@@ -136,7 +136,7 @@ def test_a_log_that_damage_ends_early_is_named(tmp_path):
 
 
 def test_the_secrets_of_a_parent_do_not_get_into_the_script(tmp_path, monkeypatch):
-    monkeypatch.setattr("dqshell.tools.history.undo.parents.application_of", lambda _: by_name("lxd"))
+    monkeypatch.setattr("dqshell.tools.history.undo.checks.application_of", lambda _: by_name("lxd"))
     tables = "CREATE TABLE config(id INTEGER PRIMARY KEY, key, value)", "CREATE TABLE c(id REFERENCES config)"
     rows = "INSERT INTO config VALUES (1, 'core.trust_password', 'hunter2')", "INSERT INTO c VALUES (1)"
     text = "\n".join(History(tmp_path, (*tables, *rows), "DELETE FROM c").script(2))

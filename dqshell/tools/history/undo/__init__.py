@@ -14,19 +14,14 @@ the new email stays.
 
     rows            the net changes of the undone transactions
     current_schema  the tables as they are at the end of the log: keys, foreign keys, and what triggers write to
-    timestamps      the columns that triggers set to the current time
-    signature       which entries are earlier undos
-    later           what the other entries have changed, up to the end of the log
+    later           what the other entries have changed, up to the end of the log, and which of them are undos
     identity        whether a key still means the same row
-    parents         the checks of the rows that foreign keys refer to
     merges          which rows a partial undo may merge
-    order           an order of the changes that suits triggers, foreign keys and unique values
     terms           the SQL for one row: its name, its key, its values
-    checks          the conditions under which a row cannot be undone
-    plan            what the script creates, drops and changes
+    checks          the conditions under which a row cannot be undone, also because of its parent rows
+    plan            what the script creates, drops and changes, and in which order
     script          the statements
-    result          the statements that check that the rows have their old values
-    side_effects    the statements that check that no other rows have changed
+    result          the statements that check that the rows have their old values, and that no others have changed
     findings        the statements that record failed checks, and commit or roll back
     rehearsal       tries a script on a copy of the database, to know what to advise if it fails
 """

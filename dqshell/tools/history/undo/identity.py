@@ -18,7 +18,7 @@ row 7. So for a row that others refer to, an update is an uncertain break, too, 
     it has no natural key, and a greater id stayed   SQLite reuses only the greatest ids
     a row of an unchanged table refers to it         that foreign key would not have allowed the deletion
 
-A break is returned as a `Check` without a condition. checks.py and parents.py put it into the undo script.
+A break is returned as a `Check` without a condition. checks.py puts it into the undo script.
 
 These four conditions only suggest an update, so a replacement that meets one of them goes unnoticed. The last one does
 not count if the entry is recognized as an undo. A row that is itself being undone also counts as the same if it has all

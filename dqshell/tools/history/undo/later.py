@@ -8,10 +8,10 @@ An undo must know what has happened to its rows since. Earlier undos would confu
 
 Entry 10 can still be undone, although row 7 seems to be a new row. So a change and its reversal cancel each other, and
 both are left out. That needs certainty that it is the same row: either the reversing entry is *signed*, which means
-that it is recognizable as an undo (signature.py), or it inserts an id that AUTOINCREMENT would not give out again.
+that it is recognizable as an undo (see `Signatures`), or it inserts an id that AUTOINCREMENT would not give out again.
 
 A *step* is a change of one row, with the index of its entry. When two versions of a row are compared, *update
-times* such as updated_at are ignored, because triggers set them anew (timestamps.py). The main user is identity.py.
+times* such as updated_at are ignored, because triggers set them anew (current_schema.py). The main user is identity.py.
 
 A *child* is a row that refers to a *parent* row by a foreign key, which is called a `Reference`. `loosely` turns the
 values of such a key into a form in which they can be compared.
@@ -24,19 +24,19 @@ from bisect import bisect
 from collections.abc import Callable, Container, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
+from ....data_directory.header import AUTO_VACUUM_OFFSET, CHANGE_COUNTER_OFFSET, FREE_LIST_OFFSET
 from ....wire.values import Value
 from ...backups.unfinished import staged_among
 from ...recovery.packed import PackedFolder
 from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from ..history import history
-from ..log import Log, schema_changes
+from ..log import Log, LogEvent, schema_changes
+from ..moment import Moment
 from ..opened import FileNode
 from ..trees import Trees
-from .current_schema import CurrentDatabase, Reference, open_copy
+from .current_schema import CurrentDatabase, Reference, find_trigger_columns, open_copy
 from .rows import UndoneChanges, UndoneRow, identity_of
-from .signature import Signatures
 from .terms import loosely, values_of
-from .timestamps import find_trigger_columns
 
 _Step = tuple[int, Change]  # with its entry
 _Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
@@ -282,3 +282,84 @@ def _written_tables(node: FileNode, database: CurrentDatabase, numbers: Iterable
     trees = Trees()
     trees.add(names, lambda number: os.pread(node.file.fileno(), page_size, (number - 1) * page_size))
     return {names[root] for root in map(trees.root_of, numbers) if root}
+
+
+# How the log entry of an undo is made recognizable as an undo, or *signed*.
+#
+# Suppose that entry 11 deletes user 7, and entry 12 inserts a user 7 with the same values. If entry 12 is an undo, that
+# is the same user, and older changes of the row can still be undone. But the values do not tell an undo from a new row
+# that looks the same, and a record in the database would be left behind in the application's data.
+#
+# So the script runs `PRAGMA application_id=N` with the value that the database already has. That changes nothing, but
+# puts the unchanged first page into the entry, which a change of rows alone does not do.
+#
+# If the undo allocates or frees pages, the first page changes anyway, and the entry counts as unsigned.
+#
+# An undo is not recognized either if it ran on stopped nodes or with auto_vacuum, if it reversed another undo, or if it
+# changed the schema. Conversely, a new row with the key and all values of a deleted one is mistaken for the old row if
+# a trigger has added it during an undo, or if its own transaction has set application_id to the present value.
+
+
+_WRITER = slice(92, 100)  # version fields in the header; SQLite sets them whenever it writes the first page
+
+
+def signature(application_id: int) -> str:
+    return (
+        f"PRAGMA application_id={application_id}; -- keeps the value, but marks this transaction as an undo in the log"
+    )
+
+
+class Signatures:
+    """The signed entries of a database, from `first` on. Reads the log only when asked, and then raises Error."""
+
+    def __init__(self, log: Log, database: str, first: int) -> None:
+        self._log = log
+        self._database = database
+        self._first = first
+        self._moment: Moment | None = None
+        self._known: dict[int, bool] = {}
+        # For each entry that has written the first page: the previous entry that did so, and the entry itself.
+        self._writes: dict[int, tuple[LogEvent | None, LogEvent]] = {}
+        # A change on stopped nodes (log_writer.py) always writes page 1. It follows a member list that begins a term.
+        offline = {event.index + 1 for event in log.events if event.elected and event.members}
+        previous = None
+        for event in log.events:
+            if event.frames and event.frames.database == database and event.version is not None:  # it wrote page 1
+                if event.index not in offline:
+                    self._writes[event.index] = previous, event
+                previous = event
+
+    def close(self) -> None:
+        if self._moment:
+            self._moment.close()
+
+    def __contains__(self, entry: int) -> bool:
+        if entry not in self._known:
+            self._known[entry] = entry in self._writes and self._is_signed(*self._writes[entry])
+        return self._known[entry]
+
+    def _is_signed(self, previous: LogEvent | None, event: LogEvent) -> bool:
+        """Whether an entry has written page 1 unchanged, and the signature is the only explanation for that.
+
+        `previous` is the last earlier entry that wrote page 1, if there is one. There is another explanation if the
+        entry has written the first page of the free list, or if the database has auto_vacuum.
+        """
+        assert event.frames
+        moment = self._moment = self._moment or Moment(self._log, self._first - 1, self._database)
+        old = _first_page(moment, previous) if previous else moment.of(self._database).read(1)
+        new = _first_page(moment, event)
+        # Any transaction leaves the page as it was if it frees as many pages as it allocates.
+        first_free = int.from_bytes(new[FREE_LIST_OFFSET : FREE_LIST_OFFSET + 4], "big")
+        if first_free in event.frames.numbers or any(new[AUTO_VACUUM_OFFSET : AUTO_VACUUM_OFFSET + 4]):
+            return False
+        return old is not None and _content(old) == _content(new)
+
+
+def _first_page(moment: Moment, event: LogEvent) -> bytes:
+    assert event.frames
+    return moment.new_page(event, max(place for place, number in enumerate(event.frames.numbers) if number == 1))
+
+
+def _content(page: bytes) -> bytes:
+    """The first page without the fields that SQLite may set at any write of it."""
+    return page[:CHANGE_COUNTER_OFFSET] + page[CHANGE_COUNTER_OFFSET + 4 : _WRITER.start] + page[_WRITER.stop :]

@@ -12,12 +12,12 @@ What cannot be undone at all, such as a change of a table that was dropped since
 The statements of an undo fire triggers and foreign key actions like any others. The tables that these may write to are
 *watched*: the script checks that none of their other rows change. An *audit table* is one that triggers write to,
 and in which the transactions have only added rows. An *update time* is a column like updated_at, which a trigger keeps
-up to date (timestamps.py).
+up to date (current_schema.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import chain
@@ -25,12 +25,13 @@ from itertools import chain
 from ....render.literals import expression, identifier
 from ....sqltext.quoting import fold
 from ....sqltext.schema import SchemaObject
-from .current_schema import CurrentDatabase, CurrentTable
+from ....system.ordering import sort_topologically
+from ....wire.values import Value
+from .current_schema import CurrentDatabase, CurrentTable, Reference
 from .identity import RowIdentity
 from .later import LaterEntries
-from .order import order_rows, order_tables
 from .rows import UndoneChanges, UndoneRow, identity_of
-from .terms import key_of
+from .terms import key_of, loosely, values_of
 
 # FTS and R*Tree keep their data in ordinary "shadow" tables, whose names are that of the virtual table and a suffix.
 _SHADOW_SUFFIXES = "config content data docsize idx node parent rowid segdir segments stat".split()
@@ -57,7 +58,7 @@ class UndoPlan:
     identity: RowIdentity  # tells whether a key has meant the same row throughout
     is_partial: bool  # whether the undo skips what cannot be undone, instead of changing nothing
     definitions: list[SchemaObject]  # the tables and triggers at the end of the log
-    is_signed: bool = False  # whether future undos can recognize this one as an undo (see signature.py)
+    is_signed: bool = False  # whether future undos can recognize this one as an undo (see later.py)
     conflicts: list[tuple[str, str]] = field(default_factory=list)  # what cannot be undone, and why
     schema_first: list[str] = field(default_factory=list)  # changes of the schema before the rows are undone
     schema_last: list[str] = field(default_factory=list)  # changes of the schema after that
@@ -95,8 +96,8 @@ def make_plan(undone: UndoneChanges, current: CurrentDatabase, later: LaterEntri
     for name, table in tables.items():
         by_triggers[name], by_foreign_keys = _side_effects(table, rows[name], current)
         reached |= by_triggers[name] | by_foreign_keys
-    for name in order_tables({name: rows[name] for name in tables}, by_triggers, current.references):
-        ordered, aside = order_rows(tables[name], rows[name], current.references)
+    for name in _order_tables({name: rows[name] for name in tables}, by_triggers, current.references):
+        ordered, aside = _order_rows(tables[name], rows[name], current.references)
         plan.changed.append(TablePlan(tables[name], ordered, aside, is_audit=name in audits))
     # Only triggers can undo the changes of a virtual table. So the virtual tables that the transactions have changed
     # (`virtual`) must be exactly those that the undo may write to as a side effect (`reached`).
@@ -140,7 +141,7 @@ def _with_current_timestamps(row: UndoneRow, later: LaterEntries, is_only_time: 
 
 
 def _may_sign(plan: UndoPlan, table: CurrentTable, row: UndoneRow) -> bool:
-    """Whether this row allows the undo to be recognized as one by future undos (see signature.py).
+    """Whether this row allows the undo to be recognized as one by future undos (see later.py).
 
     A row prevents that in two cases:
 
@@ -326,3 +327,81 @@ def _virtual_owner(name: str, current: CurrentDatabase) -> str:
     if owner in current.virtual and fold(part) in _SHADOW_SUFFIXES:
         return owner
     return ""
+
+
+# The order of the statements, in which triggers, foreign keys and unique values must not be in the way.
+#
+# Suppose that a transaction deleted user 6, 'bob', and renamed user 7 from 'ann' to 'bob'. If names are unique, the
+# undo must rename user 7 before it inserts user 6. If two rows have exchanged their names, no order works. Then one of
+# them is *put aside*: the script first gives it a random value.
+
+
+def _order_tables(
+    rows: Mapping[str, Sequence[UndoneRow]], by_triggers: Mapping[str, set[str]], references: Sequence[Reference]
+) -> list[str]:
+    """The tables in the order in which to change them. If two rules conflict, the earlier one wins.
+
+    1. A table comes before those that its triggers write to. A trigger may already restore rows there, and
+       the statements for those rows then have nothing left to do.
+    2. If a table loses or changes rows, those that refer to it come first, so that nothing cascades.
+    3. Otherwise a parent table comes before its children, because their triggers may look for the parent row.
+    """
+    relevant = [reference for reference in references if reference.child in rows and reference.parent in rows]
+    losing = {name for name in rows if any(row.after for row in rows[name])}
+    pairs = [(name, other) for name in rows for other in sorted(by_triggers[name]) if other in rows]
+    pairs += [(reference.child, reference.parent) for reference in relevant if reference.parent in losing]
+    pairs += [(reference.parent, reference.child) for reference in relevant]
+    earlier: dict[str, set[str]] = {name: set() for name in rows}  # the tables before each, also indirectly
+    for first, second in pairs:
+        if first != second and second not in earlier[first]:  # otherwise, an earlier pair says the opposite
+            for name in rows:
+                if name == second or second in earlier[name]:
+                    earlier[name] |= {first, *earlier[first]}
+    # A table has more predecessors than any of its predecessors has, so their number gives the order.
+    return sorted(rows, key=lambda name: len(earlier[name]))
+
+
+def _order_rows(
+    table: CurrentTable, rows: Sequence[UndoneRow], references: Sequence[Reference]
+) -> tuple[list[UndoneRow], list[UndoneRow]]:
+    """The rows of a table in order, and those of them whose unique values must be put aside first.
+
+    A row gives up a unique value before another gets it. A new row is deleted after those that refer to it.
+    """
+    rows = sorted(rows, key=_phase)
+    graph: dict[UndoneRow, list[UndoneRow]] = {row: [] for row in rows}  # for each row, those that come before it
+    for unique in table.uniques:
+        wanted = {row: values_of(row.before, unique) for row in rows}
+        for row, holder in _with_holders(wanted, rows, unique):
+            graph[row].append(holder)
+    new_rows = [row for row in rows if row.before is None]
+    for reference in references:
+        if reference.child == reference.parent == table.name:
+            keys = {row: values_of(row.after, reference.columns) for row in rows}
+            for child, parent in _with_holders(keys, new_rows, reference.to):
+                graph[parent].append(child)
+    order, in_circles = sort_topologically(graph)
+    return order, [row for row in in_circles if row.before]
+
+
+def _phase(row: UndoneRow) -> int:
+    """Rank a row by the statement that undoes it: DELETE, then UPDATE, then INSERT.
+
+    In this order, unique values are free when they are needed.
+    """
+    if row.before is None:
+        return 0
+    if row.after is not None:
+        return 1
+    return 2
+
+
+def _with_holders(
+    sought: Mapping[UndoneRow, tuple[Value, ...] | None], others: Iterable[UndoneRow], columns: Iterable[str]
+) -> Iterator[tuple[UndoneRow, UndoneRow]]:
+    """Pair each row with the holder of its `sought` values: another of the `others`, which has them in `columns`."""
+    holders = {loosely(values): other for other in others if (values := values_of(other.after, columns))}
+    for row, values in sought.items():
+        holder = holders.get(loosely(values)) if values else None
+        if holder is not None and holder is not row:
+            yield row, holder

@@ -18,7 +18,7 @@ sets. The script keeps its findings in temporary tables:
     undo_stays    what cannot be undone, found before anything is changed
     undo_merged   the rows of a partial undo in which only other columns have changed since
     undo_differs  what is not as before the transactions, found afterwards
-    undo_written  the rows that were written in the watched tables (side_effects.py)
+    undo_written  the rows that were written in the watched tables (result.py)
     undo_stamped  the update times that do not have their old values in the end (result.py)
 
 Only the verdict, just before COMMIT, rolls back. So a program that goes on after errors commits nothing either. If a
@@ -44,13 +44,11 @@ from .checks import Checks
 from .current_schema import CurrentDatabase, CurrentTable, open_copy
 from .findings import THE_SCHEMA, Check, make_finding, record, verdict, with_reason
 from .identity import may_be_another
-from .later import LaterEntries
+from .later import LaterEntries, Signatures, signature
 from .merges import MergeFinder, is_merged
 from .plan import TablePlan, UndoPlan, make_plan
-from .result import ResultCheck
+from .result import ResultCheck, SideEffectWatch
 from .rows import UndoneChanges, UndoneRow
-from .side_effects import SideEffectWatch
-from .signature import Signatures, signature
 from .terms import equals, exists, has_key, is_back, is_row, key_of, label, without
 
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
@@ -189,7 +187,7 @@ class _ScriptWriter:
         return with_reason(subject, why, condition)
 
     def _sign(self) -> Iterator[str]:
-        """Yield the PRAGMA by which future undos recognize this one in the log (see signature.py).
+        """Yield the PRAGMA by which future undos recognize this one in the log (see later.py).
 
         It comes before any trigger can roll back, so that it never runs outside the transaction.
         """
