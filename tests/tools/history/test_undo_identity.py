@@ -9,7 +9,7 @@ from tests.cli.program import within
 from tests.data_directory.build import flip
 from tests.facts import Facts
 from tests.tools.history.recorded import recorded_home
-from tests.tools.history.undoing import History, in_doubt, undo_of, undone
+from tests.tools.history.undoing import History, RealNode, in_doubt, undo_of, undone
 
 
 def users(key: str = "INTEGER PRIMARY KEY", name: str = "UNIQUE", options: str = "") -> tuple[str, ...]:
@@ -145,23 +145,12 @@ def test_the_secrets_of_a_parent_do_not_get_into_the_script(tmp_path, monkeypatc
 
 @pytest.mark.slow
 def test_a_node_an_archive_and_an_outdated_archive_all_keep_a_newcomer_a_guest(fresh_cluster, tmp_path):
-    [node] = fresh_cluster(1).nodes
-
-    def sql(text: str) -> tuple[int, str]:
-        done = within("-q", "--yes", "-f", "list", "-s", node.address, "library", stdin=text)
-        return done.code, done.stdout
-
-    def history(directory: object, *words: str) -> str:
-        return within("history", "library", "--directory", str(directory), *words).stdout
-
-    def archive(name):
-        assert within("archive", str(node.home), str(tmp_path / name)).code == 0
-        return tmp_path / name
-
-    assert sql(";".join([*users(), DEMOTE, ""]))[0] == 0
-    entry = history(node.home, "--last", "1", "-f", "list").partition("|")[0]
-    outdated = archive("outdated")
-    assert sql(f"BEGIN; {BOB}; {EVE}; {GUEST}; COMMIT;")[0] == 0
-    for directory, why in (node.home, "cannot tell"), (archive("new"), "cannot tell"), (outdated, "the log ends"):
-        assert sql(history(directory, "--undo", entry)) == (1, Facts("users 2", why))
-    assert sql("SELECT role FROM grants WHERE user_id = 2;") == (0, "guest\n")
+    node = RealNode(fresh_cluster(1))
+    entry = node.commit(";".join([*users(), DEMOTE, ""]))
+    outdated = node.archive(tmp_path / "outdated")
+    node.commit(f"BEGIN; {BOB}; {EVE}; {GUEST}; COMMIT;")
+    archive = node.archive(tmp_path / "new")
+    for directory, why in (node.home, "cannot tell"), (archive, "cannot tell"), (outdated, "the log ends"):
+        done = node.sql(node.history("--undo", entry, directory=directory))
+        assert (done.code, done.stdout) == (1, Facts("users 2", why))
+    assert node.sql("SELECT role FROM grants WHERE user_id = 2;").stdout == "guest\n"

@@ -9,8 +9,7 @@ import pytest
 from dqshell.applications import by_name
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.history.test_undo_steps import typed
-from tests.tools.history.undoing import History, run, undo_of, undone
+from tests.tools.history.undoing import History, run, typed, undo_of, undone
 
 MISTAKE, SALE = "UPDATE p SET price = 0", "UPDATE p SET stock = stock - 1"
 NUMBERS = "CREATE TABLE p(id INTEGER PRIMARY KEY, price, stock)", "INSERT INTO p VALUES (1, 10, 5), (2, 20, 6)"

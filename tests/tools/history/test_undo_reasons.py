@@ -88,12 +88,6 @@ def test_a_parent_whose_key_a_trigger_has_taken_is_named_and_not_inserted(tmp_pa
     assert undo_of(tmp_path, first, (DELETE, "DELETE FROM other"), (taking, guard)) == refused("t 2")
 
 
-def test_an_updated_row_that_a_unique_expression_keeps_from_its_old_value_is_named(tmp_path):
-    first = *ROWS, "CREATE UNIQUE INDEX i ON t(lower(u))"
-    end = undo_of(tmp_path, first, "UPDATE t SET u = 'z' WHERE id = 2", "INSERT INTO t VALUES (3, 'B', 0)")
-    assert end == refused("t 2")
-
-
 def test_rows_that_have_exchanged_a_generated_unique_value_are_named(tmp_path):
     first = "CREATE TABLE t(id INTEGER PRIMARY KEY, a, g AS (a) STORED UNIQUE)", "INSERT INTO t VALUES (1, 1), (2, 2)"
     swap = [f"UPDATE t SET a = {new} WHERE a = {old}" for old, new in ("13", "21", "32")]

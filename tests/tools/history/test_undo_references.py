@@ -85,14 +85,10 @@ def test_a_row_does_not_come_back_to_a_value_that_the_undo_takes_from_its_holder
     assert undo_of(tmp_path, *transactions, back=[2, 4]) == refused("notes 5")
 
 
-def test_a_row_does_not_come_back_to_another_holder_of_its_value(tmp_path):
-    tables = [statement.replace("PRIMARY KEY", "PRIMARY KEY AUTOINCREMENT") for statement in by_name()]
-    assert undo_of(tmp_path, (*tables, NOTE), "DELETE FROM notes", RENAME, ANN_IS_BOB) == refused("users 1")
-
-
-def test_a_parent_is_followed_by_its_own_column_whatever_the_child_calls_it(tmp_path):
+@pytest.mark.parametrize("column", ["name", "author"])
+def test_a_row_does_not_come_back_to_another_holder_of_its_value(tmp_path, column):
     users = schema(user_key="AUTOINCREMENT")[0]
-    notes = "CREATE TABLE notes(id INTEGER PRIMARY KEY, author REFERENCES users(name))"
+    notes = f"CREATE TABLE notes(id INTEGER PRIMARY KEY, {column} REFERENCES users(name))"
     end = undo_of(tmp_path, (users, notes, USERS[2], NOTE), "DELETE FROM notes", RENAME, ANN_IS_BOB)
     assert end == refused("users 1")
 

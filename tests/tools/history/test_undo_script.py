@@ -152,9 +152,10 @@ def test_a_row_stays_away_with_the_one_that_would_have_given_up_its_value(tmp_pa
     assert undo_of(tmp_path, ROWS, moved, "UPDATE t SET u = 'z'", partial=True) == refused("t 1", "t 2")
 
 
-def test_a_row_that_a_unique_expression_keeps_away_is_named(tmp_path):
+@pytest.mark.parametrize("change", [DELETE, "UPDATE t SET u = 'z' WHERE id = 2"])
+def test_a_row_that_a_unique_expression_keeps_from_its_old_value_is_named(tmp_path, change):
     first = *ROWS, "CREATE UNIQUE INDEX i ON t(lower(u))"
-    assert undo_of(tmp_path, first, DELETE, "INSERT INTO t VALUES (3, 'B', 0)") == refused("t 2")
+    assert undo_of(tmp_path, first, change, "INSERT INTO t VALUES (3, 'B', 0)") == refused("t 2")
 
 
 @pytest.mark.parametrize("partial", [False, True])
@@ -334,15 +335,11 @@ NEW_CHILD = "CREATE TABLE c(id REFERENCES new)"
         ((), INSERT, ["ALTER TABLE t DROP COLUMN v"], refused("v")),
         ((), DELETE, ["ALTER TABLE t RENAME COLUMN v TO w"], refused("v")),
         ((), UPDATE, [INDEX, trigger("AFTER INSERT", "SELECT 1", name="t")], undone(*UPDATED)),
+        ((), (UPDATE, trigger("AFTER INSERT", "SELECT 1", name="t")), [], undone(*UPDATED, "-trigger t")),
     ],
 )
 def test_a_definition_is_taken_back_only_if_it_is_as_it_was_left(tmp_path, more, change, later, end):
     assert undo_of(tmp_path, (*ROWS, *more), change, *later) == end
-
-
-def test_a_trigger_is_not_taken_for_the_table_of_the_same_name(tmp_path):
-    change = UPDATE, trigger("AFTER INSERT", "SELECT 1", name="t")
-    assert undo_of(tmp_path, ROWS, change) == undone(*UPDATED, "-trigger t")
 
 
 def test_a_definition_that_was_replaced_gets_its_old_text(tmp_path):

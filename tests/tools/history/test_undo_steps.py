@@ -2,28 +2,16 @@
 
 from __future__ import annotations
 
-import re
-import shlex
-import subprocess
-
 import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.tools.history.test_undo_identity import BOB, DEMOTE, EVE, GUEST, RENAME, REVOKE, SCHEMAS, users
-from tests.tools.history.undoing import History, in_doubt, refused, run, undo_of, undone
+from tests.tools.history.undoing import History, RealNode, in_doubt, refused, run, typed, undo_of, undone
 
 BOB_AGAIN = EVE.replace("eve", "bob")
 LIKE_BOB = "UPDATE users SET name = 'bob', n = 0 WHERE id = 2"
 MISTAKES = DEMOTE, RENAME, BOB, (EVE, GUEST), "UPDATE users SET id = 5 WHERE id = 2", "DELETE FROM users"
-
-
-def typed(message):
-    """The SQL that the command in a message prints."""
-    [command] = re.findall("`(.*)`", message)
-    first, _, rest = command.partition(" | ")
-    sql = within(*shlex.split(first)[1:]).stdout
-    return subprocess.check_output(shlex.split(rest or "cat"), input=sql, text=True)
 
 
 @pytest.mark.parametrize("schema", SCHEMAS)
@@ -143,28 +131,15 @@ def test_a_partial_undo_fires_no_trigger_for_a_row_that_is_back_already(tmp_path
 
 @pytest.mark.slow
 def test_a_node_and_its_archive_tell_an_undo_from_an_insert(fresh_cluster, tmp_path):
-    [node] = fresh_cluster(1).nodes
-    archive = str(tmp_path / "archive")
-
-    def sql(text):
-        return within("-q", "--yes", "-f", "list", "-s", node.address, "library", stdin=text)
-
-    def history(*words, directory=node.home):
-        return within("history", "library", "--directory", str(directory), *words).stdout
-
-    def commit(text):
-        assert sql(text).code == 0
-        return history("--last", "1", "-f", "list").partition("|")[0]
-
+    node = RealNode(fresh_cluster(1))
     stamp = "CREATE TRIGGER g AFTER UPDATE ON users BEGIN UPDATE users SET n = datetime() WHERE id = new.id; END"
-    _, first, second, third = map(commit, [";".join([*users(), stamp]), RENAME, REVOKE, BOB])
-    commit(history("--undo", third))
-    assert within("archive", str(node.home), archive).code == 0
-    commit(history("--undo", second, directory=archive))
-    done = sql(history("--undo", first))
+    _, first, second, third = map(node.commit, [";".join([*users(), stamp]), RENAME, REVOKE, BOB])
+    node.commit(node.history("--undo", third))
+    node.commit(node.history("--undo", second, directory=node.archive(tmp_path / "archive")))
+    done = node.sql(node.history("--undo", first))
     assert (done.code, done.stdout) == (0, Facts("notice", "users.n", "1 row"))
-    first, _, _ = map(commit, [REVOKE, BOB, BOB_AGAIN])
-    done = sql(history("--undo", first))
+    first, _, _ = map(node.commit, [REVOKE, BOB, BOB_AGAIN])
+    done = node.sql(node.history("--undo", first))
     assert (done.code, done.stdout) == (1, Facts("users 2", "cannot tell"))
-    commit(typed(done.stderr))
-    assert sql("SELECT name, role FROM users JOIN grants ON id = user_id").stdout == "ann|admin\nbob|admin\n"
+    node.commit(typed(done.stderr))
+    assert node.sql("SELECT name, role FROM users JOIN grants ON id = user_id").stdout == "ann|admin\nbob|admin\n"

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.history.undoing import History, refused, undo_of
+from tests.tools.history.undoing import History, RealNode, refused, undo_of
 
 
 def logging(event: str, kind: int, row: str, when: str = "") -> str:
@@ -132,11 +131,9 @@ def test_a_row_of_a_log_is_not_gone_if_a_second_entry_has_used_its_id_again(tmp_
 
 @pytest.mark.slow
 def test_a_node_takes_rows_back_whose_log_it_has_emptied(fresh_cluster):
-    [node] = fresh_cluster(1).nodes
-    on_node = "-q", "--yes", "-f", "list", "-s", node.address, "library"
-    history = "history", "library", "--directory", str(node.home)
-    assert within(*on_node, stdin=";".join([*schema(), "BEGIN", *CHANGE, "COMMIT", PRUNE, ""])).code == 0
-    entry = within(*history, "--table", "machines", "--last", "1", "-f", "list").stdout.partition("|")[0]
-    done = within(*on_node, stdin=within(*history, "--undo", entry).stdout)
+    node = RealNode(fresh_cluster(1))
+    entry = node.commit(";".join([*schema(), "BEGIN", *CHANGE, "COMMIT", ""]))
+    node.commit(PRUNE)
+    done = node.sql(node.history("--undo", entry))
     assert (done.code, done.stdout) == (0, Facts("notice", "3 rows", "changes"))
-    assert within(*on_node, "SELECT * FROM machines ORDER BY 1").stdout == "a|one\nb|two\n"
+    assert node.sql("SELECT * FROM machines ORDER BY 1").stdout == "a|one\nb|two\n"

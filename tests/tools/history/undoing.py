@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+import shlex
 import sqlite3
+import subprocess
 from collections import Counter
 from typing import NamedTuple
 
@@ -13,6 +15,7 @@ from dqshell.tools.history.opened import write_moment
 from dqshell.tools.history.undo.rehearsal import partial_undo
 from dqshell.tools.history.undo.rows import read_undone
 from dqshell.tools.history.undo.script import write_script
+from tests.cli.program import within
 from tests.data_directory.build import ONE, SIZE, command, compress, segment, snapshot_data
 from tests.facts import Facts
 from tests.tools.history.recorded import log_of, recorded_home
@@ -153,3 +156,34 @@ def undo_of(path, *transactions, back=(2,), since=(), partial=False):
     for statement in since:
         history.connection.execute(statement)
     return history.run(lines)
+
+
+def typed(message):
+    """The SQL that the command in a message prints."""
+    [command] = re.findall("`(.*)`", message)
+    first, _, rest = command.partition(" | ")
+    sql = within(*shlex.split(first)[1:]).stdout
+    return subprocess.check_output(shlex.split(rest or "cat"), input=sql, text=True)
+
+
+class RealNode:
+    """The database "library" on the only node of a cluster, used as an operator would."""
+
+    def __init__(self, cluster):
+        [self._node] = cluster.nodes
+        self.home = self._node.home
+
+    def sql(self, text, *options):
+        return within("-q", "--yes", "-f", "list", "-s", self._node.address, "library", *options, stdin=text)
+
+    def history(self, *words, directory=None):
+        return within("history", "library", "--directory", str(directory or self.home), *words).stdout
+
+    def commit(self, text):
+        """Run this SQL, and return its last entry."""
+        assert self.sql(text).code == 0
+        return self.history("--last", "1", "-f", "list").partition("|")[0]
+
+    def archive(self, path):
+        assert within("archive", str(self.home), str(path)).code == 0
+        return path

@@ -9,7 +9,6 @@ from types import SimpleNamespace
 from dqshell.applications import PLAIN
 from dqshell.tools.kube.kine import Kine
 from dqshell.tools.kube.sources import KineSource
-from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.draft import Draft
@@ -44,11 +43,6 @@ class Memory(Table):
             self.statements.append([name for (name,) in self.run("SELECT name FROM kine WHERE id > ?", (last,))])
         return SimpleNamespace(fetchall=lambda: rows, rows_affected=cursor.rowcount, last_insert_id=cursor.lastrowid)
 
-    def stored(self, obj):
-        """The object that has the key of this one now, or None."""
-        value = self.current().get(key_of(obj))
-        return value and decode(value).object
-
     def draft(self, *, create=(), change=(), delete=(), cancel=()):
         """A draft with these steps. An object that is created replaces the one that has its key."""
         draft = Draft(self.kine)
@@ -69,13 +63,6 @@ class Memory(Table):
         written = written or WriteResult()
         write(self.kine, plan.groups, written, lambda _: None)
         return written
-
-
-def table_with(*objects):
-    table = Memory()
-    for obj in objects:
-        table.put(obj)
-    return table
 
 
 def undeleting(table, obj, source=None, **facts):
@@ -111,8 +98,9 @@ class Gone:
 COMPACTION = object()
 
 
-def after(*history):
-    table = table_with()
+def table_with(*history):
+    """A table after these events: objects that are written, Gone, and COMPACTION."""
+    table = Memory()
     for event in history:
         if event is COMPACTION:
             table.compact()
@@ -120,6 +108,12 @@ def after(*history):
             table.delete(*event.objects)
         else:
             table.put(event)
+    return table
+
+
+def with_json(table, *objects):
+    for obj in objects:
+        table.write(key_of(obj), as_json(obj))
     return table
 
 

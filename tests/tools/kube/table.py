@@ -11,6 +11,7 @@ from functools import cache
 from typing import Any
 
 from dqshell.tools.kube.protobuf import encode_field
+from dqshell.tools.kube.values import decode
 from tests.tools.kube.generate_types import TABLE
 
 SCHEMA = (
@@ -88,13 +89,13 @@ def managed(manager: str, seconds: float, fields: dict[str, Any] | None = None) 
     return {"manager": manager, "operation": "Update", "time": stamp(seconds), "fieldsV1": fields or {"f:data": {}}}
 
 
-def owned_by(owner: dict[str, Any]) -> dict[str, Any]:
-    names = {name: owner[name] for name in ("apiVersion", "kind")}
-    return {
-        "ownerReferences": [
-            {**names, **{name: owner["metadata"][name] for name in ("name", "uid")}, "controller": True}
-        ]
-    }
+def owned_by(*owners: dict[str, Any]) -> dict[str, Any]:
+    references = []
+    for owner in owners:
+        name, uid = owner["metadata"]["name"], owner["metadata"]["uid"]
+        type = {"apiVersion": owner["apiVersion"], "kind": owner["kind"]}
+        references.append({**type, "name": name, "uid": uid, "controller": True})
+    return {"ownerReferences": references}
 
 
 def terminating(found: dict[str, Any]) -> dict[str, Any]:
@@ -132,6 +133,14 @@ class Table:
     def current(self) -> dict[str, bytes]:
         latest = {name: None if deleted else value for _, name, _, deleted, *_, value, _ in self.rows()}
         return {name: value for name, value in latest.items() if value}
+
+    def stored(self, obj: dict[str, Any]) -> Any:
+        """The object that has the key of this one now, or None."""
+        value = self.current().get(key_of(obj))
+        return value and decode(value).object
+
+    def policy(self, volume: dict[str, Any]) -> str:
+        return self.stored(volume)["spec"]["persistentVolumeReclaimPolicy"]
 
     def write(self, name: str, value: bytes | None, lease: int = 0) -> int:
         """Create or change a key, or delete it with None. Returns the revision."""

@@ -21,7 +21,7 @@ from dqshell.tools.kube.writing.restoration import restoration
 from dqshell.tools.kube.writing.volumes import policy_advice
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.kube.memory import as_json, keys, table_with, undeleting, with_encrypted
+from tests.tools.kube.memory import Gone, as_json, keys, table_with, undeleting, with_encrypted, with_json
 from tests.tools.kube.shop import (
     ACCOUNT,
     CATS,
@@ -43,15 +43,9 @@ from tests.tools.kube.shop import (
     with_metadata,
 )
 from tests.tools.kube.table import BEGUN, ENCRYPTED, key_of, lease, owned_by, terminating, thing
-from tests.tools.kube.test_controllers import policy, stored
 
 KEEP_CLAIM, KEEP_NAMESPACE = "dqshell kube undelete pvc data-db-0 -n shop", "dqshell kube undelete namespace shop"
 POD = thing("Pod", "shop/db-0", owned_by(DB), spec=MOUNT)
-
-
-def with_pod(table, pod=POD):
-    table.write(key_of(pod), as_json(pod))
-    return table
 
 
 def undeletion_plan(table, obj):
@@ -60,10 +54,6 @@ def undeletion_plan(table, obj):
 
 def names(steps):
     return [step.name for step in steps]
-
-
-def owned_by_all(*owners):
-    return {"ownerReferences": [owned_by(owner)["ownerReferences"][0] for owner in owners]}
 
 
 # Claims that are being deleted.
@@ -86,8 +76,7 @@ def owned_by_all(*owners):
 )
 def test_health_and_every_plan_name_the_claims_that_are_being_deleted(present, problems, warnings, monkeypatch):
     monkeypatch.setattr(ending_claims, "_KEYS_PER_QUERY", 2)
-    table = table_with(SHOP, claim("a", "a"), claim("b", "b"), *present)
-    table.delete(claim("b"))
+    table = table_with(SHOP, claim("a", "a"), claim("b", "b"), *present, Gone(claim("b")))
     found = health_findings(table.kine.query, None)
     assert (found.problems, found.warnings, found.unchecked) == (problems, warnings, [])
     assert table.plan(create=[ELSEWHERE]).warnings == problems + warnings
@@ -112,7 +101,7 @@ def test_the_commands_of_top_health_and_a_plan_each_save_a_claim(live):
     done = type_first_command(json.loads(health.stdout)["problems"][0])
     assert "is being deleted" not in type_first_command(done.stderr).stderr
     for one in claims:
-        assert (stored(live, one)["metadata"], policy(live, volume(one))) == (one["metadata"], "Retain")
+        assert (live.stored(one)["metadata"], live.policy(volume(one))) == (one["metadata"], "Retain")
 
 
 @pytest.mark.parametrize("pod", [as_json(POD), ENCRYPTED])
@@ -140,8 +129,8 @@ def test_a_stateful_set_brings_its_claims_back_and_another_workload_names_them(i
     table = table_with(SHOP, CATS, DB, user, DATA, DISK, terminating(DATA), foreign, volume(foreign))
     table.delete(DB, user, foreign, *[DATA] * is_gone)
     of_set, of_user = undeletion_plan(table, DB), undeletion_plan(table, user)
-    assert ([step.name for step in of_set.steps], of_set.warnings) == (keys(DISK, DATA, DB), [])
-    assert [step.name for step in of_user.steps] == keys(DISK, user)
+    assert (names(of_set.steps), of_set.warnings) == (keys(DISK, DATA, DB), [])
+    assert names(of_user.steps) == keys(DISK, user)
     assert of_user.warnings == [Facts("dqshell kube undelete", "data-db-0 -n shop")]
 
 
@@ -196,10 +185,7 @@ def test_only_a_workload_that_comes_back_protects_the_volume_of_its_lost_claim(a
     ids=["there", "erased", "of a pod"],
 )
 def test_a_stateful_set_brings_back_only_claims_that_are_missing_and_have_lasting_data(data, deleted):
-    table = table_with(SHOP, DB, made_again(data), RETAINED)
-    table.delete(data)
-    table.put(data)
-    table.delete(DB, *deleted)
+    table = table_with(SHOP, DB, made_again(data), RETAINED, Gone(data), data, Gone(DB, *deleted))
     plan = undeletion_plan(table, DB)
     assert (names(plan.steps), plan.warnings) == (keys(DB), [])
 
@@ -229,7 +215,7 @@ def test_nothing_refers_to_an_owned_workload_until_the_collector_has_seen_it(col
     done = collected.kube("undelete", "cat", "tom", "-n", "shop", "-y")
     written = [(row[1], "ownerReferences" in decode(row[7]).object["metadata"]) for row in collected.rows()[begun:]]
     assert written == [(key_of(TOM), False), (key_of(DB), True), (key_of(DATA), False), (key_of(DATA), True)]
-    assert stored(collected, DATA)["metadata"] == ITS_CLAIM["metadata"]
+    assert collected.stored(DATA)["metadata"] == ITS_CLAIM["metadata"]
     assert (done.stdout, done.stderr.splitlines()) == (Facts("created 3 objects"), [Facts("history", "shop/db")])
 
 
@@ -270,7 +256,7 @@ def test_an_object_waits_for_its_owner_only_if_the_collector_could_miss_that_one
 @pytest.mark.parametrize("now", [DATA, terminating(DATA), made_again(DATA), None])
 def test_only_the_claim_that_was_written_gets_its_owners_of_which_one_is_enough(now):
     table = table_with(CATS, TOM, RETAINED)
-    written = table.carry_out(table.plan(create=[OPERATED, with_metadata(ITS_CLAIM, **owned_by_all(DB, A))]))
+    written = table.carry_out(table.plan(create=[OPERATED, with_metadata(ITS_CLAIM, **owned_by(DB, A))]))
     if now:
         table.put(now)
     else:
@@ -305,7 +291,7 @@ def test_restore_names_the_pod_that_a_stateful_set_will_not_replace(spec, revisi
     )
     pod = with_metadata(POD, labels={"controller-revision-hash": revision})
     pod["status"] = {"conditions": [{"type": "Ready", "status": ready}]}
-    table, backup = with_pod(table_with(bad, data, DISK), pod), table_with(good, DATA, DISK)
+    table, backup = with_json(table_with(bad, data, DISK), pod), table_with(good, DATA, DISK)
     assert restoration(table.kine, backup.kine, None).warnings == ([Facts(advice)] if advice else [])
 
 
@@ -327,27 +313,24 @@ GOOD, OTHER_CLAIM = DB | {"spec": ON_DELETE, "status": {"updateRevision": "good"
     ],
 )
 def test_only_a_stateful_sets_own_stuck_pod_is_to_be_deleted(wanted, pod, beside, is_named):
-    table = with_pod(table_with(wanted | {"spec": {"serviceName": "bad"}}, *beside), pod)
+    table = with_json(table_with(wanted | {"spec": {"serviceName": "bad"}}, *beside), pod)
     warnings = restoration(table.kine, table_with(wanted, *beside).kine, None).warnings
     assert (Facts("kubectl delete pod db-0") in warnings) == is_named
 
 
 @pytest.mark.parametrize(
-    ("action", "status", "runs"),
+    ("action", "fields", "runs"),
     [
-        ("create", {"conditions": [{"type": "Complete", "status": "False"}]}, True),
-        ("create", {"completionTime": "2026-01-01T00:00:00Z"}, False),
-        ("create", {"conditions": [{"type": "Failed", "status": "True"}]}, False),
-        ("change", {}, False),
+        ("create", {"status": {"conditions": [{"type": "Complete", "status": "False"}]}}, True),
+        ("create", {"status": {"completionTime": "2026-01-01T00:00:00Z"}}, False),
+        ("create", {"status": {"conditions": [{"type": "Failed", "status": "True"}]}}, False),
+        ("create", {"spec": {"suspend": True}}, False),
+        ("change", {"status": {}}, False),
     ],
 )
-def test_a_job_runs_again_only_if_it_is_made_anew_and_is_unfinished(action, status, runs):
-    job = thing("batch/v1/Job", "shop/invoices", status=status)
+def test_a_job_runs_again_only_if_it_is_made_anew_and_is_unfinished(action, fields, runs):
+    job = thing("batch/v1/Job", "shop/invoices", **fields)
     assert table_with(job | {"spec": {"suspend": True}}).plan(**{action: [job]}).warnings == [Facts("run again")] * runs
-
-
-def test_a_suspended_job_is_not_said_to_run_again():
-    assert table_with().plan(create=[thing("batch/v1/Job", "shop/invoices", spec={"suspend": True})]).warnings == []
 
 
 def test_a_job_that_cannot_be_read_is_not_said_to_run_again():
@@ -362,22 +345,16 @@ def test_a_job_that_cannot_be_read_is_not_said_to_run_again():
 
 def test_what_was_deleted_just_before_its_namespace_is_named_with_claims_first():
     recent = DATA, claim("erased", "gone"), A, config("child", owned_by(A)), ACCOUNT, TOKEN, POD
-    table = table_with(SHOP, RETAINED, config("old"), *recent, lease(BEGUN))
-    table.delete(config("old"))
-    table.put(lease(BEGUN + 10), lease(BEGUN + 3600))
-    table.delete(*recent)
-    table.put(terminating(SHOP), lease(BEGUN + 3610))
-    table.delete(SHOP)
+    an_hour_ago = config("old"), *recent, lease(BEGUN), Gone(config("old")), lease(BEGUN + 10)
+    just_now = lease(BEGUN + 3600), Gone(*recent), terminating(SHOP), lease(BEGUN + 3610), Gone(SHOP)
+    table = table_with(SHOP, RETAINED, *an_hour_ago, *just_now)
     names = "persistentvolumeclaims data-db-0", "serviceaccounts robot", "configmaps a"
     commands = [Facts(f"dqshell kube undelete {name} -n shop") for name in names]
     assert undeletion_plan(table, SHOP).warnings == [Facts("shop/erased", "volume no longer exists"), *commands]
 
 
 def deleted_before_the_namespace(*objects, beside=()):
-    table = table_with(SHOP, *beside, *objects)
-    table.delete(*objects)
-    table.put(terminating(SHOP))
-    table.delete(SHOP)
+    table = table_with(SHOP, *beside, *objects, Gone(*objects), terminating(SHOP), Gone(SHOP))
     return undeletion_plan(table, SHOP).warnings
 
 
@@ -388,29 +365,25 @@ def test_twenty_omissions_are_named_and_then_all_are_counted(count, rest):
 
 
 def test_settings_are_named_before_workloads_also_if_only_one_of_their_owners_is_left():
-    child = config("child", owned_by_all(A, config("gone")))
+    child = config("child", owned_by(A, config("gone")))
     assert deleted_before_the_namespace(child, DB, beside=[A]) == [Facts("shop/child"), Facts("shop/db")]
 
 
 @pytest.mark.parametrize("first_pause", [10, 3600])
 def test_a_deletion_of_unknown_age_counts_as_recent(first_pause):
-    table = table_with(SHOP, A, lease(BEGUN))
-    table.delete(A)
-    table.put(lease(BEGUN + first_pause), terminating(SHOP), lease(BEGUN + 3610))
-    table.delete(SHOP)
+    earlier = A, lease(BEGUN), Gone(A), lease(BEGUN + first_pause)
+    table = table_with(SHOP, *earlier, terminating(SHOP), lease(BEGUN + 3610), Gone(SHOP))
     assert undeletion_plan(table, SHOP).warnings == [Facts("shop/a")]
 
 
 def test_a_workload_names_neither_the_settings_nor_the_neighbours_that_were_deleted_before_it():
     user = cat("tom", configMap="a")
-    table = table_with(SHOP, CATS, A, user)
-    table.delete(A, user)
+    table = table_with(SHOP, CATS, A, user, Gone(A, user))
     assert undeletion_plan(table, user).warnings == []
 
 
 @pytest.mark.parametrize(("wanted", "warnings"), [(SHOP, []), (TOM, [Facts("dqshell kube undelete", "data-db-0")])])
 def test_from_a_backup_a_missing_claim_is_named_but_nothing_that_was_deleted_before_it(wanted, warnings):
-    backup = table_with(SHOP, CATS, RETAINED, DATA, A, cat("tom", claimName="data-db-0"))
-    backup.delete(A)
+    backup = table_with(SHOP, CATS, RETAINED, DATA, A, cat("tom", claimName="data-db-0"), Gone(A))
     table = table_with(CATS, RETAINED, *[SHOP] * (wanted is TOM))
     assert undeleting(table, wanted, backup).warnings == warnings

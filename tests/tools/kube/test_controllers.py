@@ -5,7 +5,6 @@ The tests write the rows of controllers by hand. tests/peers runs the real ones.
 
 from __future__ import annotations
 
-import json
 import random
 from copy import deepcopy
 
@@ -17,17 +16,9 @@ from dqshell.tools.kube.protobuf import encode_field
 from dqshell.tools.kube.values import decode, dig
 from dqshell.tools.kube.writing import second_look, statements
 from tests.facts import Facts
-from tests.tools.kube.shop import DB, SHOP, claim, deployment, volume
+from tests.tools.kube.memory import with_json
+from tests.tools.kube.shop import CATS, DB, MOUNT, SHOP, TOM, claim, config, deployment, volume
 from tests.tools.kube.table import ENCRYPTED, encode, key_of, owned_by, stamp, terminating, thing
-
-
-def stored(table, obj):
-    value = table.current().get(key_of(obj))
-    return value and decode(value).object
-
-
-def policy(table, obj):
-    return stored(table, obj)["spec"]["persistentVolumeReclaimPolicy"]
 
 
 def lost_on_the_way(table, after):
@@ -97,7 +88,7 @@ def test_delete_sets_a_volume_to_retain_first(live, victim, old_policy):
     done = live.kube("delete", *victim.split(), "-n", "shop", "-y")
     first = live.rows()[begun]
     assert (first[1], decode(first[7]).object) == (key_of(volume(data)), decode(encode(volume(data, "Retain"))).object)
-    assert policy(live, volume(other)) == "Delete"
+    assert live.policy(volume(other)) == "Delete"
     assert ("If you want to erase them" in done.stdout) == (victim != "pv disk")
 
 
@@ -107,14 +98,14 @@ def test_only_its_own_option_lets_data_be_erased(live, file):
     live.put(SHOP, claim(), volume(claim()))
     assert "erase the data of 1 volume" in live.kube("restore", file.path, "--erase-volumes", code=7).stderr
     assert "erase the data of the volume 'disk'" in live.kube("restore", file.path, "--erase-volumes", "-y").stderr
-    assert (policy(live, volume(claim())), policy(live, volume(old))) == ("Delete", "Retain")
+    assert (live.policy(volume(claim())), live.policy(volume(old))) == ("Delete", "Retain")
 
 
 def test_a_policy_that_is_set_while_the_user_reads_the_plan_is_noticed(live, after_the_plan):
     begun = live.put(SHOP, claim(), volume(claim(), "Retain"))
     after_the_plan(lambda: live.put(volume(claim())))
     live.kube("delete", "pvc", "data-db-0", "-n", "shop")
-    assert (stored(live, claim()), lost_on_the_way(live, begun)) == (None, set())
+    assert (live.stored(claim()), lost_on_the_way(live, begun)) == (None, set())
 
 
 def test_no_claim_is_deleted_if_its_volume_could_not_be_protected(live, after_the_plan):
@@ -122,19 +113,18 @@ def test_no_claim_is_deleted_if_its_volume_could_not_be_protected(live, after_th
     after_the_plan(lambda: live.write(key_of(volume(claim())), ENCRYPTED))
     assert "depends on a changed object" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", code=7).stderr
     assert "--erase-volumes" in live.kube("delete", "pvc", "data-db-0", "-n", "shop", "-y", code=7).stderr
-    assert stored(live, claim())
+    assert live.stored(claim())
 
 
 def test_a_claim_that_was_made_anew_is_replaced_and_both_volumes_stay(live, file, sent):
     old, new = claim(), claim(disk="new-disk", uid="new")
-    mount = {"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data-db-0"}}]}
     file.put(SHOP, DB, old, volume(old))
     begun = live.put(SHOP, DB, new, volume(new), volume(old, "Retain", "Released"))
-    live.write("/registry/pods/shop/db-0", json.dumps(thing("Pod", "shop/db-0", owned_by(DB), spec=mount)).encode())
+    with_json(live, thing("Pod", "shop/db-0", owned_by(DB), spec=MOUNT))
     done = live.kube("restore", file.path, "-n", "shop", "-y")
     assert sent == [[key_of(volume(new))], [key_of(old)]]
-    assert (stored(live, old)["metadata"]["uid"], lost_on_the_way(live, begun)) == (old["metadata"]["uid"], set())
-    assert [policy(live, volume(one)) for one in (old, new)] == ["Retain", "Retain"]
+    assert (live.stored(old)["metadata"]["uid"], lost_on_the_way(live, begun)) == (old["metadata"]["uid"], set())
+    assert [live.policy(volume(one)) for one in (old, new)] == ["Retain", "Retain"]
     assert "kubectl delete pod db-0 -n shop" in done.stderr
     assert "nothing to do" in live.kube("restore", file.path, "-y").stdout
 
@@ -153,7 +143,7 @@ def test_the_deletion_of_a_claim_is_cancelled(live, file, after_the_plan, comman
     done = live.kube(command, *words, "-n", "shop")
     assert "set 1 volume to Retain, cancelled the deletion of 1 object" in done.stdout
     assert "To change the policy back to Delete later" in done.stdout
-    assert (live.current()[key_of(claim())], policy(live, volume(claim()))) == (encode(claim()), "Retain")
+    assert (live.current()[key_of(claim())], live.policy(volume(claim()))) == (encode(claim()), "Retain")
 
 
 def test_a_cancelled_object_keeps_its_edits_and_gets_its_finalizers_back(live):
@@ -161,7 +151,7 @@ def test_a_cancelled_object_keeps_its_edits_and_gets_its_finalizers_back(live):
     during = terminating(thing("example.com/v1/Cat", "shop/tom", {"finalizers": ["orphan"]}, spec={"lives": 8}))
     live.put(SHOP, before, during)
     assert "example.com/feed" in live.kube("undelete", "cats", "tom", "-n", "shop", "-y").stderr
-    assert stored(live, before) == before | {"spec": {"lives": 8}}
+    assert live.stored(before) == before | {"spec": {"lives": 8}}
 
 
 @pytest.mark.parametrize("is_compacted", [False, True])
@@ -198,23 +188,20 @@ def test_a_replica_set_that_was_refused_its_pods_is_written_anew(live):
 
 
 def test_a_definition_comes_back_with_its_objects_and_what_they_owned(live, file):
-    spec = {"group": "example.com", "names": {"plural": "cats", "kind": "Cat"}}
-    definition = thing("apiextensions.k8s.io/v1beta1/CustomResourceDefinition", "cats.example.com", spec=spec)
-    cat = thing("example.com/v1/Cat", "shop/tom")
-    bowl = thing("Secret", "shop/bowl", owned_by(cat))
-    live.put(SHOP, definition, cat, bowl, thing("Secret", "shop/other"))
+    bowl = thing("Secret", "shop/bowl", owned_by(TOM))
+    live.put(SHOP, CATS, TOM, bowl, thing("Secret", "shop/other"))
     live.delete(thing("Secret", "shop/other"))
     before = live.current()
-    live.put(terminating(definition))
-    live.delete(cat, bowl, definition)
+    live.put(terminating(CATS))
+    live.delete(TOM, bowl, CATS)
     assert not live.kube("undelete", "crd", "cats.example.com", "-y").stderr
     assert live.current() == before
     rows = live.rows()[-4:]
-    assert [row[1] for row in rows] == [key_of(one) for one in (definition, cat, bowl, bowl)]
+    assert [row[1] for row in rows] == [key_of(one) for one in (CATS, TOM, bowl, bowl)]
     assert ["ownerReferences" in decode(row[7]).object["metadata"] for row in rows[2:]] == [False, True]
     file.put(SHOP)
     live.kube("restore", file.path, "-y")
-    assert [row[1] for row in live.rows()[-3:]] == [key_of(one) for one in (cat, bowl, definition)]
+    assert [row[1] for row in live.rows()[-3:]] == [key_of(one) for one in (TOM, bowl, CATS)]
 
 
 def random_objects(choice):
@@ -250,18 +237,15 @@ def test_every_state_on_the_way_is_safe(live, file, seed):
     live.kube("restore", file.path, "-y")
     assert lost_on_the_way(live, begun) == set()
     for one in wanted:
-        assert stored(live, one)["metadata"] == one["metadata"]
-    assert all(stored(live, one) for one in present if one["kind"] == "PersistentVolume")
+        assert live.stored(one)["metadata"] == one["metadata"]
+    assert all(live.stored(one) for one in present if one["kind"] == "PersistentVolume")
     assert "nothing to do" in live.kube("restore", file.path, "-y").stdout
 
 
 def test_a_family_that_is_too_large_for_one_statement_is_written_in_order(live, file, sent):
-    owner = thing("example.com/v1/Cat", "shop/tom")
     for table, uid in ((file, "old"), (live, "new")):
-        begun = table.put(
-            SHOP, owner, *[thing("Secret", f"shop/s{n}", owned_by(owner) | {"uid": uid}) for n in range(70)]
-        )
-    live.delete(owner)
+        begun = table.put(SHOP, TOM, *[thing("Secret", f"shop/s{n}", owned_by(TOM) | {"uid": uid}) for n in range(70)])
+    live.delete(TOM)
     live.kube("restore", file.path, "-y")
     assert (len(sent), live.current(), lost_on_the_way(live, begun)) == (2, file.current(), set())
 
@@ -278,10 +262,10 @@ def test_a_rollout_is_set_back_by_its_deployment_alone(live, file, after_the_pla
     live.put(SHOP, deployment("app:v2", 2), *released(2))
     after_the_plan(lambda: live.put(deployment("app:v2", 2, status={"observedGeneration": 2})))
     assert live.kube("restore", file.path).stdout.endswith("\nchanged 1 object\n")
-    web = stored(live, deployment(""))
+    web = live.stored(deployment(""))
     assert web["spec"]["template"]["spec"]["containers"][0]["image"] == "app:v1"
     assert (web["metadata"]["generation"], web["status"]) == (3, {"observedGeneration": 2})
-    assert [bool(stored(live, one)) for one in (*released(1), *released(2))] == [False, False, True, True]
+    assert [bool(live.stored(one)) for one in (*released(1), *released(2))] == [False, False, True, True]
     live.put(deployment("app:v1", 3))
     assert "nothing to do" in live.kube("restore", file.path).stdout
 
@@ -306,16 +290,14 @@ def test_a_write_between_our_reading_and_our_statement_makes_us_read_again(live,
 
     monkeypatch.setattr(statements, "_insert", after_a_status)
     live.kube("restore", file.path, "-y")
-    assert (live.revision(), stored(live, deployment(""))["status"]) == (begun + 3, {"replicas": 7})
+    assert (live.revision(), live.stored(deployment(""))["status"]) == (begun + 3, {"replicas": 7})
 
 
 # The second look.
 
 
 def test_only_what_still_stands_is_called_done(live, file, while_it_waits):
-    kept, removed, edited, fought = (
-        thing("ConfigMap", f"shop/{name}") for name in ("kept", "removed", "edited", "fought")
-    )
+    kept, removed, edited, fought = map(config, ["kept", "removed", "edited", "fought"])
     theirs = fought | {"data": {"a": "theirs"}}
     file.put(SHOP, kept, removed, edited, fought)
     live.put(SHOP, theirs)

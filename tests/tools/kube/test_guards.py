@@ -105,16 +105,6 @@ def test_undo_is_refused(fresh_cluster: ClusterFactory) -> None:
     assert "dqshell kube undelete" in done.stderr
 
 
-def test_health_is_not_green_with_a_backlog(live: Running) -> None:
-    words = [*live.servers, "health", live.session.database]
-    assert within(*words).code == 0
-    live.run("UPDATE sqlite_sequence SET seq = 31646", ())
-    live.put(thing("Pod", "shop/a"))
-    done = within(*words)
-    assert done.code == 6
-    assert "31,647 revisions behind" in done.stdout
-
-
 @pytest.mark.slow
 def test_the_prompt_names_values_and_asks(live: Running, tmp_path: Path) -> None:
     value = encode(thing("Pod", "shop/web-1"))

@@ -13,7 +13,7 @@ from dqshell.tools.kube.writing.references import claim_of, references_of, volum
 from dqshell.tools.kube.writing.restoration import restoration
 from dqshell.tools.kube.writing.steps import policy_of
 from tests.facts import Facts
-from tests.tools.kube.memory import Gone, after, as_json, chosen, table_with, undeleting
+from tests.tools.kube.memory import Gone, as_json, chosen, table_with, undeleting, with_json
 from tests.tools.kube.shop import DATA, DB, DISK, FREE, SHOP, TOM, A, config, labelled, with_metadata, with_spec
 from tests.tools.kube.table import ENCRYPTED, key_of, owned_by, terminating, thing
 
@@ -23,12 +23,6 @@ WRONG = [7]  # no text, no number and no object
 
 def in_json(obj):
     return ObjectState(key_of(obj), as_json(obj))
-
-
-def with_json(table, *objects):
-    for obj in objects:
-        table.write(key_of(obj), as_json(obj))
-    return table
 
 
 def warnings_of_creating(obj):
@@ -102,7 +96,7 @@ def test_the_contents_of_a_namespace_with_a_malformed_time_of_deletion_are_cance
 
 def test_only_a_claim_brings_its_volume_back():
     service = thing("Service", "shop/web", spec={"volumeName": "disk"})
-    table = with_json(after(SHOP, DISK, Gone(DISK)), service)
+    table = with_json(table_with(SHOP, DISK, Gone(DISK)), service)
     table.delete(service)
     assert chosen(undeleting(table, service)) == ["create web"]
 

@@ -8,14 +8,13 @@ import shlex
 import pytest
 
 from dqshell.errors import Refused
-from dqshell.tools.kube.resources import BUILT_IN
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.references import references_of
 from dqshell.tools.kube.writing.steps import WriteAction
 from dqshell.tools.kube.writing.volumes import policy_advice
 from tests.facts import Facts
-from tests.tools.kube.memory import keys, state, table_with, with_encrypted
+from tests.tools.kube.memory import keys, state, table_with, with_encrypted, with_json
 from tests.tools.kube.shop import (
     ACCOUNT,
     CATS,
@@ -120,8 +119,7 @@ def test_a_volume_is_protected_if_the_plan_reaches_its_claim(present, steps, fat
 
 
 def test_a_claim_with_two_owners_stays_as_long_as_one_does():
-    owners = owned_by(A)["ownerReferences"] + owned_by(DB)["ownerReferences"]
-    plan = table_with(A, claim(ownerReferences=owners), DISK).plan(change=[labelled(A)], may_erase=True)
+    plan = table_with(A, claim(**owned_by(A, DB)), DISK).plan(change=[labelled(A)], may_erase=True)
     assert (protected(plan), plan.erased) == (["disk"], [])
 
 
@@ -268,7 +266,7 @@ def test_without_references_data_come_first_then_workloads_then_what_is_encrypte
 
 def test_objects_with_a_common_child_are_one_family_and_a_circle_is_no_obstacle():
     one, two = config("one", owned_by(config("two"))), config("two", owned_by(config("one")))
-    child = config("child", {"ownerReferences": owned_by(A)["ownerReferences"] + owned_by(one)["ownerReferences"]})
+    child = config("child", owned_by(A, one))
     [family, other] = groups(table_with().plan(create=[A, config("other"), child, one, two]))
     assert (sorted(family), family[-1], other) == (keys(A, child, one, two), key_of(child), keys(config("other")))
 
@@ -372,7 +370,7 @@ def test_the_plan_warns_of_what_will_not_work(present, steps, warnings):
 
 
 def test_one_owner_is_enough_also_if_it_is_encrypted():
-    child = config("child", {"ownerReferences": owned_by(DB)["ownerReferences"] + owned_by(A)["ownerReferences"]})
+    child = config("child", owned_by(DB, A))
     assert with_encrypted(table_with(), A).plan(create=[child]).warnings == []
 
 
@@ -381,9 +379,8 @@ def test_one_owner_is_enough_also_if_it_is_encrypted():
     [(OTHER_CLAIM, [], "p q"), (OTHER_CLAIM, ["p"], "q"), (OTHER_CLAIM, ["p", "q"], ""), (made_again(DATA), [], "")],
 )
 def test_the_pods_that_keep_the_volume_of_a_replaced_claim_are_named(replaced, deleted, pods):
-    table = table_with(replaced, RETAINED, thing("Pod", "shop/other"))
-    for name in "shop/p", "shop/q":
-        table.write(f"{BUILT_IN['pods'].prefix}{name}", json.dumps(thing("Pod", name, spec=MOUNT)).encode())
+    users = thing("Pod", "shop/p", spec=MOUNT), thing("Pod", "shop/q", spec=MOUNT)
+    table = with_json(table_with(replaced, RETAINED, thing("Pod", "shop/other")), *users)
     plan = table.plan(create=[DATA], delete=[thing("Pod", f"shop/{name}") for name in deleted])
     assert plan.warnings == ([Facts(f"kubectl delete pod {pods} -n shop")] if pods else [])
 

@@ -9,7 +9,7 @@ from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.restoration import restoration
 from tests.facts import Facts
-from tests.tools.kube.memory import chosen, table_with, undeleting
+from tests.tools.kube.memory import chosen, table_with, undeleting, with_encrypted
 from tests.tools.kube.shop import (
     BANK,
     CATS,
@@ -167,8 +167,7 @@ def test_an_encrypted_value_is_restored_as_it_is(present, wanted):
 
 
 def test_restore_writes_no_damaged_value_and_deletes_no_volume_that_it_cannot_read():
-    table, source = table_with(SHOP, A), table_with(SHOP)
-    table.write(key_of(DISK), ENCRYPTED)
+    table, source = with_encrypted(table_with(SHOP, A), DISK), table_with(SHOP)
     for obj in A, B:
         source.write(key_of(obj), encode(obj)[:30])
     plan = plans.plan(restoration(table.kine, source.kine, None), may_erase=False)
@@ -176,8 +175,7 @@ def test_restore_writes_no_damaged_value_and_deletes_no_volume_that_it_cannot_re
 
 
 def test_restore_deletes_an_encrypted_object_that_the_backup_lacks():
-    table = table_with(SHOP)
-    table.write(key_of(A), ENCRYPTED)
+    table = with_encrypted(table_with(SHOP), A)
     assert chosen(restoration(table.kine, table_with(SHOP).kine, None)) == ["delete a"]
 
 

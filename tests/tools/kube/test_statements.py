@@ -272,7 +272,7 @@ def interrupt_in_doubt():
         (Interrupted("interrupted"), 1, ExitCode.INTERRUPTED, "7 of 9", True),
         (interrupt_in_doubt(), 0, ExitCode.UNKNOWN, None, False),
         (interrupt_in_doubt(), 1, ExitCode.UNKNOWN, "7 of 9", False),
-        (interrupted_behind("INSERT"), 0, ExitCode.INTERRUPTED, "the first few of 9", False),
+        (interrupted_behind("INSERT"), 0, ExitCode.INTERRUPTED, "probably the first few of 9", False),
         (interrupted_behind("INSERT"), 1, ExitCode.INTERRUPTED, "7 of 9", False),
     ],
 )

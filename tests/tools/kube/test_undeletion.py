@@ -8,7 +8,7 @@ from dqshell.errors import Error, Refused
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.undeletion import NotInSource, PartlyInSource
 from tests.facts import Facts
-from tests.tools.kube.memory import COMPACTION, Gone, after, chosen, table_with, undeleting
+from tests.tools.kube.memory import COMPACTION, Gone, chosen, table_with, undeleting
 from tests.tools.kube.shop import (
     ACCOUNT,
     CATS,
@@ -100,7 +100,7 @@ DOG = thing("example.com/v1/Dog", "shop/rex")
     ],
 )
 def test_undelete_brings_back_what_was_deleted_because_of_the_object(history, obj, steps, warnings):
-    draft = undeleting(after(SHOP, *history), obj)
+    draft = undeleting(table_with(SHOP, *history), obj)
     assert ", ".join(chosen(draft)) == steps
     assert draft.is_partial if warnings is None else draft.warnings == list(map(Facts, warnings))
 
@@ -123,13 +123,13 @@ def test_undelete_brings_back_what_was_deleted_because_of_the_object(history, ob
 )
 def test_undelete_refuses_what_it_cannot_bring_back_whole(history, source, obj, error):
     with pytest.raises(Error) as raised:
-        undeleting(after(*history), obj, source and after(*source))
+        undeleting(table_with(*history), obj, source and table_with(*source))
     assert type(raised.value) is error
 
 
 @pytest.mark.parametrize(("obj", "history"), [(SHOP, []), (CATS, [Gone(CATS)])])
 def test_a_part_is_enough_for_what_is_urgent_or_useful_unless_an_older_source_may_have_all(obj, history):
-    table = after(obj, terminating(obj), COMPACTION, *history)
+    table = table_with(obj, terminating(obj), COMPACTION, *history)
     draft = undeleting(table, obj)
     assert (len(draft.steps), draft.is_partial) == (1, True)
     with pytest.raises(PartlyInSource):
@@ -147,8 +147,8 @@ def test_an_encrypted_namespace_is_refused_but_not_an_encrypted_definition():
 
 
 def test_undelete_only_warns_of_a_namespace_that_nobody_knows():
-    assert undeleting(after(A, Gone(A)), A).warnings == [Facts("shop")]
-    assert undeleting(after(NODE, Gone(NODE)), NODE).warnings == []
+    assert undeleting(table_with(A, Gone(A)), A).warnings == [Facts("shop")]
+    assert undeleting(table_with(NODE, Gone(NODE)), NODE).warnings == []
 
 
 def version(number):
@@ -170,15 +170,15 @@ def version(number):
     ],
 )
 def test_an_object_comes_back_as_it_was_when_the_last_deletion_began(history, source, obj, number):
-    draft = undeleting(after(SHOP, *history), obj, source and after(SHOP, *source))
+    draft = undeleting(table_with(SHOP, *history), obj, source and table_with(SHOP, *source))
     assert draft.steps[key_of(A)].new_value(b"") == encode(version(number))
     assert key_of(B) not in draft.steps
 
 
 @pytest.mark.parametrize("is_in_source", [False, True])
 def test_the_volume_of_a_claim_comes_from_the_source_or_else_from_the_cluster(is_in_source):
-    source = after(DATA, labelled(DISK)) if is_in_source else after(DATA)
-    draft = undeleting(after(SHOP, DISK, Gone(DISK)), DATA, source)
+    source = table_with(DATA, labelled(DISK)) if is_in_source else table_with(DATA)
+    draft = undeleting(table_with(SHOP, DISK, Gone(DISK)), DATA, source)
     assert draft.wanted[key_of(DISK)].value == encode(labelled(DISK) if is_in_source else DISK)
 
 
@@ -211,18 +211,18 @@ def written(table, draft, obj):
     ],
 )
 def test_only_what_goes_with_the_object_comes_back(history, source, obj, steps):
-    draft = undeleting(after(SHOP, *history), obj, source and after(SHOP, *source))
+    draft = undeleting(table_with(SHOP, *history), obj, source and table_with(SHOP, *source))
     assert (chosen(draft), draft.warnings) == (steps, [])
 
 
 def test_the_contents_of_a_namespace_come_from_a_backup_as_they_are_at_its_end():
-    table = after()
-    draft = undeleting(table, SHOP, after(SHOP, version(1), version(2), COMPACTION))
+    table = table_with()
+    draft = undeleting(table, SHOP, table_with(SHOP, version(1), version(2), COMPACTION))
     assert written(table, draft, A) == encode(version(2))
 
 
 def test_an_earlier_object_of_the_same_name_is_not_taken_across_a_gap_in_the_rows():
-    table = after(SHOP, version(1), Gone(A))
+    table = table_with(SHOP, version(1), Gone(A))
     gap = table.put(version(2)), table.put(terminating(version(2)))
     table.put(terminating(version(2)))
     table.delete(A)
@@ -231,7 +231,7 @@ def test_an_earlier_object_of_the_same_name_is_not_taken_across_a_gap_in_the_row
 
 
 def test_a_compaction_during_the_reading_leaves_out_only_what_it_has_removed():
-    table = after(SHOP, A, CHILD, Gone(A, CHILD))
+    table = table_with(SHOP, A, CHILD, Gone(A, CHILD))
     past = table.kine.past
 
     def compacting(name, **options):
@@ -251,19 +251,19 @@ def test_a_compaction_during_the_reading_leaves_out_only_what_it_has_removed():
     ],
 )
 def test_a_cancelled_object_has_the_finalizers_that_the_source_last_saw(present, source, result):
-    table = after(SHOP, terminating(present))
-    assert written(table, undeleting(table, A, after(SHOP, *source)), A) == encode(result)
+    table = table_with(SHOP, terminating(present))
+    assert written(table, undeleting(table, A, table_with(SHOP, *source)), A) == encode(result)
 
 
 def test_a_volume_that_comes_back_with_its_owner_is_as_it_was_then():
     disk = with_metadata(DISK, **owned_by(SHOP))
-    table = after(SHOP, DATA, disk, terminating(SHOP), labelled(disk), Gone(DATA, DISK, SHOP))
+    table = table_with(SHOP, DATA, disk, terminating(SHOP), labelled(disk), Gone(DATA, DISK, SHOP))
     assert undeleting(table, SHOP).wanted[key_of(DISK)].value == encode(disk)
 
 
 def test_a_pod_that_is_left_out_gets_no_warning_about_its_finalizers():
     pod = with_metadata(LONE_POD, finalizers=["example.com/hold"])
-    draft = undeleting(after(SHOP, pod, terminating(SHOP), terminating(pod)), SHOP)
+    draft = undeleting(table_with(SHOP, pod, terminating(SHOP), terminating(pod)), SHOP)
     assert plans.plan(draft, may_erase=False).warnings == [Facts("shop/p", "again")]
 
 
@@ -280,5 +280,5 @@ def test_a_pod_that_is_left_out_gets_no_warning_about_its_finalizers():
 )
 def test_a_refusal_says_what_to_try_instead(history, source, obj, advice):
     with pytest.raises(Error) as raised:
-        undeleting(after(*history), obj, source and after(*source))
+        undeleting(table_with(*history), obj, source and table_with(*source))
     assert raised.value.advice == Facts(advice)

@@ -13,10 +13,9 @@ import pytest
 
 from dqshell.commands.kube import write
 from dqshell.driver import Session
-from dqshell.errors.classes import ConnectionLost, NotLeader, interrupted_behind
+from dqshell.errors.classes import ConnectionLost, NotLeader
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
-from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import statements
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
@@ -146,14 +145,6 @@ def test_a_restart_is_advised_if_the_tombstone_may_be_unreadable(live: Running) 
         live.write("/registry/secrets/shop/a", value)
         done = live.kube("delete", "secret", "a", "-n", "shop", "-y", "-q")
         assert done.stderr == Facts("shop/a", "restart the API server")
-
-
-def test_an_object_that_is_known_only_from_its_deletion_is_not_deleted_again(live: Running) -> None:
-    live.put(SHOP, _map("shop/a"), terminating(_map("shop/a")), terminating(_map("shop/a", v="1")))
-    live.compact()
-    live.delete(_map("shop/a"))
-    live.kube("undelete", "cm", "a", "-n", "shop", "-y")
-    assert "deletionTimestamp" not in decode(live.current()["/registry/configmaps/shop/a"]).object["metadata"]
 
 
 def test_a_namespace_comes_back_with_what_it_had_and_owners_first(live: Running) -> None:
@@ -299,20 +290,6 @@ def test_a_failure_in_the_middle_says_how_much_was_written(
     live.kube("restore", file.path, "-y")
     assert live.current() == file.current()
     assert live.revision() == 42
-
-
-def test_a_statement_that_was_applied_before_an_interrupt_is_not_called_undone(live: Running, file: File, monkeypatch):
-    file.put(*[_map(f"shop/m{number}") for number in range(40)])
-    insert = statements._insert
-
-    def interrupt_behind_it(kine, batch, _):
-        insert(kine, batch, statements.WriteResult())
-        raise interrupted_behind("INSERT")
-
-    monkeypatch.setattr(statements, "_insert", interrupt_behind_it)
-    done = live.kube("restore", file.path, "-y", code=130)
-    assert "probably the first few of 40 changes" in done.first
-    assert "not done" not in done.first
 
 
 def test_the_log_counts_the_writes_and_names_no_object(live: Running, caplog: pytest.LogCaptureFixture) -> None:
