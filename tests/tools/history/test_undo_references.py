@@ -425,3 +425,95 @@ def test_a_row_comes_back_to_a_guessed_parent_that_was_only_updated(tmp_path):
     first = USERS[0], USERS[2], "CREATE TABLE t AS SELECT 2 user_id"
     end = undo_of(tmp_path, first, (COUNT, "DELETE FROM t"), COUNT, partial=True)
     assert end == undone("+t(2)", naming=["users 2"])
+
+
+# Whether a row has lived from one entry to another.
+
+
+def test_a_row_may_move_to_a_parent_that_the_same_entry_inserts(tmp_path):
+    assert undo_of(tmp_path, DOORS, "DELETE FROM doors", (CY, "UPDATE grants SET user = 3")) == undone("+doors(7)")
+
+
+def test_a_table_that_had_no_rowids_has_moved_none(tmp_path):
+    tables = "CREATE TABLE p(a UNIQUE PRIMARY KEY) WITHOUT ROWID", "CREATE TABLE c(a REFERENCES p(a))"
+    first = *tables, "INSERT INTO p VALUES (1), (2)", "INSERT INTO c VALUES (1)"
+    migration = "CREATE VIEW w AS SELECT 1", "UPDATE p SET a = 3 WHERE a = 2"
+    copy = "CREATE TABLE new(a UNIQUE)", "INSERT INTO new SELECT * FROM p", "DROP TABLE p"
+    end = undo_of(tmp_path, first, "DELETE FROM c", migration, (*copy, "ALTER TABLE new RENAME TO p"))
+    assert end == undone("+c(1)")
+
+
+def test_a_new_row_is_not_taken_for_an_equal_one_that_was_inserted_later(tmp_path):
+    assert undo_of(tmp_path, USERS, CY, "DELETE FROM users WHERE id = 3", CY) == in_doubt("users 3")
+
+
+# The later children of a row.
+
+
+def test_a_child_that_came_between_two_changes_of_a_row_keeps_its_value_from_going_back(tmp_path):
+    assert undo_of(tmp_path, by_name(), (RENAME, ANN_IS_BOB), NOTE, COUNT, back=[2, 4]) == refused("users 2")
+
+
+def test_a_child_that_came_between_two_updates_of_its_parent_leaves_a_doubt(tmp_path):
+    assert undo_of(tmp_path, (*USERS, REVOKE), RENAME, GUEST, COUNT, back=[2, 4]) == in_doubt("users 2")
+
+
+def test_a_child_that_went_before_an_update_does_not_hide_an_older_row_that_has_moved_there_since(tmp_path):
+    transactions = CY, grant(8, 1), REVOKE, RENAME, "UPDATE grants SET user = 2"
+    assert undo_of(tmp_path, USERS, *transactions, back=[2, 5]) == in_doubt("users 2")
+
+
+@pytest.mark.parametrize(
+    ("tables", "child"),
+    [
+        (["CREATE TABLE p(a COLLATE NOCASE UNIQUE)", "CREATE TABLE c(up REFERENCES p(a) ON DELETE CASCADE)"], "c"),
+        (["CREATE TABLE p(a COLLATE NOCASE UNIQUE, up REFERENCES p(a) ON DELETE CASCADE)"], "p"),
+    ],
+)
+def test_a_new_row_stays_for_a_child_in_any_table_that_spells_its_key_otherwise(tmp_path, tables, child):
+    transactions = "INSERT INTO p(a) VALUES ('x')", f"INSERT INTO {child}(up) VALUES ('X')"
+    assert undo_of(tmp_path, tables, *transactions, partial=True) == refused("p 1")
+
+
+def test_a_parent_that_may_be_another_stays_with_whichever_of_its_children_stays(tmp_path):
+    change, since = (BOB, EVE, GUEST, grant(9, 2), grant(10, 2)), ["UPDATE grants SET role = 0 WHERE id = 9"]
+    end = undo_of(tmp_path, (*USERS, REVOKE), change, since=since, partial=True)
+    assert end == undone("-grants(8, 2, 'guest')", "-grants(10, 2, 'guest')", naming=["grants 9", "users 2"])
+
+
+def test_a_new_row_stays_for_a_newer_child_although_its_first_one_is_gone(tmp_path):
+    swap = "DELETE FROM grants WHERE id = 8", grant(9, 3)
+    assert undo_of(tmp_path, USERS, (CY, grant(8, 3)), swap, partial=True) == refused("users 3")
+
+
+def test_a_cascade_is_noticed_although_the_undo_also_inserts_a_parent(tmp_path):
+    moved = BOB, "INSERT INTO users VALUES (3, 'bob', 0)"
+    assert undo_of(tmp_path, by_name("ON DELETE CASCADE"), moved, since=[NOTE]) == refused("notes 5")
+
+
+# The later parents of a row.
+
+
+def test_a_parent_that_comes_back_too_is_followed_from_the_first_change_of_its_child(tmp_path):
+    assert undo_of(tmp_path, USERS, REVOKE, (BOB, EVE), grant(7, 2), BOB, back=[2, 4, 5]) == in_doubt("grants 7")
+
+
+def test_none_of_several_rows_comes_back_to_the_successor_of_their_parent(tmp_path):
+    end = undo_of(tmp_path, (*USERS, GUEST), "DELETE FROM grants", BOB, EVE, partial=True)
+    assert end == refused("users 2", "grants 7", "grants 8")
+
+
+def test_an_updated_row_does_not_go_back_to_the_successor_of_a_guessed_parent(tmp_path):
+    first = USERS[0], USERS[2], "CREATE TABLE t AS SELECT 2 user_id"
+    end = undo_of(tmp_path, first, (BOB, "UPDATE t SET user_id = 1"), EVE, partial=True)
+    assert end == refused("users 2", "t 1")
+
+
+def test_a_child_that_refers_to_the_new_value_of_a_parent_does_not_show_that_it_stayed(tmp_path):
+    first = *USERS, by_name()[1], NOTE, grant(8, 1)
+    assert undo_of(tmp_path, first, "DELETE FROM grants WHERE id = 8", (RENAME, ANN_IS_BOB)) == in_doubt("users 1")
+
+
+def test_a_child_in_the_table_of_its_parent_does_not_show_that_it_stayed(tmp_path):
+    first = *USERS, "ALTER TABLE users ADD COLUMN boss REFERENCES users", "UPDATE users SET boss = 2 WHERE id = 1"
+    assert undo_of(tmp_path, first, REVOKE, RENAME) == in_doubt("users 2")

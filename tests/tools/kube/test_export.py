@@ -3,7 +3,11 @@
 from __future__ import annotations
 
 import json
+import socket
+import ssl
+from contextlib import closing, nullcontext, suppress
 from pathlib import Path
+from threading import Thread
 from typing import Any
 
 import pytest
@@ -11,7 +15,10 @@ import yaml
 
 from dqshell.cli.main import run
 from dqshell.tools.kube.catalog import LAST_APPLIED
+from dqshell.tools.kube.etcd import Etcd
+from tests.certificates import make
 from tests.facts import Facts
+from tests.limits import LIMIT
 from tests.memory import console, said
 from tests.tools.kube.conftest import File
 from tests.tools.kube.table import BEGUN, managed, stamp, terminating, thing
@@ -125,3 +132,28 @@ def test_no_invisible_character_reaches_a_terminal(file: File, words: str) -> No
         assert (json.loads if "json" in words else yaml.safe_load)(shown)["items"][0]["data"] == texts
     elif "json" in words:
         assert json.loads(shown)[0]["name"] == f"a{INVISIBLE}"
+
+
+# Every Python accepts the same certificates of etcd.
+
+
+@pytest.mark.parametrize("trusted", ["root", "intermediate", "other"])
+def test_an_authority_needs_no_key_usage_and_need_not_be_a_root(tmp_path, trusted):
+    root = make(tmp_path, "root", authority=True)
+    authority = root
+    if trusted != "root":
+        authority = make(tmp_path, trusted, issuer=root, authority=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*make(tmp_path, "etcd", "IP:127.0.0.1", issuer=root if trusted == "other" else authority))
+
+    def serve():
+        with suppress(OSError), context.wrap_socket(server.accept()[0], server_side=True) as connection:
+            connection.recv(1)
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        thread = Thread(target=serve, daemon=True)
+        thread.start()
+        outcome = pytest.raises(ssl.SSLCertVerificationError) if trusted == "other" else nullcontext()
+        with closing(Etcd(f"https://127.0.0.1:{server.getsockname()[1]}", authority.cert, None, None)) as etcd, outcome:
+            etcd._connection.connect()
+        thread.join(LIMIT)
