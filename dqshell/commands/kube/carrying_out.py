@@ -31,7 +31,6 @@ from ...tools.kube.kine import Kine
 from ...tools.kube.kubectl import kubectl
 from ...tools.kube.writing import plans, second_look
 from ...tools.kube.writing.draft import Draft
-from ...tools.kube.writing.ownership import adoption
 from ...tools.kube.writing.statements import WriteResult, write
 from ...tools.kube.writing.steps import WriteAction, WriteStep
 from ...tools.kube.writing.volumes import RetainedVolume, named_volumes, policy_advice
@@ -226,7 +225,7 @@ def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
     adopted = WriteResult()  # the report counts each object once
     advice = "If kubectl shows that ownerReferences are missing, add them by hand."
     with _after_the_controllers(console, written, "giving the restored objects their ownerReferences back", advice):
-        write(kine, adoption(kine, written.without_owners), adopted, console.progress)
+        write(kine, plans.adoption(kine, written.without_owners), adopted, console.progress)
     if adopted.skipped:
         _warn_of_missing_owners(console, adopted.skipped.values())
 

@@ -16,7 +16,6 @@ from dqshell.tools.kube import ending_claims
 from dqshell.tools.kube.health import health_findings
 from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans, second_look
-from dqshell.tools.kube.writing.ownership import adoption
 from dqshell.tools.kube.writing.restoration import restoration
 from dqshell.tools.kube.writing.volumes import policy_advice
 from tests.cli.program import within
@@ -261,15 +260,15 @@ def test_only_the_claim_that_was_written_gets_its_owners_of_which_one_is_enough(
         table.put(now)
     else:
         table.delete(DATA)
-    assert bool(adoption(table.kine, written.without_owners)) == (now is DATA)
+    assert bool(plans.adoption(table.kine, written.without_owners)) == (now is DATA)
 
 
 def test_a_claim_does_not_get_an_owner_that_is_gone_again():
     table = table_with(CATS, TOM, RETAINED)
     written = table.carry_out(table.plan(create=[OPERATED, ITS_CLAIM]))
-    assert adoption(table.kine, written.without_owners)
+    assert plans.adoption(table.kine, written.without_owners)
     table.delete(DB)
-    assert not adoption(table.kine, written.without_owners)
+    assert not plans.adoption(table.kine, written.without_owners)
 
 
 # Pods and Jobs.

@@ -9,8 +9,7 @@ follows the references between objects, and leaves to the controllers what they 
 
     undeletion   finds one object and what went with it, as they were before its deletion, and restores them
     restoration  chooses the steps of a restore
-    plans        completes the steps, and warns of what admission would have refused
-    ownership    keeps the garbage collector from deleting objects again
+    plans        completes the steps for the garbage collector, and warns of what admission would have refused
     pods         finds the pods that use a claim, or must be deleted
     volumes      sets the volumes that are concerned to Retain, and says how to set them back
     draft        collects the steps, and chooses the only one of `kube delete`

@@ -171,7 +171,7 @@ def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) 
 
     `missing` has the keys of the steps that were left out so far. A step that needs one of them is skipped, and so is
     every step once the protection of a volume was skipped. A step that `defers_owners` is written without its owners at
-    first (see ownership.py).
+    first (see plans.py).
     """
     rows = kine.latest_rows([step.name for step in batch])
     is_unprotected = any(step.action is WriteAction.RETAIN for step in written.skipped.values())

@@ -70,7 +70,7 @@ class WriteStep:
     seen_uid: str = ""  # and the uid of that object
     ignored: tuple[Path, ...] = ()  # fields that are left to a controller, and so are no part of the fingerprint
     is_shown: bool = True  # False for a volume that has Retain already, and is only checked again
-    defers_owners: bool = False  # the object is written without its owners at first; see ownership.py
+    defers_owners: bool = False  # the object is written without its owners at first; see plans.py
     needs: tuple[str, ...] = ()  # if the step for one of these keys is not written, this one must not be
 
     def rows(self, present: ObjectState | None, kine: Kine) -> list[NewRow]:
