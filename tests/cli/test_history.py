@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 import sqlite3
 from contextlib import closing
+from pathlib import Path
 from time import localtime, strftime, time
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -19,9 +19,6 @@ from tests.cli.program import within
 from tests.data_directory.build import ONE, Home, flip, segment, snapshot_data
 from tests.facts import Facts
 from tests.tools.history.recorded import Recorded, recorded_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
+from random import Random
 from struct import unpack_from
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from dqshell.tools.history.log import Log, open_log
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, command, compress, snapshot_data
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from contextlib import AbstractContextManager
-    from random import Random
-
-    Rows = dict[str, dict[Any, dict[str, Any]]]
+Rows = dict[str, dict[Any, dict[str, Any]]]
 
 SCHEMA = (
     "CREATE TABLE books(id INTEGER PRIMARY KEY, title TEXT, price REAL DEFAULT 1, data BLOB)",

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import os
 from datetime import datetime, timezone
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.tools.history.history import history
 from tests.tools.history.recorded import log_of, recorded_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 BEGIN = datetime(2026, 12, 24, 2, 0, tzinfo=timezone.utc).timestamp()
 MINUTE = 60.0

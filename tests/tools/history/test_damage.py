@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -22,9 +22,6 @@ from tests.data_directory.build import (
 )
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import RecordedNode
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.fixture

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
+from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -12,17 +13,11 @@ from dqshell.errors.classes import Cancelled
 from dqshell.system import interrupts
 from dqshell.tools.history.btree import Cell
 from dqshell.tools.history.changes import SCHEMA, UNKNOWN, UNREADABLE
-from dqshell.tools.history.history import history
+from dqshell.tools.history.history import HistoryEntry, history
 from dqshell.tools.history.schema import TableDecoder
 from tests.data_directory.build import Home, compress, snapshot_data
 from tests.facts import Facts
-from tests.tools.history.recorded import log_of, record, recorded_home
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.tools.history.history import HistoryEntry
-    from tests.tools.history.recorded import Rows
+from tests.tools.history.recorded import Rows, log_of, record, recorded_home
 
 ENTRIES = 70
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -12,19 +13,14 @@ from dqshell.errors import Error
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.history.changes import UNKNOWN
 from dqshell.tools.history.history import history
-from dqshell.tools.history.log import open_log
+from dqshell.tools.history.log import Log, open_log
 from dqshell.tools.history.opened import open_moment, session_on
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.conftest import LATENCY_MS, reserved_ports
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.history.recorded import SCHEMA, random_transaction
 
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from dqshell.tools.history.log import Log
-
-    Rows = dict[tuple[str, Any], Mapping[str, Any]]
+Rows = dict[tuple[str, Any], Mapping[str, Any]]
 
 pytestmark = pytest.mark.slow
 

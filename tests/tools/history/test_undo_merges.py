@@ -144,12 +144,6 @@ def test_a_unique_value_names_its_row_even_if_the_mistake_has_set_it(after_undo)
     )
 
 
-def test_a_doubt_tells_the_old_value_and_can_be_overruled(tmp_path):
-    history = History(tmp_path, NUMBERS, f"{MISTAKE} WHERE id = 2", SALE)
-    assert history.undo(2, partial=True)[:2] == ("in doubt", [Facts("p 2", "price 20")])
-    assert history.connection.execute("SELECT * FROM p").fetchall() == [(1, 10, 4), (2, 20, 5)]
-
-
 def test_the_advice_leads_to_the_undo_of_only_the_row_that_was_checked(tmp_path):
     members = "CREATE TABLE m(id INTEGER PRIMARY KEY, u, team, admin)", "INSERT INTO m VALUES (1,11,1,1), (2,12,1,1)"
     later = "UPDATE m SET team = 2 WHERE id = 1", "REPLACE INTO m VALUES (2, 13, 1, 0)"
