@@ -27,7 +27,7 @@ from ...output.console import Console
 from ...output.question import confirm_for_database
 from ...sql.executor import check_reads
 from ...system import clock
-from ...tools.kube.kine import Kine
+from ...tools.kube.kine import SessionKine
 from ...tools.kube.kubectl import kubectl
 from ...tools.kube.writing import plans, second_look
 from ...tools.kube.writing.draft import Draft
@@ -50,7 +50,7 @@ _PHRASES = {
 }
 
 
-def carry_out(call: Call, kine: Kine, make_draft: Callable[[], Draft]) -> CommandResult:
+def carry_out(call: Call, kine: SessionKine, make_draft: Callable[[], Draft]) -> CommandResult:
     """Carry out the steps that `make_draft` chooses. It may be called twice. Raises Error.
 
     A plan `is_partial` if something that the user has asked for cannot be written. Its warnings say what. The rest is
@@ -129,7 +129,7 @@ def _question(plan: plans.WritePlan) -> str:
 
 
 def _write(
-    call: Call, kine: Kine, plan: plans.WritePlan, make_draft: Callable[[], Draft], written: WriteResult
+    call: Call, kine: SessionKine, plan: plans.WritePlan, make_draft: Callable[[], Draft], written: WriteResult
 ) -> plans.WritePlan:
     """Write the plan, and report on it. Returns the last plan that was written. Raises Error.
 
@@ -218,7 +218,7 @@ def _remainder(
     return plan
 
 
-def _set_owners(console: Console, kine: Kine, written: WriteResult) -> None:
+def _set_owners(console: Console, kine: SessionKine, written: WriteResult) -> None:
     """Add the ownerReferences that were left out at first, once the garbage collector has seen the restored owners."""
     if not written.without_owners:
         return
@@ -238,7 +238,7 @@ def _warn_of_missing_owners(console: Console, steps: Iterable[WriteStep]) -> Non
     )
 
 
-def _report(call: Call, kine: Kine, written: WriteResult, retained: list[RetainedVolume]) -> list[WriteStep]:
+def _report(call: Call, kine: SessionKine, written: WriteResult, retained: list[RetainedVolume]) -> list[WriteStep]:
     """Say what is still true after the controllers have had their turn. Returns what they have undone."""
     console = call.console
     by_hand = "To make that check yourself, look at the objects of the plan with kubectl."

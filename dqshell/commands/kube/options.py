@@ -18,7 +18,7 @@ import click
 from ...errors import ConfigurationError, Error, InterfaceError, NoLeader
 from ...sql.executor import check_reads
 from ...tools.kube.catalog import ObjectCatalog
-from ...tools.kube.kine import Kine
+from ...tools.kube.kine import SessionKine
 from ...tools.kube.resources import BUILT_IN, Resource
 from ...tools.kube.sources import HistoryLimits, KineSource, open_source
 from ..framework.call import Call
@@ -63,7 +63,7 @@ def resource_argument(required: bool) -> Callable[[Callable[..., object]], Calla
 
 
 @contextmanager
-def cluster_table(call: Call) -> Iterator[Kine]:
+def cluster_table(call: Call) -> Iterator[SessionKine]:
     """The table of the running cluster. Raises Error.
 
     `is_asked_for` lets the session open a configured database without first checking that it exists. This is allowed
@@ -72,7 +72,7 @@ def cluster_table(call: Call) -> Iterator[Kine]:
     database = call.database or DATABASE
     with call.session(database, is_asked_for=database == DATABASE) as session:
         session.exactly_once = False  # --exactly-once would hold the write lock; our writes check their own keys
-        yield Kine(session)
+        yield SessionKine(session)
 
 
 @contextmanager

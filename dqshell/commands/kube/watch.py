@@ -65,7 +65,7 @@ class Sample:
 def _take_sample(kine: Kine, previous: Sample | None) -> Sample:
     """Query the cluster once. If it cannot be reached, the sample says so, and the watch goes on."""
     try:
-        compaction = compaction_of(kine.query)
+        compaction = compaction_of(kine)
         sample = Sample(clock.monotonic(), compaction, page_bytes(kine))
         if previous is not None and previous.compaction is not None:
             earlier = previous.compaction.revision

@@ -17,29 +17,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from .kine import MARK_KEY, Query
-from .resources import LEASES
-from .revision_times import LEASE_SEARCH_REVISIONS, MAX_TRIED_LEASE_ROWS, renewal
+from .kine import Kine
+from .revision_times import nearest_renewal
 
 _KEPT_REVISIONS = 100
 _OVERDUE_SECONDS = 15 * 60  # the time for three compactions
 _HARMLESS_LAG_REVISIONS = 1_000
 _HIGH_LAG_REVISIONS = 10_000  # five minutes at 33 writes a second
 _MAX_LAG_REVISIONS = 30_000  # even for a cluster that is known to be that busy
-
-_LEASES = f"""SELECT id, NULL, name, CAST(ifnull(value, '') AS BLOB), CAST(ifnull(old_value, '') AS BLOB) FROM kine
-    WHERE +name GLOB '{LEASES.prefix}*' AND id > (SELECT {{}} FROM ends) AND id <= (SELECT {{}} FROM ends)"""
-# One row has the revision and the mark. The other rows are writes to leases: the first few and the last few among the
-# revisions that the next compaction would cover.
-_SQL = f"""WITH ends(revision, mark) AS (SELECT
-    (SELECT ifnull(max(id), 0) FROM kine), (SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = '{MARK_KEY}'))
-SELECT revision, mark, NULL, NULL, NULL FROM ends
-UNION ALL SELECT * FROM (
-    {_LEASES.format("mark", f"min(mark + {LEASE_SEARCH_REVISIONS}, revision - {_KEPT_REVISIONS})")}
-    ORDER BY id LIMIT {MAX_TRIED_LEASE_ROWS})
-UNION ALL SELECT * FROM (
-    {_LEASES.format(f"max(mark, revision - {LEASE_SEARCH_REVISIONS})", f"revision - {_KEPT_REVISIONS}")}
-    ORDER BY id DESC LIMIT {MAX_TRIED_LEASE_ROWS})"""
 
 
 @dataclass(frozen=True)
@@ -71,12 +56,12 @@ class Compaction:
         return f"{self.lag:,} revisions wait for compaction{span}"
 
 
-def compaction_of(query: Query) -> Compaction:
-    """Measure the state of compaction with a single query. Raises Error."""
-    # UNION ALL promises no order. The row with the revision and the mark is the one without a name.
-    [(revision, mark, *_), *leases] = sorted(query(_SQL), key=lambda row: row[2] is not None)
-    renewals = sorted((id, time) for id, _, *row in leases if (time := renewal(*row)) is not None)
-    times = [time for _, time in renewals]
-    if times and times[-1] > times[0]:
-        return Compaction(revision, mark, waiting=times[-1] - times[0])
+def compaction_of(kine: Kine) -> Compaction:
+    """Measure the state of compaction. Raises Error."""
+    mark, revision = kine.mark(), kine.revision()
+    # The first and the last renewal among the revisions that the next compaction would cover.
+    first = nearest_renewal(kine, mark + 1, step=1)
+    last = nearest_renewal(kine, revision - _KEPT_REVISIONS, step=-1)
+    if first and last and first.revision < last.revision and first.time < last.time:
+        return Compaction(revision, mark, waiting=last.time - first.time)
     return Compaction(revision, mark, waiting=None)

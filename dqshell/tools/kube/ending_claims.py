@@ -15,15 +15,11 @@ from dataclasses import dataclass, field
 
 from ...shell_command import shell_command
 from ...wording import listed, plural
-from .kine import END, Query
+from .kine import Kine
 from .protobuf import Object
 from .resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, Resource, split
 from .stall import Cause
-from .values import MAX_VALUE_BYTES, ValueDecoder, dig, is_being_deleted, records
-
-_KEYS_PER_QUERY = 250
-_NEWEST = f"""SELECT name, deleted, substr(CAST(value AS BLOB), 1, {MAX_VALUE_BYTES + 1}) FROM kine WHERE id IN (
-    SELECT max(id) FROM kine WHERE name > ? AND name < ? GROUP BY name ORDER BY name LIMIT ?) ORDER BY name"""
+from .values import ValueDecoder, dig, is_being_deleted, records
 
 
 @dataclass(frozen=True)
@@ -50,17 +46,17 @@ class EndingClaims:
     unreadable: int = 0  # claims that are encrypted or damaged
 
 
-def ending_claims(query: Query) -> EndingClaims:
+def ending_claims(kine: Kine) -> EndingClaims:
     """Find the claims that are being deleted. The volumes are read only if there is one. Raises Error."""
-    claims = dict(objects_of(query, BUILT_IN["persistentvolumeclaims"]))
+    claims = dict(objects_of(kine, BUILT_IN["persistentvolumeclaims"]))
     result = EndingClaims(unreadable=sum(not claim for claim in claims.values()))
     if not claims:
         return result
-    namespaces = {key.name for key, namespace in objects_of(query, NAMESPACES) if is_being_deleted(namespace)}
+    namespaces = {key.name for key, namespace in objects_of(kine, NAMESPACES) if is_being_deleted(namespace)}
     ending = {key: claim for key, claim in claims.items() if is_being_deleted(claim) or key.namespace in namespaces}
     if not ending:
         return result
-    volumes = {key.name: volume for key, volume in objects_of(query, BUILT_IN["persistentvolumes"])}
+    volumes = {key.name: volume for key, volume in objects_of(kine, BUILT_IN["persistentvolumes"])}
     for key, claim in ending.items():
         name = dig(claim, "spec", "volumeName", of=str)
         if name in volumes and _holds_lasting_data(claim, volumes[name]):
@@ -80,22 +76,12 @@ def _holds_lasting_data(claim: Object, volume: Object) -> bool:
     return dig(volume, "spec", "claimRef", "uid", of=str) in (dig(claim, "metadata", "uid"), "")
 
 
-def objects_of(query: Query, resource: Resource) -> Iterator[tuple[ObjectKey, Object]]:
-    """Yield the objects of a resource; {} for one that cannot be decoded.
-
-    Kubernetes' table `kine` has a row for each write, and the newest row of a key has its present value. The rows are
-    read here with plain queries, because the class Kine needs a session, and `health` has none. END sorts after every
-    key that has the prefix.
-    """
-    decoder, after = ValueDecoder(), resource.prefix
-    while True:
-        page = query(_NEWEST, after, resource.prefix + END, _KEYS_PER_QUERY)
-        for name, deleted, value in page:
-            if not deleted and (key := split(name)):
-                yield key, decoder.peek(value)
-        if len(page) < _KEYS_PER_QUERY:
-            return
-        after = page[-1][0]
+def objects_of(kine: Kine, resource: Resource) -> Iterator[tuple[ObjectKey, Object]]:
+    """Yield the objects of a resource, for reading only; {} for one that cannot be decoded."""
+    decoder = ValueDecoder()
+    for head, value in kine.with_values(kine.heads(resource.prefix)):
+        if key := split(head.name):
+            yield key, decoder.peek(value)
 
 
 def rescues(claims: Iterable[EndingClaim]) -> list[Cause]:

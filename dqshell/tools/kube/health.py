@@ -19,21 +19,22 @@ from ...shell_command import shell_command
 from ...wording import counted
 from .compaction import compaction_of
 from .ending_claims import ending_claims, rescues
-from .kine import Query
+from .kine import Kine, Query
 from .stall import NO_MANAGER, Cause, lease_activity, stalled_watch
 
 
 def health_findings(query: Query, view: View) -> HealthFindings:
     """Check the table, which takes only a few short queries if all is well. Raises Error."""
+    kine = Kine(query, view.application)
     found = HealthFindings()
-    claims = ending_claims(query)
+    claims = ending_claims(kine)
     if claims.unreadable:
         unreadable = counted(claims.unreadable, "claim")
         found.unchecked.append(f"whether volumes are about to be erased: {unreadable} cannot be decoded")
     causes: list[Cause | None] = [*rescues(claims.found.values())]
-    leases = lease_activity(query)
+    leases = lease_activity(kine)
     if leases.time is not None:  # the time of the last renewal; without one, a stall cannot be judged
-        causes += [stalled_watch(query, view.application), leases.silence(time())]
+        causes += [stalled_watch(kine), leases.silence(time())]
         if not leases.has_manager:
             found.unchecked.append(NO_MANAGER)
     for cause in filter(None, causes):
@@ -42,7 +43,7 @@ def health_findings(query: Query, view: View) -> HealthFindings:
             advice = advise_restart(view, None, advice, is_fault_seen=False)
         findings = found.warnings if cause.is_warning else found.problems
         findings.append(Finding(cause.what, advice))
-    compaction = compaction_of(query)
+    compaction = compaction_of(kine)
     if compaction.is_behind:
         top = shell_command("dqshell", "kube", "top")
         found.problems.append(Finding(f"Kubernetes' {compaction}", f"`{top}` says what to do"))

@@ -19,6 +19,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple, TypeVar
 
+from ...applications import Application
 from ...driver import Session
 from ...driver.routing.database_names import which_databases
 from ...errors import Error, ProgrammingError
@@ -34,7 +35,7 @@ _FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; 
 _HIGHEST_ID = 2**63 - 1
 END = "\U0010ffff"  # sorts last, so prefix + END is above all keys with that prefix
 
-Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, as `Kine.query` does
+Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, and returns the rows
 _Item = TypeVar("_Item")
 
 
@@ -81,16 +82,6 @@ _ROW = (
 )
 
 
-def rows_of(query: Query, ids_sql: str, *params: Value) -> list[Row]:
-    """The rows whose ids a query selects, the newest first. Raises Error."""
-    return [Row(*row) for row in query(f"SELECT {_ROW} FROM kine WHERE id IN ({ids_sql}) ORDER BY id DESC", *params)]
-
-
-def newest_row(query: Query, name: str) -> Row | None:
-    """The newest row of a key, which may be a tombstone. Raises Error."""
-    return next(iter(rows_of(query, "SELECT max(id) FROM kine WHERE name = ?", name)), None)
-
-
 def is_kine(table: str, columns: Iterable[str]) -> bool:
     """Whether this is Kubernetes' table."""
     return table.lower() == "kine" and {name.lower() for name in columns} >= set(COLUMNS)
@@ -105,26 +96,15 @@ def has_kine(session: Session) -> bool:
 
 
 class Kine:
-    """The table in the database of a session. Everything raises Error."""
+    """The table, as `query` reads it. Everything raises Error.
 
-    def __init__(self, session: Session, shown: str = "") -> None:
-        """Check that the table exists. `shown` is how messages name the database, if it is not the cluster's."""
-        self.session = session
-        self.application = session.network.application
+    `application` is the one that runs this Kubernetes, if that is known. `shown` is how messages name the database.
+    """
+
+    def __init__(self, query: Query, application: Application | None, shown: str = "") -> None:
+        self.query = query
+        self.application = application
         self._shown = shown or "the database"
-        if has_kine(session):
-            return
-        if shown:
-            raise ProgrammingError(f"{shown} has no table kine, in which Kubernetes stores its objects")
-        others = which_databases(session.known_databases, session.database)
-        raise ProgrammingError(
-            f"the database {session.database!r} has no table kine, in which Kubernetes stores its objects",
-            advice=f"If Kubernetes uses another database, name it with --database. {others}",
-        )
-
-    def query(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
-        raise_if_interrupted()
-        return self.session.run(sql, params).fetchall()
 
     def _check_order(self, has_advanced: bool) -> None:
         """Raise Error if a loop of queries has not advanced, and so would never end.
@@ -189,14 +169,19 @@ class Kine:
             self._check_order(least < below)
             below = least
 
+    def selected(self, ids_sql: str, *params: Value) -> list[Row]:
+        """The rows whose ids a query selects, the newest first."""
+        rows = self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({ids_sql}) ORDER BY id DESC", *params)
+        return [Row(*row) for row in rows]
+
     def latest(self, name: str) -> Row | None:
         """The newest row of a key, which may be a tombstone."""
-        return newest_row(self.query, name)
+        return next(iter(self.selected("SELECT max(id) FROM kine WHERE name = ?", name)), None)
 
     def latest_rows(self, names: Sequence[str]) -> dict[str, Row]:
         """The newest rows of a few keys, by key."""
         newest = f"SELECT max(id) FROM kine WHERE name IN ({','.join('?' * len(names))}) GROUP BY name"
-        return {row.name: row for row in rows_of(self.query, newest, *names)}
+        return {row.name: row for row in self.selected(newest, *names)}
 
     def living(self, name: str) -> Row | None:
         """The newest row of a key, unless it is deleted."""
@@ -263,7 +248,29 @@ class Kine:
         order = _sql_order(backwards=start > stop)
         # The + keeps SQLite from using the index on `name`, so that it searches by id.
         ids = f"SELECT id FROM kine WHERE id BETWEEN ? AND ? AND +name >= ? AND +name < ? ORDER BY id {order} LIMIT 1"
-        return next(iter(rows_of(self.query, ids, *sorted((start, stop)), prefix, prefix + END)), None)
+        return next(iter(self.selected(ids, *sorted((start, stop)), prefix, prefix + END)), None)
+
+
+class SessionKine(Kine):
+    """The table in the database of a session, through which it can also be written."""
+
+    def __init__(self, session: Session, shown: str = "") -> None:
+        """Check that the table exists. `shown` is given if the database is not the cluster's."""
+        super().__init__(self._run, session.network.application, shown)
+        self.session = session
+        if has_kine(session):
+            return
+        if shown:
+            raise ProgrammingError(f"{shown} has no table kine, in which Kubernetes stores its objects")
+        others = which_databases(session.known_databases, session.database)
+        raise ProgrammingError(
+            f"the database {session.database!r} has no table kine, in which Kubernetes stores its objects",
+            advice=f"If Kubernetes uses another database, name it with --database. {others}",
+        )
+
+    def _run(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
+        raise_if_interrupted()
+        return self.session.run(sql, params).fetchall()
 
 
 def _sql_order(backwards: bool) -> str:

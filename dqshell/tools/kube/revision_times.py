@@ -20,7 +20,7 @@ from .resources import LEASES
 from .values import dig, peek, seconds
 
 LEASE_SEARCH_REVISIONS = 10_000
-MAX_TRIED_LEASE_ROWS = 5  # a row of a lease need not renew it, so a search tries several
+_MAX_TRIED_LEASE_ROWS = 5  # a row of a lease need not renew it, so a search tries several
 # A longer gap between two renewals means that Kubernetes did not run, or that compaction has removed rows.
 MAX_RENEWAL_GAP_SECONDS = 120.0
 
@@ -43,7 +43,7 @@ def renewal(name: str, value: bytes, old_value: bytes) -> float | None:
 
 def nearest_renewal(kine: Kine, revision: int, step: int) -> RevisionTime | None:
     """The first renewal from a revision on, going up (`step` is 1) or down (-1). Raises Error."""
-    for _ in range(MAX_TRIED_LEASE_ROWS):
+    for _ in range(_MAX_TRIED_LEASE_ROWS):
         row = kine.nearest(LEASES.prefix, revision, revision + step * LEASE_SEARCH_REVISIONS)
         if row is None:
             return None

@@ -35,7 +35,7 @@ from ..recovery.data_places import DataPlace, find_data
 from ..recovery.packed import PackedFolder
 from ..recovery.page_file import is_machine_failure, scratch_database
 from . import dbctl
-from .kine import COLUMNS, MARK_KEY, Kine, is_kine
+from .kine import COLUMNS, MARK_KEY, Kine, SessionKine, is_kine
 from .resources import LEASES
 from .revision_times import renewal
 
@@ -113,7 +113,7 @@ def _table(stack: ExitStack, node: FileNode, database: str, path: str) -> Kine:
     # `node.unknown` has the definitions that SQLite cannot read. Any SQLite can read that of an undamaged kine.
     if any(item.name == "kine" for item in node.unknown):
         raise Error(f"{node.name} is damaged: SQLite cannot read the definition of the table kine")
-    return Kine(stack.enter_context(session_on(node, database, Listener())), path)
+    return SessionKine(stack.enter_context(session_on(node, database, Listener())), path)
 
 
 def _from_dbctl(stack: ExitStack, path: str) -> FileNode:

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from ...applications import Application
 from ...applications.kubernetes import Kubernetes
 from ...wording import duration, listed
-from .kine import END, Query, Row, newest_row, rows_of
+from .kine import END, Kine, Row
 from .protobuf import Object
 from .resources import BUILT_IN, LEASES, split
 from .revision_times import LEASE_SEARCH_REVISIONS
@@ -47,7 +47,7 @@ def _keys_of(path: str) -> str:
     return f"FROM kine WHERE name > '{prefix}' AND name < '{prefix}{END}'"
 
 
-# The following queries select ids for `rows_of`. A + before a column keeps SQLite from searching by that column.
+# The following queries select ids for `Kine.selected`. A + before a column keeps SQLite from searching by that column.
 # The rows of a key just before and just after an id.
 _NEIGHBOURS = """SELECT max(id) FROM kine WHERE name = ?1 AND id < ?2
     UNION ALL SELECT min(id) FROM kine WHERE name = ?1 AND id > ?2"""
@@ -102,29 +102,29 @@ class LeaseActivity:
         )
 
 
-def lease_activity(query: Query) -> LeaseActivity:
+def lease_activity(kine: Kine) -> LeaseActivity:
     """Read the newest leases, with a single query. Raises Error."""
-    leases = rows_of(query, _NEWEST_LEASES)
+    leases = kine.selected(_NEWEST_LEASES)
     times = [time for time in map(_renewed, leases) if time is not None]
     return LeaseActivity(max(times, default=None), any(row.name == _MANAGER and _renewed(row) for row in leases))
 
 
-def stalled_watch(query: Query, application: Application | None) -> Cause | None:
+def stalled_watch(kine: Kine) -> Cause | None:
     """Find a stalled watch, or a controller manager that has stopped while the rest goes on. Raises Error.
 
     The first of three signs is reported: the controller manager does not answer a change, its lease is no longer
     renewed, or the scheduler or a kubelet ignores a new pod.
     """
-    leases = rows_of(query, _NEWEST_LEASES)
+    leases = kine.selected(_NEWEST_LEASES)
     if not leases:
         return None
     if manager := next((row for row in leases if row.name == _MANAGER), None):
-        waiting, answer = _unanswered(query)
-        if waiting and (waited := _waited(query, waiting[-1], manager)) >= _MAX_REACTION_SECONDS:
-            return _stalled("the controller manager", waiting, waited, application)
-        if stall := _stopped(query, manager, leases[0], answer):
+        waiting, answer = _unanswered(kine)
+        if waiting and (waited := _waited(kine, waiting[-1], manager)) >= _MAX_REACTION_SECONDS:
+            return _stalled("the controller manager", waiting, waited, kine.application)
+        if stall := _stopped(kine, manager, leases[0], answer):
             return stall
-    return _ignored_pods(query, application)
+    return _ignored_pods(kine)
 
 
 def _stalled(program: str, waiting: list[Row], waited: float, application: Application | None) -> Cause:
@@ -139,7 +139,7 @@ def _stalled(program: str, waiting: list[Row], waited: float, application: Appli
     return Cause(what, f"{cure}.", restarts_nodes=True)
 
 
-def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cause | None:
+def _stopped(kine: Kine, manager: Row, newest: Row, answer: Row | None) -> Cause | None:
     """Report a controller manager whose last renewal is long before that of the `newest` lease.
 
     `answer` is the newest row in which a controller has written a workload's status.
@@ -149,7 +149,7 @@ def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cau
         return None
     if answer and _last_managed(peek(answer.value)) > renewed + _MAX_REACTION_SECONDS:
         return None  # it works without its lease, because its leader election was switched off
-    since = _written_by(query, manager, newest, renewed)  # the clocks of two nodes may differ
+    since = _written_by(kine, manager, newest, renewed)  # the clocks of two nodes may differ
     if since is None or now - since < _MAX_REACTION_SECONDS:
         return None
     return Cause(
@@ -160,7 +160,7 @@ def _stopped(query: Query, manager: Row, newest: Row, answer: Row | None) -> Cau
     )
 
 
-def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
+def _unanswered(kine: Kine) -> tuple[list[Row], Row | None]:
     """The changes of workloads that still wait for an answer, the newest first; and the row of the last answer.
 
     A change raises a workload's `generation`, and its controller copies that to `observedGeneration`. An answer is a
@@ -170,7 +170,7 @@ def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
     decoder = ValueDecoder()
     waiting: list[Row] = []
     settled = set()  # workloads for which a newer row has shown that nothing waits any more
-    for row in _workload_rows(query):
+    for row in _workload_rows(kine):
         old = decoder.peek(row.old_value)
         new = {} if row.deleted else decoder.peek(row.value)
         if old and new and _generation(old) == _generation(new) and old.get("status") != new.get("status"):
@@ -182,11 +182,11 @@ def _unanswered(query: Query) -> tuple[list[Row], Row | None]:
     return waiting, None
 
 
-def _workload_rows(query: Query) -> Iterator[Row]:
+def _workload_rows(kine: Kine) -> Iterator[Row]:
     """Yield the last rows of workloads, the newest first."""
     below = 2**63 - 1
     for count in _ROWS_PER_ATTEMPT:
-        page = rows_of(query, f"{_WORKLOADS} ORDER BY 1 DESC LIMIT {count}", below)
+        page = kine.selected(f"{_WORKLOADS} ORDER BY 1 DESC LIMIT {count}", below)
         yield from page
         if len(page) < count:
             return
@@ -207,14 +207,14 @@ def _lags(workload: Object) -> bool:
     return bool(_generation(workload) > dig(workload, "status", "observedGeneration", of=int))
 
 
-def _ignored_pods(query: Query, application: Application | None) -> Cause | None:
+def _ignored_pods(kine: Kine) -> Cause | None:
     """Report a stall if the scheduler or a kubelet has not even looked at a new pod.
 
     These programs may use another API server than the controller manager, so their watch can stall by itself.
     """
     decoder = ValueDecoder()
     by_node: dict[str, list[Row]] = {}  # under "" are those that have no node yet
-    for row in rows_of(query, _PENDING_PODS):
+    for row in kine.selected(_PENDING_PODS):
         pod = decoder.peek(row.value)
         node = dig(pod, "spec", "nodeName", of=str)
         if _is_untouched(pod) and node.isprintable():  # a damaged name could not be sent in a query
@@ -223,13 +223,13 @@ def _ignored_pods(query: Query, application: Application | None) -> Cause | None
         program, key = "the scheduler", _SCHEDULER
         if node:
             program, key = f"the kubelet of {node}", LEASES.key("kube-node-lease", node)
-        if lease := newest_row(query, key):
-            waited = _waited(query, waiting[-1], lease)
+        if lease := kine.latest(key):
+            waited = _waited(kine, waiting[-1], lease)
             # A kubelet without its container runtime starts nothing either.
             if node and waited >= _MAX_REACTION_SECONDS:
-                waited = min(waited, _ready_for(query, node, lease))
+                waited = min(waited, _ready_for(kine, node, lease))
             if waited >= _MAX_REACTION_SECONDS:
-                return _stalled(program, waiting, waited, application)
+                return _stalled(program, waiting, waited, kine.application)
     return None
 
 
@@ -248,16 +248,16 @@ def _is_untouched(pod: Object) -> bool:
     return spec.get("schedulerName", "default-scheduler") == "default-scheduler" and not is_held_back
 
 
-def _ready_for(query: Query, node: str, lease: Row) -> float:
+def _ready_for(kine: Kine, node: str, lease: Row) -> float:
     """The seconds for which a node had been ready at the last renewal of its lease."""
-    if row := newest_row(query, BUILT_IN["minions"].key("", node)):  # Node objects are stored as "minions"
+    if row := kine.latest(BUILT_IN["minions"].key("", node)):  # Node objects are stored as "minions"
         for condition in records(peek(row.value), "status", "conditions"):
             if (condition.get("type"), condition.get("status")) == ("Ready", "True"):
                 return (_renewed(lease) or 0.0) - (seconds(condition.get("lastTransitionTime")) or 0.0)
     return 0.0
 
 
-def _waited(query: Query, change: Row, lease: Row) -> float:
+def _waited(kine: Kine, change: Row, lease: Row) -> float:
     """Return for how many seconds, at least, a program has been alive without answering a change.
 
     The span begins with the change, or when the program acquired its lease if that was later. It ends with the last
@@ -268,14 +268,14 @@ def _waited(query: Query, change: Row, lease: Row) -> float:
     # A change of the scale notes no time, so the newest time in the object may be that of an earlier change.
     own = _last_managed(peek(change.value))
     is_fresh = own > _last_managed(peek(change.old_value))
-    changed, renewed = _written_by(query, change, lease, own if is_fresh else None), _renewed(lease)
+    changed, renewed = _written_by(kine, change, lease, own if is_fresh else None), _renewed(lease)
     if changed is None or renewed is None:
         return 0.0
     acquired = seconds(dig(peek(lease.value), "spec", "acquireTime")) or 0.0
     return renewed - max(changed, acquired)
 
 
-def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float | None:
+def _written_by(kine: Kine, row: Row, lease: Row, own: float | None) -> float | None:
     """Return the latest time at which a row can have been written; None if nothing tells it.
 
     That is the time of the first renewal of the lease after the row.
@@ -284,7 +284,7 @@ def _written_by(query: Query, row: Row, lease: Row, own: float | None) -> float 
     only if compaction has removed all renewals of the lease before the row. In that case, the earlier of the two times
     is returned.
     """
-    neighbours = rows_of(query, _NEIGHBOURS, lease.name, row.id)
+    neighbours = kine.selected(_NEIGHBOURS, lease.name, row.id)
     times = [_renewed(one) for one in neighbours if one.id > row.id]
     if all(one.id > row.id for one in neighbours):
         times.append(own)

@@ -104,7 +104,7 @@ def measure_usage(kine: Kine, is_running: bool, progress: Callable[[str], None],
     watched = Deadline(_WATCH_SECONDS)  # for counting the writes ourselves, see below
     compaction = Compaction(revision=0, mark=0, waiting=None)
     if has_revisions:
-        compaction = compaction_of(kine.query)
+        compaction = compaction_of(kine)
     usage = Usage(compaction, *page_bytes(kine))
     heads = kine.heads()
     while part := list(islice(heads, _KEYS_AT_ONCE)):

@@ -23,7 +23,7 @@ from ...shell_command import shell_command
 from ...wording import counted, listed, readable_size
 from .current_values import ValueFindings
 from .ending_claims import ending_claims, objects_of, rescues
-from .kine import Kine, Query
+from .kine import Kine
 from .kubectl import kubectl
 from .resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, split
 from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
@@ -68,15 +68,15 @@ def judge(kine: Kine, usage: Usage, values: ValueFindings, is_running: bool) -> 
     shows whether it still runs, and serves as the present time of the data.
     """
     has_revisions = bool(usage.compaction.revision)  # a backup of `microk8s dbctl` has none
-    leases = lease_activity(kine.query)
+    leases = lease_activity(kine)
     silence = leases.silence(time()) if is_running else None
-    stall = stalled_watch(kine.query, kine.application) if has_revisions else None
+    stall = stalled_watch(kine) if has_revisions else None
     causes = [
         # These come first, because the cure of another finding may end a claim's last pod.
-        *rescues(ending_claims(kine.query).found.values()),
+        *rescues(ending_claims(kine).found.values()),
         *filter(None, [silence, stall]),
         *_damage(values),
-        *_stuck_namespaces(kine.query, leases.time or time()),
+        *_stuck_namespaces(kine, leases.time or time()),
         *_clear_text(values),
         *_too_many_objects(usage, values),
         *_compaction(usage),
@@ -261,11 +261,11 @@ def _size(usage: Usage) -> Iterator[Cause]:
 # its deletion has taken ten minutes.
 
 
-def _stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
+def _stuck_namespaces(kine: Kine, now: float) -> Iterator[Cause]:
     """Judge the namespaces as of a time, in seconds since 1970. Raises Error."""
     undiscovered = []
     others = {}  # the other stuck namespaces, each with what its conditions say, or ""
-    for key, namespace in objects_of(query, NAMESPACES):
+    for key, namespace in objects_of(kine, NAMESPACES):
         if not is_being_deleted(namespace):
             continue
         conditions = [one for one in records(namespace, "status", "conditions") if one.get("status") == "True"]
@@ -274,7 +274,7 @@ def _stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
             undiscovered.append(key.name)
         elif _is_long_ago(namespace["metadata"]["deletionTimestamp"], now):
             others[key.name] = "; ".join(message.rstrip(".") for message in messages.values() if message)
-    apis = list(_unavailable_apis(query, now, is_blocking=bool(undiscovered)))
+    apis = list(_unavailable_apis(kine, now, is_blocking=bool(undiscovered)))
     if undiscovered or apis:
         yield _cause_for_apis(apis, undiscovered)
     for name, reason in islice(others.items(), _MAX_NAMES):
@@ -289,12 +289,12 @@ def _stuck_namespaces(query: Query, now: float) -> Iterator[Cause]:
         yield Cause(f"These namespaces stay Terminating, too: {listed(list(others)[_MAX_NAMES:], 10)}.")
 
 
-def _unavailable_apis(query: Query, now: float, is_blocking: bool) -> Iterator[str]:
+def _unavailable_apis(kine: Kine, now: float, is_blocking: bool) -> Iterator[str]:
     """Yield the APIServices that do not answer. A short outage counts only if it `is_blocking` a namespace.
 
     A namespace's condition also names APIs, but may be out of date, so it is no reason to advise deleting one.
     """
-    for key, service in objects_of(query, _API_SERVICES):
+    for key, service in objects_of(kine, _API_SERVICES):
         for condition in records(service, "status", "conditions"):
             is_unavailable = condition.get("type") == "Available" and condition.get("status") != "True"
             if is_unavailable and (is_blocking or _is_long_ago(condition.get("lastTransitionTime"), now)):

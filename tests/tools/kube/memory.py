@@ -7,7 +7,7 @@ import sqlite3
 from types import SimpleNamespace
 
 from dqshell.applications import PLAIN
-from dqshell.tools.kube.kine import Kine
+from dqshell.tools.kube.kine import SessionKine
 from dqshell.tools.kube.sources import KineSource
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
@@ -26,7 +26,7 @@ class Memory(Table):
         self.statements = []  # for each of ours that has written something, its keys
         self.before_statement = lambda: None
         network = SimpleNamespace(application=PLAIN)
-        self.kine = Kine(SimpleNamespace(run=self._answer, is_missing=lambda: False, network=network))
+        self.kine = SessionKine(SimpleNamespace(run=self._answer, is_missing=lambda: False, network=network))
 
     def __del__(self):
         self.connection.close()

@@ -11,8 +11,8 @@ import shlex
 
 import pytest
 
+from dqshell.cluster.status.node import View
 from dqshell.errors.classes import Cancelled
-from dqshell.tools.kube import ending_claims
 from dqshell.tools.kube.health import health_findings
 from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans, second_look
@@ -73,17 +73,16 @@ def names(steps):
         ([terminating(SHOP), DATA, RETAINED], [], []),
     ],
 )
-def test_health_and_every_plan_name_the_claims_that_are_being_deleted(present, problems, warnings, monkeypatch):
-    monkeypatch.setattr(ending_claims, "_KEYS_PER_QUERY", 2)
+def test_health_and_every_plan_name_the_claims_that_are_being_deleted(present, problems, warnings):
     table = table_with(SHOP, claim("a", "a"), claim("b", "b"), *present, Gone(claim("b")))
-    found = health_findings(table.kine.query, None)
+    found = health_findings(table.kine.query, View([]))
     assert (found.problems, found.warnings, found.unchecked) == (problems, warnings, [])
     assert table.plan(create=[ELSEWHERE]).warnings == problems + warnings
 
 
 def test_health_says_what_encryption_hides():
     table = with_encrypted(table_with(terminating(DATA)), DISK, claim("other"))
-    found = health_findings(table.kine.query, None)
+    found = health_findings(table.kine.query, View([]))
     assert (found.problems, found.unchecked) == ([Facts("may erase", KEEP_CLAIM)], [Facts("1 claim")])
 
 

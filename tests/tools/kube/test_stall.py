@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from dqshell import applications
-from dqshell.tools.kube.kine import Kine
+from dqshell.tools.kube.kine import Kine, SessionKine
 from dqshell.tools.kube.sources import open_source
 from dqshell.tools.kube.stall import stalled_watch
 from tests.cli.program import within
@@ -37,7 +37,7 @@ def workload(
 
 def found(file: File) -> str:
     with open_source(file.path, "k8s", None) as source:
-        stall = stalled_watch(source.kine.query, None)
+        stall = stalled_watch(source.kine)
     return stall.what if stall else ""
 
 
@@ -166,7 +166,7 @@ def test_a_new_pod_that_nobody_looks_at(settled: File, rows: list[dict[str, Any]
 def test_the_cure_has_the_services_of_the_application(settled: File) -> None:
     settled.put(workload(2, 1))
     renew(settled, 10, 100)
-    stall = stalled_watch(lambda sql, *params: settled.run(sql, params), applications.by_name("microk8s"))
+    stall = stalled_watch(Kine(lambda sql, *params: settled.run(sql, params), applications.by_name("microk8s")))
     assert stall is not None
     assert stall.advice.endswith(
         ":\n  snap restart microk8s.daemon-k8s-dqlite && snap restart microk8s.daemon-kubelite"
@@ -188,7 +188,7 @@ def test_top_and_health_say_the_same_on_real_nodes(live: Running) -> None:
     now = time.time() - BEGUN
     live.put(workload(2, 1))
     renew(live, now - 100, now)
-    stall = stalled_watch(Kine(live.session).query, None)
+    stall = stalled_watch(SessionKine(live.session))
     assert stall is not None
     assert stall.advice == Facts("Restart k8s-dqlite and then the API server")
     assert health() == (6, [f"{stall.what} {stall.advice}"], [])

@@ -172,7 +172,7 @@ class Draft:
     @cached_property
     def ending_claims(self) -> dict[str, EndingClaim]:
         """The claims whose deletion had begun before the plan, by their keys."""
-        return ending_claims(self.kine.query).found
+        return ending_claims(self.kine).found
 
     def present(self, name: str) -> ObjectState | None:
         return ObjectState.of(self.kine.latest(name))

@@ -177,7 +177,7 @@ def _obstacles(draft: Draft) -> Iterator[str]:
     The first is about a stall: a watch or a controller manager that has stopped, so that Kubernetes does not react to
     changes.
     """
-    if stall := stalled_watch(draft.kine.query, draft.kine.application):
+    if stall := stalled_watch(draft.kine):
         yield f"{stall.what} Until that is repaired, this plan will not take its full effect. {stall.advice}"
     for step in draft.steps.values():
         if step.action not in (WriteAction.DELETE, WriteAction.CHANGE):

@@ -28,7 +28,7 @@ from ....errors.classes import Cancelled, PartlyDone, interrupted
 from ....errors.facts import Partial
 from ....system import clock
 from ....wire.values import Value
-from ..kine import Kine
+from ..kine import SessionKine
 from ..values import stand_in
 from .declared import ObjectState
 from .editing import OWNERS, with_field
@@ -93,7 +93,7 @@ class _Ready(NamedTuple):
     stand_in: bytes | None  # goes into old_value in place of a damaged value, which API servers could not decode
 
 
-def write(kine: Kine, groups: Sequence[Group], written: WriteResult, progress: Callable[[str], None]) -> None:
+def write(kine: SessionKine, groups: Sequence[Group], written: WriteResult, progress: Callable[[str], None]) -> None:
     """Write the steps in their order, and note them in `written`. Raises an Error that says how many were written.
 
     `limit` is the size of a statement in bytes. `total` counts only the steps that are shown to the user. If an
@@ -151,7 +151,7 @@ def _next_batch(waiting: deque[Group], limit: int) -> Group:
     return batch
 
 
-def _write_batch(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) -> float:
+def _write_batch(kine: SessionKine, batch: Group, written: WriteResult, missing: set[str]) -> float:
     """Write what can be written of a batch. Returns the seconds that its statement took.
 
     If the keys keep changing during all attempts, the steps are skipped.
@@ -166,7 +166,7 @@ def _write_batch(kine: Kine, batch: Group, written: WriteResult, missing: set[st
     return 0.0
 
 
-def _prepare(kine: Kine, batch: Group, written: WriteResult, missing: set[str]) -> list[_Ready]:
+def _prepare(kine: SessionKine, batch: Group, written: WriteResult, missing: set[str]) -> list[_Ready]:
     """Read the keys, and return the steps that have rows to write. Notes the steps that must be left out.
 
     `missing` has the keys of the steps that were left out so far. A step that needs one of them is skipped, and so is
@@ -210,7 +210,7 @@ def _skip(step: WriteStep, written: WriteResult, missing: set[str]) -> None:
         missing.add(stem)
 
 
-def _insert(kine: Kine, ready: Sequence[_Ready], written: WriteResult) -> bool:
+def _insert(kine: SessionKine, ready: Sequence[_Ready], written: WriteResult) -> bool:
     """Write the steps with one statement. Returns whether their keys were still as we had read them."""
     rows: list[str] = []
     params: list[Value] = []
