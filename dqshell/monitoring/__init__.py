@@ -3,12 +3,11 @@
     examination   the one place where the findings are gathered. Its checks are in:
                       database_content    the application's tables, an unfinished restore, and the sizes of databases
                       local_certificates  the certificates on this machine
-                      local_node          what is cheap to know about this machine's node
-                      local_causes        why that node does not answer
+                      local_node          the faults of this machine's node, and why it does not answer
     node_table    the table of `nodes`
-    health_check  adds the tests that `health` can make (`prove`, `caught_up`, `local_write`), and shows the verdict
+    health_check  adds the tests that `health` can make (`prove`, `caught_up`), and shows the verdict
     metrics       the same for Prometheus
-    report        the page for a ticket; `anonymous` takes addresses and paths out of it
+    report        the page for a ticket
     watch         follows the cluster; `screen` takes over the terminal, and `on_event` runs commands
     context       what all of them need of the command that calls them
 

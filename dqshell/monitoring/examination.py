@@ -28,8 +28,7 @@ from ..driver import Network
 from ..driver.routing.advice.finding import Finding
 from ..wording import on_one_line
 from .context import CheckScope, CommandContext
-from .local_causes import add_local_causes
-from .local_node import add_local_faults
+from .local_node import add_local_causes, add_local_faults
 
 
 @dataclass

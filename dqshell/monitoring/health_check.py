@@ -33,7 +33,7 @@ from .context import CheckScope, CommandContext
 from .examination import Examination, gather
 
 if TYPE_CHECKING:
-    from .local_write import LocalWrite
+    from .caught_up import LocalWrite
 
 _LOCAL_WRITE_WAIT_SECONDS = 2.0
 
@@ -144,8 +144,7 @@ def _test_write(
     """
     from ..cluster.readiness import roll_call
     from ..cluster.readiness.write_probe import prove_write
-    from .caught_up import who_has_caught_up
-    from .local_write import LocalWrite
+    from .caught_up import LocalWrite, who_has_caught_up
 
     database = options.scope.write_to
     assert database

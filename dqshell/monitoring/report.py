@@ -36,7 +36,6 @@ from ..tools.recovery.inspect import inspect
 from ..version import commit
 from ..wire.messages import role_name
 from ..wording import readable_size
-from .anonymous import anonymized
 from .context import CheckScope, CommandContext
 from .database_content import open_database, pages_of
 from .examination import Examination, gather
@@ -54,6 +53,15 @@ _TABLES = f"SELECT name, pageno FROM dbstat WHERE aggregate = TRUE ORDER BY page
 
 # The advice to continue a rolling restart repeats the user's own commands, which may contain anything.
 _OPTIONS_OF_A_RESTART = re.compile(r"(?<= rolling-restart) -.*", re.DOTALL)
+
+_ADDRESSES = re.compile(
+    r"\[[0-9a-fA-F:.%\w]*:[0-9a-fA-F:.%\w]*\]"  # IPv6
+    r"|\b\d{1,3}(?:\.\d{1,3}){3}\b"  # IPv4
+    r"|\b(?:[\w-]+\.){2,}[A-Za-z][\w-]+\b"  # a name with a domain
+    r"|(?<![\w.-])(?!host\d+:|\d+:)[\w.-]+(?=:\d)"  # any name with a port, such as that of a former member
+    r"|(?<=it is not for the expected name ')[^']+"  # in an error about a certificate
+)
+_PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
 
 
 class Report:
@@ -73,7 +81,7 @@ class Report:
             return lines
         hosts = self._hosts()
         directory = _escaped(self._directory.rstrip("/")) if self._directory else None
-        return [anonymized(line, hosts, directory) for line in lines]
+        return [_anonymized(line, hosts, directory) for line in lines]
 
     def _lines(self) -> Lines:
         """The title and all sections. A section that fails says why, and the others are still made."""
@@ -315,3 +323,23 @@ def _too_large(place: DataPlace) -> bool:
 def _escaped(text: str) -> str:
     """Make a text from elsewhere safe for Markdown, on one line."""
     return markdown_cell(sanitize(text))
+
+
+def _anonymized(text: str, hosts: Sequence[str], directory: str | None) -> str:
+    """Replace each of these hosts by the same name everywhere, and all other addresses and paths by a word.
+
+    An anonymous report is for a public ticket. Known hosts get numbers, so that a reader can still tell the nodes
+    apart. If 10.0.0.1 is the only known host:
+
+        10.0.0.1:9001 cannot reach 10.0.0.7:9001, see /var/log/syslog
+        host1:9001 cannot reach ADDRESS:9001, see PATH
+
+    `directory` is an absolute path that the pattern for paths may miss, because it contains spaces.
+    """
+    if directory:
+        text = text.replace(directory, "/PATH")
+    names = {host.lower(): f"host{number}" for number, host in enumerate(hosts, 1)}
+    # The longest comes first, because one name may be a part of another.
+    for host in sorted(names, key=len, reverse=True):
+        text = re.sub(rf"(?<![\w.-])\[?{re.escape(host)}\]?(?![\w-]|\.\w)", names[host], text, flags=re.IGNORECASE)
+    return _PATHS.sub("PATH", _ADDRESSES.sub("ADDRESS", text))

@@ -207,7 +207,7 @@ def test_with_two_members_health_tells_a_frozen_follower_from_a_thawed_one(pair)
 
 
 def test_health_changes_nothing_if_its_write_arrives_alone(pair, monkeypatch):
-    monkeypatch.setattr("dqshell.monitoring.local_write._PROMPT_ARRIVAL_SECONDS", LIMIT)
+    monkeypatch.setattr("dqshell.monitoring.caught_up._PROMPT_ARRIVAL_SECONDS", LIMIT)
     assert pair.has_stored(LIMIT)
     version = pair.sql("PRAGMA schema_version")
     assert pair.health()["local_write"]["stored"] is True

@@ -6,7 +6,7 @@ from itertools import combinations
 
 import pytest
 
-from dqshell.cluster.maintenance.rolling.schedule import Schedule, foresee, order_nodes
+from dqshell.cluster.maintenance.rolling.planner import Schedule, foresee, order_nodes
 from dqshell.cluster.planning.policy import FORMER_LEADER
 from dqshell.cluster.status.quorum import Member, QuorumState
 from dqshell.driver import SPARE, STANDBY, VOTER

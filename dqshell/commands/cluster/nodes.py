@@ -294,7 +294,7 @@ def health(
     or the folder of the cluster.yaml from which it has read the servers. If you run dqshell as root, it also finds the
     directory of any running go-dqlite program that uses dqlite 1.16.5 or later.
     """
-    from ...monitoring import health_check, local_causes
+    from ...monitoring import health_check, local_node
     from ...monitoring.context import CheckScope
 
     if format == _PROMETHEUS:
@@ -317,7 +317,7 @@ def health(
     try:
         console, target = call.console, call.target
     except ConfigurationError as error:
-        raise local_causes.with_local_causes(error, call, directory) from None
+        raise local_node.with_local_causes(error, call, directory) from None
 
     checked = health_check.check(call, target, options)
     exit_code = checked.exit_code(require_leader)

@@ -28,7 +28,6 @@ from ...cluster.maintenance.rolling.report import NodeReport, NodeState
 from ...cluster.maintenance.rolling.run import RollingRestart
 from ...cluster.maintenance.rolling.state import only_run
 from ...cluster.planning.plan import Members, Plan
-from ...cluster.planning.summary import others_may_fail
 from ...cluster.readiness import roll_call
 from ...config.schema import SECONDS
 from ...errors import Error
@@ -43,6 +42,7 @@ from ..framework.interactive_admin import (
     database_option,
     member,
     no_proof_option,
+    others_may_fail,
     unsafe_option,
 )
 from ..framework.options import connection_options, dry_run_option, format_option, yes_option

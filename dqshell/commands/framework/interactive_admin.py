@@ -40,10 +40,9 @@ from ...cluster.membership.quorum_check import with_roll_calls
 from ...cluster.planning.approval import Approval, Assumptions
 from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.known_databases import is_there
-from ...cluster.planning.plan import Members, Plan
+from ...cluster.planning.plan import AssignStep, Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy, repair_of_voters, voters_in_the_way
-from ...cluster.planning.summary import about_steps, about_tolerance
 from ...cluster.status.absences import how_a_vote_returns, how_to_wait_for_a_vote, if_gone_for_good
 from ...cluster.status.node import Node, View
 from ...cluster.status.quorum import Member, QuorumState, absences
@@ -56,7 +55,7 @@ from ...errors.classes import NoLeader, Refused, Unavailable
 from ...output.console import Console
 from ...output.question import confirm_plan
 from ...wire.messages import SPARE, VOTER, role_name
-from ...wording import joined, listed
+from ...wording import counted, joined, listed
 from .parsing import ValueKind
 from .result import CommandResult, Row
 
@@ -65,6 +64,7 @@ if TYPE_CHECKING:
     from ...cluster.status.application_members import Membership
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
+_BY_ROLL_CALL = "that the other voters can commit, by adding and removing a temporary spare."
 
 no_proof_option = click.option(
     "--no-proof", is_flag=True, help="skip the quorum check, which shows that the other voters can commit"
@@ -231,18 +231,25 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.detail(line)
 
     def summary(self, plan: Plan, node: Member | None = None) -> list[str]:
-        """The lines that say what the plan changes, and what that costs. They begin with the state of `node`."""
+        """The lines that say what the plan changes, and what that costs. They begin with the state of `node`.
+
+        The user reads them before confirming a change. The numbered steps and the arithmetic are in `Plan.lines`. For
+        the removal of the leader of three voters, they have these sentences:
+
+            This will move the leadership to 10.0.0.2:9001, then remove 10.0.0.1:9001 permanently.
+            Afterwards, the cluster has 2 voters, and none may fail.
+        """
         if node is None:
-            sentences = about_steps(plan)
+            sentences = _about_steps(plan)
         else:
             role = "the leader" if node.leads else f"a {role_name(node.role)}"
             state = role if node.answers else f"{role} that does not answer"
             if node.presence in (Presence.REPLACED, Presence.UNUSABLE):
                 state = f"listed as {role}, but does not count for the quorum, because {node.absence}"
-            sentences = [f"{node.address} is {state}.", *about_steps(plan, node.address)]
+            sentences = [f"{node.address} is {state}.", *_about_steps(plan, node.address)]
         if plan.former_leaders:
             sentences.append(consequences(plan.former_leaders, self.target.network))
-        afterwards = self._about_two_members(plan) or about_tolerance(plan)
+        afterwards = self._about_two_members(plan) or _about_tolerance(plan)
         lines = " ".join(sentences), risk_to_quorum(plan, self.target.network), afterwards
         return [self.with_names(line) for line in lines if line]
 
@@ -444,6 +451,45 @@ class InteractiveAdmin(ClusterAdmin):
         if not self.view.nodes:
             self.probe_with_leader()
         return application_members.ask(self.view, self.target.network)
+
+
+def _about_steps(plan: Plan, subject: str = "") -> list[str]:
+    """The steps in their order. `subject` is the address of the node that the preceding text was about.
+
+    If a step is about the node that was named just before, that node is called "it". Beside a round of elections,
+    which names several nodes, that would be unclear.
+    """
+    clauses = []
+    for step in plan.steps:
+        is_removal = isinstance(step, AssignStep) and step.role is None
+        clause = f"remove {step.address} permanently" if is_removal else str(step)
+        clauses.append(clause.replace(subject, "it") if step.address == subject and not plan.has_check else clause)
+        subject = step.address
+    texts = [f"This will {', then '.join(clauses)}."] if clauses else []
+    if plan.roll_calls:
+        texts.append(f"{'Before that, dqshell' if texts else 'dqshell'} checks {_BY_ROLL_CALL}")
+    return texts
+
+
+def _about_tolerance(plan: Plan) -> str:
+    """How many voters may fail afterwards; "" if the plan does not change that, or loses the quorum."""
+    before, after = QuorumState(plan.before), QuorumState(plan.meanwhile)
+    is_unchanged = (after.voters, after.tolerates) == (before.voters, before.tolerates)
+    voter_goes_down = any(one.id == plan.leaves and one.role == VOTER for one in plan.after)
+    if not after.works or (is_unchanged and not voter_goes_down):
+        return ""
+    if plan.those_down:
+        return f"While {plan.those_down}, {others_may_fail(after)}."
+    voters = f"Afterwards, the cluster has {counted(after.voters, 'voter')}"
+    if after.online < after.voters:
+        return f"{voters}, with {after.voters - after.online} offline, and {others_may_fail(after)}."
+    return f"{voters}, and {after.tolerates or 'none'} may fail."
+
+
+def others_may_fail(quorum_state: QuorumState) -> str:
+    if quorum_state.tolerates <= 0:
+        return "no other voter may fail"
+    return f"the cluster survives the failure of {counted(quorum_state.tolerates, 'other voter')}"
 
 
 def _state(members: Members) -> Row:

@@ -2,8 +2,7 @@
 
 run.py        the turn of each node; begin to read here
 options.py    what the user wants
-planner.py    whose turn it is, and whether the cluster allows it
-schedule.py   the order of the nodes, and the plan for each
+planner.py    the order of the nodes, the plan for each, and whether the cluster allows it
 restart.py    asks for the restart of a node, and waits until it has happened
 command.py    runs the user's commands
 state.py      the file that lets a run go on where the last one has stopped

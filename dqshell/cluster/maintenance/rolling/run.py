@@ -41,11 +41,10 @@ from ..drain import drain
 from ..undrain import Undrain, has_lent_vote, wait_until_back
 from .command import may_have_worked, variables_for, wait_until_ready
 from .options import RollingOptions
-from .planner import Planner, await_restarted
+from .planner import Planner, await_restarted, transfer_to_best
 from .report import AFTER_SIGHTING, NodeReport, NodeState, first_reports, stopped_by
 from .restart import Restart, why_unsteady
 from .resume import resume
-from .schedule import transfer_to_best
 from .state import Turn, TurnPhase
 
 _log = logging.getLogger(__name__)
