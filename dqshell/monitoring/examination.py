@@ -108,9 +108,8 @@ class Examination:
         add_states(view, self.members.members)
         view.names = lambda: self.members.names  # a newer view would ask the leader again
         findings = gathered.findings
-        listed, names = context.target.listed, self.members.names
         failed = [*lagging, *(proof.failed if proof else ())]
-        self.health = Health(view, listed, max_latency, leaderless, gathered=findings, names=names, failed=failed)
+        self.health = Health(view, context.target.listed, max_latency, leaderless, gathered=findings, failed=failed)
         # Checks that could not be made, and tests that the user has not asked for.
         self._not_possible = [*findings.unchecked, *_voters_not_tested(view, proof)]
         self._not_requested = list(_tests_not_requested(view, gathered.scope, proof))

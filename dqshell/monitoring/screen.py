@@ -28,13 +28,7 @@ def sparkline(latencies: Sequence[float | None]) -> str:
     """A bar for each latency in milliseconds, relative to the highest, and a cross for a missing answer."""
     highest = max([latency for latency in latencies if latency is not None], default=0.0)
     scale = max(highest, _MIN_GRAPH_SCALE_MS) / (len(_BARS) - 1)
-    return "".join(_bar(latency, scale) for latency in latencies)
-
-
-def _bar(latency: float | None, scale: float) -> str:
-    if latency is None:
-        return _GAP
-    return _BARS[round(latency / scale)]
+    return "".join(_GAP if latency is None else _BARS[round(latency / scale)] for latency in latencies)
 
 
 class Screen:

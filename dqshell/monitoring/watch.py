@@ -18,7 +18,6 @@ from copy import copy
 from itertools import takewhile
 from math import inf
 from time import gmtime, localtime, strftime, time
-from typing import TypeVar
 
 from ..cluster.status.events import ClusterEvent, ClusterWatch
 from ..cluster.status.health import GREEN
@@ -38,8 +37,6 @@ from .context import CheckScope, CommandContext
 from .examination import Examination, ExtraFindings, gather
 from .on_event import OnEvent
 from .screen import Screen, sparkline
-
-_Item = TypeVar("_Item")
 
 _MAX_KEPT_VIEWS = 300
 _MAX_KEPT_EVENTS = 200
@@ -298,7 +295,7 @@ class ClusterScreen:
                 latency = f"{node.latency:.2f}"
             role = "leader" if node.is_leader else node.role_name or "stranger"
             text = columns(numbers[node.address], safe(node.address), role, latency)
-            text += sparkline(_last(self._latencies[node.address], room)).ljust(room)
+            text += sparkline(deque(self._latencies[node.address], maxlen=room)).ljust(room)
             if trouble := self._trouble.get(node.address):
                 rows.append((f"{text}  {safe(trouble)}", _RED))
             elif node.is_leader:
@@ -310,7 +307,7 @@ class ClusterScreen:
             text = f" … and {counted(len(left_out), 'more node')}, {troubled or 'none'} of them in trouble"
             rows.append((text, _RED if troubled else _DIM))
         # Below the graphs, each probe has one character: the last digit of the number of the node that led.
-        leaders = [numbers[address][-1] if address else _NOBODY for address in _last(self._leaders, room)]
+        leaders = [numbers[address][-1] if address else _NOBODY for address in deque(self._leaders, maxlen=room)]
         rows.append(("leader  ".rjust(len(header)) + "".join(leaders), _PLAIN))
         return rows
 
@@ -320,7 +317,3 @@ class ClusterScreen:
         if self._trouble:
             wanted -= _ERROR_COLUMNS + 2
         return max(min(wanted, _MAX_KEPT_VIEWS), min(_MIN_GRAPH_COLUMNS, available), 0)
-
-
-def _last(items: Iterable[_Item], count: int) -> list[_Item]:
-    return list(deque(items, maxlen=count))

@@ -67,7 +67,7 @@ def test_the_command_of_an_application_keeps_its_caution() -> None:
     view = fifty(2, 3, 49).view
     view.application, names = by_name("lxd"), {f"n{number}.invalid:1": f"m{number}" for number in range(1, 51)}
     view.names = lambda: names
-    _, problem, hint = shown(health_of(view, names=names))
+    _, problem, hint = shown(health_of(view))
     assert problem == Facts(f"m49 at {VOTER_49}", "m2", "m3")
     assert hint == Facts(view.application.removal_effect, "lxc cluster remove", "m49")
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
+from dataclasses import dataclass, field
 
 from ...driver import Listener, Network
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, needs_lock_for_handover
@@ -209,33 +210,25 @@ def move(
     return _Move(plan, target, listener, policy or Policy(), anywhere, few_elections).run()
 
 
+@dataclass(eq=False)
 class _Move:
-    """The attempts of one `move`."""
+    """The attempts of one `move`, with its arguments. `first` is the plan for the first attempt."""
 
-    def __init__(
-        self,
-        plan: TransferPlan,
-        target: Target,
-        listener: Listener,
-        policy: Policy,
-        anywhere: bool,
-        few_elections: bool,
-    ) -> None:
-        self._plan = plan
-        self._target = target
-        self._listener = listener
-        self._policy = policy
-        self._anywhere = anywhere
-        self._few_elections = few_elections
-        self._times_taken_back = 0  # how often the leader that had just handed over has won the election again
-        self._unfit: set[int] = set()  # the ids of nodes that could not take over
-        self._gaps: list[float | None] = []  # milliseconds without a leader in each attempt; None if unknown
+    first: TransferPlan
+    target: Target
+    listener: Listener
+    policy: Policy
+    anywhere: bool
+    few_elections: bool
+    _times_taken_back: int = 0  # how often the leader that had just handed over has won the election again
+    _unfit: set[int] = field(default_factory=set)  # the ids of nodes that could not take over
+    _gaps: list[float | None] = field(default_factory=list)  # ms without a leader in each attempt; None if unknown
 
     def run(self) -> tuple[str, float | None]:
-        network = self._target.network
-        databases = known_databases(self._plan.view, network, self._policy)
+        network = self.target.network
+        databases = known_databases(self.first.view, network, self.policy)
         leader = self._try_until_moved()
-        if is_stuck(leader, databases, network, self._listener, min(self._target.wait, _MAX_LOCKED_SECONDS)):
+        if is_stuck(leader, databases, network, self.listener, min(self.target.wait, _MAX_LOCKED_SECONDS)):
             return self._move_on_from(leader), None
         known = [gap for gap in self._gaps if gap is not None]
         if len(known) < len(self._gaps):
@@ -243,7 +236,7 @@ class _Move:
         return leader, sum(known)
 
     def _try_until_moved(self) -> str:
-        plan = self._plan
+        plan = self.first
         problem: Error | None = None
         for attempt in range(1, _MAX_ATTEMPTS + 1):
             problem = self._attempt(plan, earlier=problem)
@@ -257,9 +250,9 @@ class _Move:
             )
             if self._is_final(problem, plan):
                 break
-            view = self._probe_again()
+            view = probe_again(self.target, self.listener, self.policy)
             assert view.leader is not None
-            if self._anywhere and view.leader.address != plan.leader.address:
+            if self.anywhere and view.leader.address != plan.leader.address:
                 return view.leader.address
             next_leader = self._next_to_try(view)
             if next_leader is None or attempt == _MAX_ATTEMPTS:
@@ -281,7 +274,7 @@ class _Move:
         `WriteLocks.keep_busy`). So that failure is then raised as the cause.
         """
         try:
-            self._gaps.append(hand_over(plan, self._target, self._listener, self._policy))
+            self._gaps.append(hand_over(plan, self.target, self.listener, self.policy))
         except TransferWithheld as error:
             cause = earlier if isinstance(earlier, (LeaderElsewhere, AdministrationFailed)) else error
             raise self._after_moving_to(plan.leader.address, cause) from None
@@ -314,9 +307,9 @@ class _Move:
         notice that these connections are dead.
         """
         if isinstance(problem, LeaderElsewhere):
-            return self._few_elections and self._times_taken_back > 1 and plan.view.quorum > 2
+            return self.few_elections and self._times_taken_back > 1 and plan.view.quorum > 2
         if isinstance(problem, _NODE_UNFIT):
-            return not self._anywhere
+            return not self.anywhere
         return plan.is_guarded
 
     def _next_to_try(self, view: View) -> Node | None:
@@ -324,10 +317,10 @@ class _Move:
 
         A drained node is tried only if the original plan chose it, because the user has not been told about any other.
         """
-        if not self._anywhere:
-            return next((node for node in view.voters if node.address == self._plan.next_leader.address), None)
-        best = best_leader(self._policy.members(view), self._unfit)
-        if best is None or (best.drained and best.id != self._plan.next_leader.id):
+        if not self.anywhere:
+            return next((node for node in view.voters if node.address == self.first.next_leader.address), None)
+        best = best_leader(self.policy.members(view), self._unfit)
+        if best is None or (best.drained and best.id != self.first.next_leader.id):
             return None
         return view.find(best.address)
 
@@ -335,8 +328,8 @@ class _Move:
         what = problem.message
         if problem.node and isinstance(problem, _LEADER_CHANGED_ERRORS):
             what = f"{problem.node}: {what}"
-        next_step = f"trying {next_leader.address}" if self._anywhere else "trying again"
-        self._listener.notice(f"{what}; {next_step}")
+        next_step = f"trying {next_leader.address}" if self.anywhere else "trying again"
+        self.listener.notice(f"{what}; {next_step}")
 
     def _move_on_from(self, stuck: str) -> str:
         """Take the leadership from a node that serves nobody, and return the new leader.
@@ -349,23 +342,20 @@ class _Move:
             advice=f"Restart {stuck}, with `kill -9` if necessary. The likely cause is a client that died while it "
             "read a result from that node.",
         )
-        self._listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
-        view = self._probe_again()
+        self.listener.warning(f"{problem.message}, so another voter takes over. {problem.advice}")
+        view = probe_again(self.target, self.listener, self.policy)
         # The original leader was to give the leadership up, so other voters are preferred.
-        best = best_leader(self._policy.members(view), later=[self._plan.leader.id or 0])
+        best = best_leader(self.policy.members(view), later=[self.first.leader.id or 0])
         if best is None:
             raise self._after_moving_to(stuck, problem)
         onward = plan(view, best.address)
-        leader, _ = move(onward, self._target, self._listener, anywhere=True, policy=self._policy)
-        if self._anywhere and leader != self._plan.leader.address:
+        leader, _ = move(onward, self.target, self.listener, anywhere=True, policy=self.policy)
+        if self.anywhere and leader != self.first.leader.address:
             return leader
         raise self._after_moving_to(leader, problem)
 
     def _after_moving_to(self, leader: str, error: Error) -> Error:
         """The error, which must not say that nothing was changed if another node leads by now."""
-        if leader == self._plan.leader.address:
+        if leader == self.first.leader.address:
             return error
         return partly_done(error, Partial(f"moved the leadership to {leader}"))
-
-    def _probe_again(self) -> View:
-        return probe_again(self._target, self._listener, self._policy)

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...driver.routing.advice.absent import Presence
 from ...wire.messages import ROLE_NAMES, SPARE, VOTER
@@ -150,7 +150,6 @@ class TransferStep:
     address: str
     source: int
     is_optional: bool = False
-    is_check: ClassVar[bool] = False  # True in the subclass ElectionsStep, which moves the leadership as a test
 
     def __str__(self) -> str:
         return self.words.planned
@@ -177,8 +176,6 @@ class TransferStep:
 
 class ElectionsStep(TransferStep):
     """Make the `turns` the leader, one after the other, to show that they can commit without `node`."""
-
-    is_check = True
 
     def __init__(self, node: Member, leader: Member, turns: Members) -> None:
         last = [leader, *turns][-1]
@@ -313,7 +310,7 @@ class Plan:
 
     @property
     def has_check(self) -> bool:
-        return any(step.is_check for step in self.steps if isinstance(step, TransferStep))
+        return any(isinstance(step, ElectionsStep) for step in self.steps)
 
     def takes_vote_of(self, node: Member) -> bool:
         return node.role == VOTER and not any(one.id == node.id and one.role == VOTER for one in self.after)

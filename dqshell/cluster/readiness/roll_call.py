@@ -108,14 +108,12 @@ def call_roll(addresses: Sequence[str], needed: int, target: Target, listener: L
             countdown.pause(min(countdown.elapsed / 4, _MAX_PAUSE_SECONDS))
 
 
-def remove_leftover(target: Target, listener: Listener) -> bool:
-    """Wait until the leader lists no temporary spare, and remove one that stays. Returns whether one was removed.
+def remove_leftover(target: Target, listener: Listener) -> None:
+    """Wait until the leader lists no temporary spare, and remove one that stays.
 
     Raises NoLeader, and Refused if one is still listed.
     """
-    caller = _Caller(target, listener)
-    caller.probe_without_spare()
-    return caller.has_removed_leftover
+    _Caller(target, listener).probe_without_spare()
 
 
 class _Caller:
@@ -126,7 +124,6 @@ class _Caller:
         self._listener = listener
         self._view = View([])
         self._doubts: Counter[str] = Counter()  # how many more calls each node must pass
-        self.has_removed_leftover = False
 
     @property
     def _leader(self) -> str:
@@ -236,7 +233,6 @@ class _Caller:
         while (spare := self._probe()) is not None:
             if stays(self._view, self._target.network):
                 self._remove(spare, self._target.patience)
-                self.has_removed_leftover = True
                 self._listener.notice(
                     f"dqshell has removed the temporary spare {temporary_spare.ADDRESS}, which an earlier command had "
                     "left behind"

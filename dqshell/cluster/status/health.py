@@ -68,20 +68,17 @@ class Health:
         leaderless: float = 0.0,
         *,
         gathered: HealthFindings | None = None,
-        names: Mapping[str, str] | None = None,
         failed: Collection[str] = (),
     ) -> None:
         """`listed`: addresses by id from a cluster.yaml. `max_latency`: the milliseconds that a voter may take.
         `leaderless`: how many seconds there has been no leader. `gathered`: what was found beyond the answers of the
-        nodes. `names`: the application's names for the nodes, by address. `failed`: the nodes that were absent at a
-        roll call, or could not take the leadership."""
+        nodes. `failed`: the nodes that were absent at a roll call, or could not take the leadership."""
         self.leader = view.leader.address if view.leader else None
         self.is_confirmed = view.leader_is_confirmed
         self.named_leader = _named_by_a_majority(view)
         self._doubt = _why_the_count_proves_nothing(view)
         self.quorum_state = _quorum_state(view, failed, bool(self._doubt))
         self._view = view
-        self._names = names or {}
 
         found = HealthFindings(list(_problems(view, max_latency, leaderless)), list(_warnings(view, listed)))
         for node in view.nodes:
@@ -189,10 +186,10 @@ class Health:
             return findings
         from .same_problem import SameProblems  # a healthy cluster does without it
 
-        return SameProblems(self._view, self._names).merged(findings, apart=drained)
+        return SameProblems(self._view).merged(findings, apart=drained)
 
     def _with_name(self, finding: Finding) -> Finding:
-        name = self._names.get(finding.node)
+        name = self._view.names().get(finding.node)
         if name and finding.begins_with_node:
             return replace(finding, text=f"{name}: {finding.text}")
         return finding

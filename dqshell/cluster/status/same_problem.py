@@ -13,7 +13,7 @@ their texts and their steps differ in nothing but the node, so no caution is los
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from dataclasses import replace
 
 from ...driver.routing.advice.finding import Fact, Finding
@@ -23,11 +23,11 @@ from .node import Node, View
 
 
 class SameProblems:
-    """Merges findings about the nodes of this view. `names`: the application's, by address."""
+    """Merges findings about the nodes of this view."""
 
-    def __init__(self, view: View, names: Mapping[str, str]) -> None:
+    def __init__(self, view: View) -> None:
         self._view = view
-        self._names = names
+        self._names = view.names()
         self._nodes = {node.address: node for node in view.nodes}
 
     def merged(self, findings: Sequence[Finding], apart: Collection[str]) -> list[Finding]:

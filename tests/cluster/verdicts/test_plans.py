@@ -10,7 +10,18 @@ import pytest
 
 from dqshell.cluster.leadership.elections import candidates, in_turn
 from dqshell.cluster.membership.quorum_check import with_elections, with_roll_calls
-from dqshell.cluster.planning.plan import AddStep, AssignStep, Plan, TransferStep, add, assign, drain, remove, undrain
+from dqshell.cluster.planning.plan import (
+    AddStep,
+    AssignStep,
+    ElectionsStep,
+    Plan,
+    TransferStep,
+    add,
+    assign,
+    drain,
+    remove,
+    undrain,
+)
 from dqshell.cluster.status.quorum import Member
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.routing.advice.absent import Presence
@@ -54,7 +65,8 @@ def brief(plan):
 
     def words(step):
         if isinstance(step, TransferStep):
-            return " ".join(["elect" if step.is_check else "lead", *(str(number_of(one)) for one in step.next_leaders)])
+            verb = "elect" if isinstance(step, ElectionsStep) else "lead"
+            return " ".join([verb, *(str(number_of(one)) for one in step.next_leaders)])
         return f"add {step.id}" if isinstance(step, AddStep) else f"{step.id} {LETTERS[step.role]}"
 
     texts = list(map(words, plan.steps))
