@@ -35,7 +35,7 @@ from ..readiness.roll_call import remove_leftover
 from ..status.drain_marker import DrainMarker, read_marker, this_user
 from ..status.node import View
 from ..status.poller import ClusterPoller
-from ..status.quorum import DRAINED_WEIGHT, Member
+from ..status.quorum import Member
 from ..status.target import Target
 from ..status.waiting import wait_for_confirmed_leader
 from .change import carry_out, with_progress
@@ -168,22 +168,7 @@ class ClusterAdmin:
     def known_members(self) -> list[Member]:
         """The members of the latest view."""
         members = drain_records.with_recorded_drains(self.policy.members(self.view))
-        return [self._with_marker(member, members) for member in members]
-
-    def _with_marker(self, member: Member, members: Sequence[Member]) -> Member:
-        """Add the drain marker to a member that has one, and whether this user has drained it on this machine.
-
-        `member.weight` is DRAINED_WEIGHT for any marker. If the member is replaced, that weight belongs to another
-        node at its address. A marker `is_rolling` if a rolling restart has set it.
-        """
-        if member.weight != DRAINED_WEIGHT or member.presence is Presence.REPLACED:
-            return member
-        seen = next(node for node in self.view.nodes if node.address == member.address)
-        marker = seen.drain_marker or DrainMarker(DRAINED_WEIGHT)
-        # With sudo, several people share one state directory.
-        is_ours = not marker.is_rolling and marker.user in ("", this_user())
-        drained_here = is_ours and drain_records.readable(member, members) is not None
-        return member.changed(marker=marker, drained_here=drained_here)
+        return [member.changed(drained_here=_is_drained_here(member, members)) for member in members]
 
     def marker_of(self, node: Member) -> DrainMarker | None:
         """The drain marker that a node has now; None if it has none, or does not answer."""
@@ -240,6 +225,15 @@ class ClusterAdmin:
             if not self.done:
                 raise
             raise with_progress(error, self.done) from None
+
+
+def _is_drained_here(member: Member, members: Sequence[Member]) -> bool:
+    """Whether this user has set the member's drain marker with `drain`, on this machine."""
+    marker = member.marker
+    if marker is None or marker.is_rolling:
+        return False
+    # With sudo, several people share one state directory.
+    return marker.user in ("", this_user()) and drain_records.readable(member, members) is not None
 
 
 def _with_old_lists(view: View) -> list[str]:

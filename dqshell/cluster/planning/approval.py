@@ -123,7 +123,7 @@ class Approval:
         If no difference matters by itself, but together they make a step dangerous, then all of them matter, except for
         a change of the leader.
         """
-        members = _members_of(view)
+        members = view.members()
         check_same_cluster(self._expected, members)
         found = [one for one in self._differences(members) if one.change not in ignored]
         dangers = self._new_dangers(members) if found else []
@@ -141,7 +141,7 @@ class Approval:
         """Whether this is a drain, and another node has got a drain marker since it was planned."""
         if self._leaving is None:
             return False
-        found = self._differences(_members_of(view))
+        found = self._differences(view.members())
         return any(one.change is DifferenceKind.DRAINED and one.address != self._leaving.address for one in found)
 
     def explained(self, error: Error, view: View) -> Error:
@@ -155,7 +155,7 @@ class Approval:
             return error  # a round of elections tells what it has seen of each voter
         found = [
             one
-            for one in differences(self._expected, _members_of(view))
+            for one in differences(self._expected, view.members())
             if one.change in (*MEMBERSHIP_CHANGES, DifferenceKind.DOWN)
             and (one.was_voter or one.address in self._subjects)
             and not self._is_planned(one)
@@ -358,8 +358,3 @@ def _check_the_nodes() -> str:
 def _sentences(found: Sequence[MemberDifference]) -> str:
     """One sentence for each difference, without the last full stop. Each begins with an address."""
     return ". ".join(map(str, found))
-
-
-def _members_of(view: View) -> list[Member]:
-    markers = {node.address: node.drain_marker for node in view.nodes if node.is_drained}
-    return [member.changed(marker=markers.get(member.address)) for member in view.members()]

@@ -310,6 +310,7 @@ class View:
                 weight=node.weight,
                 latency=node.latency,
                 drained=node.is_drained,
+                marker=node.drain_marker if node.is_drained else None,
                 needs_restart=bool(node.restart_reason),
             )
             for node in self.nodes

@@ -53,7 +53,7 @@ class Member:
     role           0 voter, 1 stand-by, 2 spare
     latency        in milliseconds
     drained        it may go down at any time
-    marker         who drained it and when; None if the node has no drain marker, or if it was not read
+    marker         who drained it and when; None if the node has no drain marker
     drained_here   this user has drained it, on this machine
     needs_restart  it must not get the leadership before it was restarted
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
