@@ -95,7 +95,7 @@ def sandbox(*numbers: int) -> View:
 
 
 def test_the_nodes_of_a_sandbox_keep_their_numbers() -> None:
-    assert sandbox(1, 3, 4).find("3").id == GENERATED + 3
+    assert sandbox(1, 3, 4).find("3").id == sandbox(1, 3, 4).find("3", lenient=True).id == GENERATED + 3
     for view, removed in (sandbox(1, 3, 4), "2"), (sandbox(2, 3, 4), "1"):
         with pytest.raises(InterfaceError, match=r"is not a node|more than one"):
             view.find(removed)

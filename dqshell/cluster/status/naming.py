@@ -59,9 +59,7 @@ def named_by(
     word = word.lower()
     if not word.removeprefix("0x"):
         return []  # an empty shell variable names no node, even if there is only one
-    found = [node for node in nodes if word in _exact_names(node)]
-    if not found:
-        found = _by_position(word, nodes) if lenient else _by_sandbox_number(word, nodes)
+    found = [node for node in nodes if word in _exact_names(node)] or _by_sandbox_number(word, nodes)
     if found:
         return found
 
@@ -142,30 +140,15 @@ def _by_beginning_of_id(word: str, nodes: Sequence[_Node], application_names: Se
     return [node for node in nodes if _has_generated_id(node) and _begins_any(word, _forms_of(node.id or 0))]
 
 
-def _by_local_port(nodes: Sequence[_Node]) -> dict[int, _Node]:
-    """The nodes by their ports if all are on this machine, as in a sandbox; otherwise nothing."""
-    ports = {node.address.removeprefix("127.0.0.1:"): node for node in nodes}
-    if not all(port.isdecimal() for port in ports):
-        return {}
-    return {int(port): node for port, node in ports.items()}
-
-
-def _by_position(word: str, nodes: Sequence[_Node]) -> list[_Node]:
-    """The node with the n-th lowest port. Only for showing, because a removal moves the later nodes up."""
-    by_port = _by_local_port(nodes)
-    if not word.isdecimal() or not 1 <= int(word) <= len(by_port):
-        return []
-    return [by_port[sorted(by_port)[int(word) - 1]]]
-
-
 def _by_sandbox_number(word: str, nodes: Sequence[_Node]) -> list[_Node]:
     """The node with this number in a sandbox: the first node is 1, the one at the next port is 2, and so on.
 
     A node keeps that number when others are removed. FIRST_IDS has the ids that a first node can have.
     """
-    by_port = _by_local_port(nodes)
-    if not word.isdecimal() or not by_port:
-        return []
+    ports = {node.address.removeprefix("127.0.0.1:"): node for node in nodes}
+    if not (word.isdecimal() and ports and all(port.isdecimal() for port in ports)):
+        return []  # in a sandbox, all nodes are on this machine
+    by_port = {int(port): node for port, node in ports.items()}
     first_port = min(by_port)
     if by_port[first_port].id not in (None, *FIRST_IDS):
         return []  # the first node is gone, so there is nothing to count from
