@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..cluster.leadership import elections
 from ..cluster.leadership.old_leader import no_database
-from ..cluster.leadership.transfer import consequence, without_database
+from ..cluster.leadership.transfer import consequences, without_database
 from ..cluster.planning import drain_records
 from ..cluster.planning.approval import Approval
 from ..cluster.planning.plan import Plan, TransferStep
@@ -37,8 +37,8 @@ def prove_quorum(context: CommandContext, view: View) -> ElectionsResult:
             refusal = no_database(policy).refusal(lacking[0], is_optional=True)
             return _reported(ElectionsResult({leader: set()}, leaders=[leader], withheld=refusal), console)
         if next_leaders:
-            what_then = consequence(view.leader.address, target.network)
-            question = f"Move the leadership to {', then to '.join(next_leaders)}; {what_then}"
+            what_then = consequences(approval.plan.former_leaders, reusing.network).removesuffix(".")
+            question = f"Move the leadership to {', then to '.join(next_leaders)}. {what_then}"
             confirm_plan(question, approval, view, console, reusing, policy)
         with under_approval(approval, reusing, console, policy):
             proof = elections.lead_in_turn(next_leaders, reusing, console, policy)

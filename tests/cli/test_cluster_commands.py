@@ -140,7 +140,7 @@ def test_a_transfer_can_be_tied_to_who_leads_and_only_be_shown(cluster: Sandbox)
     here, there = cluster.addresses[leader - 1], cluster.addresses[leader % 3]
     servers = ("-s", ",".join(cluster.addresses))
     shown = within(*servers, "transfer", "--dry-run", there)
-    assert shown.stdout.startswith(f"leadership would move from {here} to {there}; ")
+    assert shown.stdout.startswith(f"leadership would move from {here} to {there}\n")
     assert within(*servers, "plan", "transfer", there).stdout == shown.stdout
     other = within(*servers, "transfer", "--yes", "--expect-leader", there, there)
     assert (other.code, other.first) == (7, f"error: {here} leads, not {there}, so the leadership was not moved")

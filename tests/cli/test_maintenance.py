@@ -299,7 +299,7 @@ def test_whoever_looks_from_another_machine_sees_that_a_node_is_drained(
         assert (refused.code, f"{node} was drained" in refused.stderr) == (7, True), refused
     allowing_checks(cluster)
     assert run(cluster, "transfer", "--dry-run").stdout.startswith(
-        f"leadership would move from {cluster.addresses[leader - 1]} to {other};"
+        f"leadership would move from {cluster.addresses[leader - 1]} to {other}\n"
     )
     assert run(cluster, "transfer", "--dry-run", node).stdout == Facts(f"to {node}", "drained")
     assert json.loads(run(cluster, "describe", other, "-f", "json").stdout)["Weight"] == 0, "its mark was taken back"

@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.cluster.leadership import transfer_guards
 from dqshell.cluster.leadership.handover import TransferPlan, hand_over
-from dqshell.cluster.leadership.transfer import consequence, move, plan
+from dqshell.cluster.leadership.transfer import consequences, move, plan
 from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network, Session
@@ -94,7 +94,7 @@ def test_the_plan_tells_what_the_server_does_with_open_transactions(
     kind: Releases, cluster: Sandbox, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(transfer_guards, "identify", lambda _: kind)
-    told = consequence(cluster.addresses[0], Network())
+    told = consequences(cluster.addresses[:1], Network())
     assert ("rolled back" in told) != kind.may(KEEPS_TRANSACTIONS)
     assert ("first waits" in told) == kind.may(MIXES_PAGES)
 

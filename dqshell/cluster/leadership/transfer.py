@@ -133,19 +133,8 @@ def _needs_restart(node: Node) -> Refused:
     )
 
 
-def consequence(leader: str, network: Network, is_dry_run: bool = False) -> str:
-    """What it means for transactions if the node at `leader` loses the leadership."""
-    stay, are = ("would stay", "would be") if is_dry_run else ("stay", "are")
-    if must_not_lead_again(leader, network):
-        return (
-            f"transactions that are open on {leader} {stay} open (dqlite 1.18.2), so dqshell first waits until none "
-            "of them writes"
-        )
-    return f"transactions that are open on {leader} {are} rolled back"
-
-
 def consequences(leaders: Sequence[str], network: Network) -> str:
-    """As `consequence`, for all nodes that hand over during a command, in whole sentences; "" if none does."""
+    """What it means for transactions if these nodes lose the leadership, in whole sentences; "" if there are none."""
     keeping = [leader for leader in dict.fromkeys(leaders) if must_not_lead_again(leader, network)]
     sentences = []
     if set(leaders).difference(keeping):

@@ -185,8 +185,8 @@ class _StepRunner:
         next_leader = best_leader(self._policy.members(view), {step.id})
         if view.leader is not None and view.leader.id == step.id and next_leader is not None:
             first = TransferStep(next_leader.id, next_leader.address, step.id)
-            what_then = transfer.consequence(step.address, self._target.network)
-            self._listener.notice(f"{step.address} leads now, so dqshell will first {first}; {what_then}")
+            what_then = transfer.consequences([step.address], self._target.network)
+            self._listener.notice(f"{step.address} leads now, so dqshell will first {first}. {what_then}")
             self._move_leadership(first)
             self._approval.end_transfers()
 

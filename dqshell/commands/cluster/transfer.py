@@ -83,24 +83,17 @@ def transfer(
     if plan.is_done:  # there is nothing to move
         return result(f"{chosen} leads already", steps=[], after=before)
     admin.warn_if_taken_back([(chosen, VOTER)])  # warns if the application would demote that voter
-    move = plan.in_words("would move" if admin.dry_run else "moves")
-    text = f"{move}; {moving.consequence(plan.leader.address, target.network, admin.dry_run)}"
     step = TransferStep(plan.next_leader.id or 0, chosen, plan.leader.id or 0)
-    risk = moving.risk_to_quorum(Plan(before, [step]), target.network)
+    costs = [moving.consequences([plan.leader.address], target.network)]
+    if risk := moving.risk_to_quorum(Plan(before, [step]), target.network):
+        costs.append(risk)
     admin.check_handovers([plan.leader.address])
     if admin.dry_run:
-        if risk:
-            text += f". {risk}"
-        planned = [one.changed(leads=one.address == chosen) for one in before]
-        return result(text, steps=[f"move the leadership to {chosen}"], after=planned).wrapped()
+        return result(plan.in_words("would move"), *costs, steps=[step], after=step.applied(before)).wrapped()
     # The transfer is bound to the chosen voter if the user has named it, or is asked. With only --yes, any will do.
     is_bound = voter is not None or console.will_ask
-    summary = []
-    if console.will_ask:
-        summary = [admin.with_names(f"The {plan}."), moving.consequences([plan.leader.address], target.network)]
-        if risk:
-            summary.append(risk)
-    approval = admin.approve(Plan(before, [step] if is_bound else []), text, summary)
+    summary = [admin.with_names(f"The {plan}."), *costs] if console.will_ask else []
+    approval = admin.approve(Plan(before, [step] if is_bound else []), str(plan), summary)
     plan = _from_present_leader(plan, admin, is_named=voter is not None, is_bound=is_bound)
     if plan.is_done:
         now = plan.leader.address
