@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sqlite3
 import threading
 from contextlib import suppress
@@ -426,3 +427,16 @@ def test_a_node_that_was_drained_removed_and_added_counts_like_any_other(fresh_c
     done = run(cluster, "drain", "-v", "--yes", other.address)
     assert (done.code, done.stdout) == (0, Facts(f"{other.address} is drained", "can go down")), done
     assert done.stderr == Facts(f"right now: {THREE}")
+
+
+def test_a_frozen_member_is_waited_for_or_restarted(fresh_cluster):
+    """A change that is refused because of a frozen member never advises to start that."""
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    leader = leader_of(cluster, [1, 2, 3])
+    frozen = cluster.addresses[leader % 3]
+    cluster.pause(leader % 3 + 1)
+    for words in ["transfer", frozen], ["drain", cluster.addresses[leader - 1]], ["rolling-restart"]:
+        done = run(cluster, *words, "--yes", "--timeout", "2")
+        step = ["Name another voter"] if words[0] == "transfer" else ["frozen", "restart"]
+        assert (done.code, done.stderr) == (7, Facts(frozen, *step)), done
+        assert not re.search(r"\b([Ss]tart|recover)\b", done.stderr), done

@@ -360,3 +360,47 @@ def test_the_hint_of_a_forced_removal_that_hangs_brings_the_writes_back(shop: Sa
     shop.start(2)
     wait_until(lambda: run(shop, "shop", "INSERT INTO t VALUES (2)").code == 0, "writes do not come back")
     assert run(shop, "shop", "SELECT DISTINCT a FROM t ORDER BY a").stdout == "1\n2\n"
+
+
+# A voter has come back with an empty data directory.
+
+
+def test_a_wiped_voter_is_not_called_a_voter_and_its_id_is_not_trusted(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    first, second, third = cluster.addresses
+    assert run(cluster, "db", "CREATE TABLE t (a)").code == 0
+    assert run(cluster, "transfer", second, "--yes", "--database", "db").code == 0
+    cluster.wipe(3)
+    down = run(cluster, "undrain", third, "--yes", "--wait", "0")
+    assert down.stderr == Facts("is not back", "Start the node", "--wait")
+    cluster.start(3)
+    for words in (["assign", third, "voter"], ["add", third, "--yes", "--role", "voter"]):
+        done = run(cluster, *words)
+        assert (done.code, done.stdout, done.stderr) == (7, "", Facts("without its data", "disk is mounted"))
+    assert run(cluster, "health").stdout == Facts("disk is mounted", "really lost, remove this member")
+
+    # A new leader sends the log to the empty node, which then lists the old member at its own address.
+    assert run(cluster, "transfer", first, "--yes").code == 0
+    hint = Facts("knows no leader", "lost its data directory")
+    wait_until(lambda: run(cluster, "health").stdout == hint, "health does not name the lost data")
+    assert run(cluster, "remove", third, "--yes").code == 0
+    assert run(cluster, "add", third, "--dry-run").stderr == Facts("former member", "lost its data", "--id")
+
+
+def test_a_recovery_works_once_the_named_nodes_are_stopped(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster()
+    first, second, third = cluster.addresses
+    assert run(cluster, "db", "CREATE TABLE t (a)").code == 0
+    for number in (2, 3):
+        cluster.wipe(number)
+    cluster.stop(1)
+    for number in (2, 3, 1):
+        cluster.start(number)
+    empty = " and ".join(sorted([second, third]))
+    advice = Facts("last changes may be lost", f"stop {empty}", f"stop {first}", f"recover --keep {first}")
+    assert run(cluster, "health", "--wait", "0").stdout == advice
+    compared = run(cluster, "compare", "db", "--wait", "0").stderr
+    assert compared == Facts("2 of 3 voters not online", "dqshell health")
+    for number in (1, 2, 3):
+        cluster.stop(number)
+    assert within("recover", "--keep", first, f"{cluster.directory}/node1", "--yes").code == 0

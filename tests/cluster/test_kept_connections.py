@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from math import inf
-from time import sleep
+from time import monotonic, sleep
 
 import pytest
 
@@ -11,6 +12,7 @@ from dqshell.cluster.leadership.handover import hand_over
 from dqshell.cluster.leadership.transfer import plan
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status.poller import probe_quickly
 from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target, reusing_connections
 from dqshell.cluster.status.waiting import wait_for_confirmed_leader
@@ -18,6 +20,7 @@ from dqshell.driver import Connection, Listener, Network
 from dqshell.driver.quirks.releases import identify
 from dqshell.driver.routing import kept_connections
 from dqshell.driver.routing.kept_connections import borrow
+from dqshell.driver.transport.dial import dial
 from dqshell.errors import NodeUnreachable, OutcomeUnknown
 from dqshell.system.deadline import Deadline
 from dqshell.wire.messages import Describe
@@ -25,7 +28,8 @@ from tests.aftermath.client import Client
 from tests.cli.program import within
 from tests.cluster.known import allowing_handovers
 from tests.cluster.test_change import pause_and_wait
-from tests.driver.nodes import leader_of
+from tests.conftest import UNHURRIED_MS
+from tests.driver.nodes import leader_of, transfer, wait_until
 from tests.driver.proxy import Cut, Wire, through
 from tests.driver.simulated import Told
 from tests.facts import Facts
@@ -187,3 +191,74 @@ def test_the_release_is_asked_for_once_on_a_connection(target, leader, wires):
         wires[0].arm()
         assert identify(connection) is release
         assert wires[0].passed["client"] == 0
+
+
+# To watch a cluster costs it next to nothing, and nothing that happens to it ends that.
+
+
+class Dialled:
+    """Counts how often each node was dialled."""
+
+    def __init__(self) -> None:
+        self.times: Counter[str] = Counter()
+
+    def __call__(self, address: str, deadline: float):
+        self.times[address] += 1
+        return dial(address, deadline)
+
+
+def watching(target: Target):
+    return reusing_connections(target, lifetime=inf)
+
+
+def test_one_connection_to_each_node_is_all(cluster):
+    dialled = Dialled()
+    with watching(Target(cluster.addresses[:1], Network(5.0, dialled))) as target:
+        views = [probe_quickly(target, 2.0) for _ in range(20)]
+    assert dialled.times == dict.fromkeys(cluster.addresses, 1)
+    assert {tuple(node.address for node in view.nodes) for view in views} == {tuple(cluster.addresses)}
+    assert all(node.is_online for view in views for node in view.nodes)
+
+
+def test_a_node_that_was_gone_is_dialled_again_and_no_other(fresh_cluster):
+    cluster = fresh_cluster(latency_ms=100)
+    dialled = Dialled()
+    victim = leader_of(cluster) % 3 + 1
+    address = cluster.addresses[victim - 1]
+    with watching(Target(cluster.addresses, Network(100.0, dialled))) as target:
+        probe_quickly(target, 2.0)
+        cluster.kill(victim)
+        view = probe_quickly(target, 2.0)
+        assert [node.address for node in view.nodes if not node.is_online] == [address]
+        cluster.start(victim)
+        assert all(node.is_online for node in probe_quickly(target, 2.0).nodes)
+        cluster.pause(victim)
+        begun = monotonic()
+        view = probe_quickly(target, 2.0)
+        assert 1.9 < monotonic() - begun < AT_ONCE
+        assert [node.address for node in view.nodes if not node.is_online] == [address]
+        cluster.resume(victim)
+        assert all(node.is_online for node in probe_quickly(target, 2.0).nodes)
+        transfer(cluster, leader_of(cluster), victim)
+        leader = probe_quickly(target, 2.0).leader
+        assert leader is not None
+        assert leader.address == address
+    assert [dialled.times[other] for other in cluster.addresses if other != address] == [1, 1]
+
+
+def test_a_node_that_joins_is_watched_and_one_that_leaves_is_not(fresh_cluster):
+    cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
+    leader = leader_of(cluster)
+    other = cluster.nodes[leader % 3]
+    with watching(Target([cluster.addresses[leader - 1]], Network())) as target:
+
+        def watches_it() -> bool:
+            return other.address in [node.address for node in probe_quickly(target, 2.0).nodes]
+
+        assert watches_it()
+        with Connection.connect(cluster.addresses[leader - 1]) as connection:
+            connection.remove(other.id)
+            # The other followers hear of it a little later.
+            wait_until(lambda: not watches_it(), "it is watched all the same")
+            connection.add(other.id, other.address)
+            wait_until(watches_it, "it is not watched")

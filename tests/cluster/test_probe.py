@@ -5,21 +5,25 @@ from __future__ import annotations
 import socket
 import threading
 from contextlib import ExitStack, closing, contextmanager
+from threading import Event
 from time import monotonic
 from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.cluster.status.lookup import probe_majority
 from dqshell.cluster.status.node import Node, View
 from dqshell.cluster.status.probe import probe_nodes
-from dqshell.driver import Connection, Network
+from dqshell.cluster.status.target import Target
+from dqshell.driver import Connection, Listener, Network
+from dqshell.driver.routing.advice.absent import Presence
 from dqshell.errors import InterfaceError, NodeUnreachable
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, mend, wait_until
 from tests.driver.strangers import nobody
 from tests.facts import Facts
-from tests.limits import AT_ONCE
+from tests.limits import AT_ONCE, LIMIT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -217,3 +221,19 @@ def test_a_node_behind_tls_shows_how_long_its_certificate_is_valid(tls_cluster: 
     secured = probe_nodes(tls_cluster.addresses, tls_cluster.network)
     assert [3649 < (node.certificate_days or 0) <= 3650 for node in secured.nodes] == [True] * 3
     assert [node.certificate_days for node in probe_nodes(cluster.addresses).nodes] == [None] * 3
+
+
+def test_a_brief_look_lists_a_late_voter_as_silent(cluster):
+    """A command cannot take a node for which nobody has waited for one that is down."""
+    late, is_over = cluster.addresses[leader_of(cluster) % 3], Event()
+
+    def dial(address, deadline):
+        if address == late:
+            is_over.wait(LIMIT)
+            raise NodeUnreachable("the test is over")
+        return Network().dial(address, deadline)
+
+    found = probe_majority(Listener(), Target(cluster.addresses, Network(LIMIT, dial)))
+    is_over.set()
+    assert {member.address for member in found.members()} == set(cluster.addresses)
+    assert [member.address for member in found.members() if member.presence is Presence.SILENT] == [late]
