@@ -307,27 +307,6 @@ def test_what_is_dangerous_is_said_in_words(plan: Plan, dangers: list[str]) -> N
     assert plan.dangers == dangers
 
 
-def test_of_two_voters_one_can_be_drained_because_its_vote_is_given_up() -> None:
-    members = three()[:2]
-    plan = drain(members, members[1])
-    assert [str(step) for step in plan.steps] == ["make n2.invalid:1 a spare"]
-    assert (QuorumState(plan.meanwhile).tolerates, plan.dangers) == (0, [])
-
-
-def test_of_three_voters_none_gives_its_vote_up_for_nothing() -> None:
-    members = three()
-    assert drain(members, members[1]).steps == []
-    assert [str(step) for step in drain(members, members[0]).steps] == ["move the leadership to n2.invalid:1"]
-
-
-def test_a_dead_node_is_demoted_before_another_one_is_promoted() -> None:
-    members = three(dead=3, spares=1)
-    plan = drain(members, members[2])
-    assert [str(step) for step in plan.steps] == ["make n3.invalid:1 a spare", "make n4.invalid:1 a voter"]
-    assert plan.dangers == []
-    assert QuorumState(plan.after).tolerates == 1
-
-
 def test_undrain_takes_the_vote_from_a_substitute_that_died_before_it_gives_it_back() -> None:
     members = three(spares=1)
     after = [one.changed(presence=up_if(one.id != 4)) for one in drain(members, members[2]).after]

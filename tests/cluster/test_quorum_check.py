@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.cluster.membership.quorum_check import with_roll_calls
-from dqshell.cluster.planning.plan import drain
+from dqshell.cluster.planning.plan import assign, drain, remove
 from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
-from dqshell.driver import VOTER
+from dqshell.driver import STANDBY, VOTER
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within
 from tests.cluster.known import allowing_checks
@@ -49,6 +49,31 @@ def test_each_safe_drain_of_a_voter_ends_with_a_roll_call_of_a_majority_that_sta
             assert check.needed <= sum(one.online and one.id != node.id for one in voters_then)
             count += 1
     assert count > 50
+
+
+def demote(members, node):
+    return assign(members, node, STANDBY)
+
+
+def test_in_every_cluster_the_last_roll_call_asks_for_a_majority_of_the_voters_that_are_left() -> None:
+    count = 0
+    for members in led_clusters(6):
+        for node in different(members):
+            for make in (drain, remove, demote):
+                plain = make(members, node)
+                if plain.dangers or node.role != VOTER or not node.online or len(members) < 3:
+                    continue
+                plan = with_roll_calls(plain, node)
+                assert (plan.steps, plan.leaves) == (plain.steps, plain.leaves)
+                voters = {one.address for one in plan.after if one.role == VOTER}
+                if len(voters) > 1:
+                    last = plan.roll_calls[max(plan.roll_calls)]
+                    assert (last.needed, set(last.voters)) == (len(voters) // 2 + 1, voters - {node.address}), members
+                    count += 1
+                for at, check in plan.roll_calls.items():
+                    online = {one.address for one in plan.states[at] if one.role == VOTER and one.online}
+                    assert len(online.intersection(check.voters)) >= check.needed, "healthy voters can pass it"
+    assert count > 400
 
 
 @pytest.mark.parametrize("named", ["", "n2.invalid:1"])

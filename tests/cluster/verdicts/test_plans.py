@@ -27,6 +27,7 @@ from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.routing.advice.absent import Presence
 from dqshell.errors import Refused
 from tests.cluster.verdicts.voters import address, number_of
+from tests.driver.simulated import NEWEST, V1_18_2
 from tests.facts import Facts
 
 ROLES = {"V": VOTER, "S": STANDBY, "P": SPARE}
@@ -81,16 +82,26 @@ def brief(plan):
         ("V* V V", "drain 3", "roll 2 of 1 2"),
         ("V* V V", "drain 1", "roll 2 of 2 3, lead 2, roll 2 of 2 3"),
         ("V* V V", "remove 1", "roll 2 of 2 3, lead 2, roll 2 of 2 3, 1 out"),
+        ("V* V V", "S 1", "roll 2 of 2 3, lead 2, roll 2 of 2 3, 1 S"),
+        ("V* V V", "remove 3", "roll 2 of 1 2, 3 out"),
         ("V* V V-", "remove 3", "roll 2 of 1 2, 3 out"),
+        ("V* V V V", "drain 4", "roll 2 of 1 2 3, 4 P"),
+        ("V* V V V V", "drain 5", "roll 3 of 1 2 3 4"),
+        ("V* V V P", "drain 3", "4 V, roll 2 of 1 2 4, 3 P"),
         ("V* V V V", "remove 4", "roll 2 of 1 2 3, 4 out"),
         ("V* V V V V", "S 5", "roll 3 of 1 2 3 4, 5 S"),
         ("V* V V S", "drain 3", "4 V, roll 2 of 1 2 4, 3 P"),
+        # The promotion is yet to come, so one voter is enough before the handover.
+        ("V* V V P", "drain 1", "roll 1 of 2 3, lead 2, 4 V, roll 2 of 2 3 4, 1 P"),
         ("V* V V S", "drain 1", "roll 1 of 2 3, lead 2, 4 V, roll 2 of 2 3 4, 1 P"),
         ("V* V V- S", "drain 3", "roll 2 of 1 2, 3 P, 4 V"),
         # A drained voter may go down, so it counts only if there is no quorum without it.
         ("V* Vd V V V", "drain 5", "roll 3 of 1 3 4"),
         ("V* Vd V", "drain 3", "roll 2 of 1 2"),
+        ("V* Vd V V V", "remove 5", "roll 3 of 1 3 4, 5 out"),
+        ("V* Vd Vd", "remove 3", "roll 2 of 1 2, 3 out"),
         # No follower has to answer.
+        ("V* V V S", "remove 4", "4 out"),
         ("V* V V S", "drain 4", ""),
         ("V* V V P", "remove 4", "4 out"),
         ("V* V P", "remove 2", "2 out"),
@@ -103,6 +114,7 @@ def test_the_roll_is_called_before_the_vote_goes_and_needs_a_majority_of_the_vot
     plan, node = plan_of(words, command)
     checked = with_roll_calls(plan, node)
     assert (brief(checked), checked.leaves) == (steps, plan.leaves)
+    assert sum("temporary spare" in line for line in checked.lines()) == bool(checked.roll_calls)
 
 
 @pytest.mark.parametrize(
@@ -119,14 +131,29 @@ def test_the_roll_is_called_before_the_vote_goes_and_needs_a_majority_of_the_vot
 )
 def test_a_strict_drain_lets_a_majority_lead_unless_the_node_loses_its_vote(sim, words, command, steps):
     plan, node = plan_of(words, command)
-    assert brief(with_elections(with_roll_calls(plan, node), node, sim.network)) == steps
+    strict = with_elections(with_roll_calls(plan, node), node, sim.network)
+    assert (brief(strict), strict.leaders_that_must_go) == (steps, [node.address] if node.leads else [])
+
+
+@pytest.mark.parametrize(
+    ("words", "kind", "leaders"), [("V* V V", NEWEST, [2, 1]), ("V*r V V", NEWEST, [2]), ("V* V V", V1_18_2, [2])]
+)
+def test_a_strict_drain_gives_the_leadership_back_to_a_preferred_voter_if_that_is_safe(sim, words, kind, leaders):
+    sim.kind = kind
+    members = members_of(words)
+    members[0] = members[0].changed(preference=0)
+    plan = with_elections(drain(members, members[2]), members[2], sim.network)
+    assert plan.next_leaders == list(map(address, leaders))
 
 
 @pytest.mark.parametrize(("word", "why"), [("Va", "is evacuated"), ("Vr", "must be restarted")])
 def test_a_strict_drain_is_refused_if_too_few_voters_may_lead(sim, word, why):
     with pytest.raises(Refused) as caught:
         with_elections(*plan_of(f"V* {word} V", "drain 3"), sim.network)
-    assert (caught.value.reason, caught.value.advice) == (Facts(f"{address(2)} {why}"), Facts("--no-proof"))
+    assert (caught.value.reason, caught.value.advice) == (
+        Facts(f"{address(2)} {why}"),
+        Facts("without --strict", "--no-proof"),
+    )
 
 
 def test_a_vote_that_goes_down_with_its_node_still_counts_for_the_size_of_the_majority():
@@ -147,6 +174,7 @@ def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_t
         ("V* V V-", "remove 2", [Facts("quorum")]),
         ("V* V Vc", "remove 2", [Facts("quorum")]),
         ("V* V Vx", "remove 2", [Facts("quorum")]),
+        ("V* Vd V-", "remove 2", [Facts("quorum")]),  # also if the quorum already depends on a drained voter
         ("V* V V-", "S 2", [Facts("quorum")]),
         ("V* V- V-", "remove 3", []),
         ("V* V Vd", "remove 2", [Facts(address(3))]),
@@ -159,11 +187,14 @@ def test_a_check_of_all_voters_leaves_out_those_that_must_not_lead_and_ends_on_t
         ("V* V V S-", "V 4", [Facts(address(4))]),
         ("V* V V- S", "V 4", [Facts(address(3))]),
         ("V* V Vd- S", "V 4", [Facts(address(3))]),
+        ("V* V Vc S", "V 4", [Facts(address(3), "does not follow")]),
         ("V* V Vx S", "V 4", [Facts(address(3))]),
         ("V* S-", "V 2", [Facts("quorum"), Facts(address(2))]),
         ("V* Sd", "V 2", [Facts(address(2))]),
         ("V* V V- P-", "S 4", []),
+        ("V* V", "drain 2", []),
         ("V* V V", "drain 3", []),
+        ("V* V V- P", "drain 3", []),
         ("V* V V-", "drain 2", [Facts("quorum")]),
         ("V* V Vd", "drain 2", [Facts(address(3))]),
         ("V* V Vd S", "drain 4", []),
@@ -201,10 +232,6 @@ def test_a_step_is_refused_if_the_cluster_has_changed_since_the_plan(words, step
     assert step.dangers(members_of(words)) == [Facts(step.address)] * is_refused
 
 
-def test_a_leader_that_gets_a_vote_keeps_the_leadership():
-    assert brief(plan_of("S* V V", "V 1")[0]) == "1 V"
-
-
 def test_a_new_node_that_does_not_answer_is_refused_as_a_member_and_as_a_voter():
     plan = add(members_of("V* V V"), 4, address(4), VOTER, presence=Presence.DOWN)
     assert (brief(plan), plan.dangers) == ("add 4, 4 V", [Facts(address(4), "does not answer", "cannot catch up")])
@@ -215,7 +242,11 @@ def test_a_new_node_that_does_not_answer_is_refused_as_a_member_and_as_a_voter()
     [
         ("V* V V", "V 1", ""),
         ("V* V V", "S 1", "lead 2, 1 S"),
+        ("S* V V", "V 1", "1 V"),  # a leader that gets a vote keeps the leadership
+        ("V* V", "drain 2", "2 P"),
+        ("V* V V", "drain 2", ""),  # of three voters, none gives its vote up for nothing
         ("V* V V", "drain 1", "lead 2"),
+        ("V* V V- P", "drain 3", "3 P, 4 V"),
         ("V* V V S", "drain 4", ""),
         ("V* V V S", "drain 3", "4 V, 3 P"),
         ("V* V V S", "drain 1", "lead 2, 4 V, 1 P"),
@@ -283,16 +314,6 @@ def test_among_five_voters_undrain_risks_no_election_for_a_preferred_node():
     members = members_of("P V V V V V*")
     members[0] = members[0].changed(preference=0)
     assert brief(undrain(members, members[0], {1: VOTER, 6: SPARE})) == "lead 2, 1 V, 6 P"
-
-
-def test_no_voter_is_added_while_another_one_is_cut_off():
-    members = members_of("V* V V- S")
-    members[2].presence = Presence.CUT_OFF
-    assert assign(members, members[3], VOTER).dangers == [Facts(address(3), "does not follow")]
-
-
-def test_the_quorum_is_kept_also_if_it_already_depends_on_a_drained_voter():
-    assert plan_of("V* Vd V-", "remove 2")[0].dangers == [Facts("quorum")]
 
 
 @pytest.mark.parametrize("words", ["V* V Vr", "V* V Vrd V V", "V* V Vrc V V"])
