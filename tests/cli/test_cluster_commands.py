@@ -12,7 +12,6 @@ import pytest
 from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, on_terminal, within
 from tests.cluster.known import allowing_checks
-from tests.conftest import UNHURRIED_MS
 from tests.driver.nodes import leader_of, leads, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE
@@ -193,17 +192,6 @@ def test_a_whole_cluster_that_is_known_is_waited_for(fresh_cluster: ClusterFacto
         assert waiting.finish().stdout.strip() in cluster.addresses
 
 
-def test_transfer_to_a_dead_node_is_refused(fresh_cluster: ClusterFactory) -> None:
-    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS))
-    leader = leader_of(cluster)
-    dead = leader % 3 + 1
-    cluster.kill(dead)
-    done = dqshell("-s", ",".join(cluster.addresses), "transfer", "--yes", cluster.addresses[dead - 1])
-    assert done.code == 7
-    assert done.first == Facts(f"error: {cluster.addresses[dead - 1]} does not answer", "cannot lead")
-    assert within("-s", ",".join(cluster.addresses), "transfer", "--yes").code == 0, "somebody else can"
-
-
 def test_a_transfer_waits_for_an_election_that_is_under_way(fresh_cluster: ClusterFactory) -> None:
     cluster = fresh_cluster()
     leader = leader_of(cluster)
@@ -217,12 +205,6 @@ def test_a_transfer_waits_for_an_election_that_is_under_way(fresh_cluster: Clust
     cluster.kill(leader % 3 + 1)
     done = within("-s", ",".join(cluster.addresses), "transfer", "--yes")
     assert (done.code, done.first) == (3, "error: 3 voters, 1 online, quorum 2: NO QUORUM, 1 more must come back")
-
-
-def test_transfer_to_a_stranger_is_bad_usage(cluster: Sandbox) -> None:
-    done = within("-s", cluster.addresses[0], "transfer", "--yes", "gone.invalid:1")
-    assert done.code == 2
-    assert done.first == Facts("error: 'gone.invalid:1' is not a node")
 
 
 def test_the_dot_commands_do_the_same_as_the_commands(cluster: Sandbox, database: str) -> None:

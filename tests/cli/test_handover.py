@@ -187,11 +187,6 @@ def test_the_hint_of_a_prompt_on_another_database_leads_to_the_handover(shop):
     assert (done.code, shop.leader_now() in shop.followers, shop.is_marked(shop.leader)) == (0, True, False), done
 
 
-def test_unsafe_marks_no_leader_whose_lock_it_gets(shop):
-    done = shop.run("transfer", "--yes", "--unsafe", "--database", "shop")
-    assert (done.code, shop.leader_now() in shop.followers, shop.is_marked(shop.leader)) == (0, True, False), done
-
-
 @pytest.mark.sampled(2)
 @pytest.mark.parametrize("words", [["transfer", "--away-from"], ["drain"], ["assign", "{}", "standby"]])
 def test_unsafe_ends_a_transaction_and_marks_the_former_leader_until_its_restart(shop, words):

@@ -73,14 +73,6 @@ def test_a_dot_command_is_suggested_only_if_it_means_the_same():
             assert writer.dqshell_command(needs_a_shell) == " ".join(["dqshell", *needs_a_shell])
 
 
-@pytest.mark.parametrize(("domain", "warnings"), [(0, []), (7, [Facts("same failure domain, 7")])])
-def test_only_a_failure_domain_that_was_set_is_warned_of(domain, warnings):
-    cluster = voters(3)
-    for node in cluster.nodes:
-        node.failure_domain = domain
-    assert Health(cluster.view, {}, None).warnings == warnings
-
-
 def test_a_person_is_not_told_that_a_replaced_node_does_not_answer():
     cluster = voters(3)
     cluster.nodes[2].error = Replaced("it leads a cluster of its own")

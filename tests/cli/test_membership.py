@@ -236,6 +236,7 @@ def test_a_member_that_never_catches_up_is_removed_after_a_transfer_as_the_hint_
     ("words", "message"),
     [
         (["assign", "gone.invalid:1", "voter"], Facts("'gone.invalid:1' is not a node")),
+        (["transfer", "--yes", "gone.invalid:1"], Facts("error: 'gone.invalid:1' is not a node")),
         (["plan", "nodes"], Facts("plan needs", "commands")),
         (["weight", "127", "1"], Facts("'127' matches more than one")),
         (["add", "host"], Facts("'host' is not an address", "host:port")),

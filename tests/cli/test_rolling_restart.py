@@ -6,6 +6,7 @@ import json
 import signal
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -48,6 +49,19 @@ class Site(Machines):
 
     def run(self, *arguments: str, **variables: str) -> Finished:
         return within(*self.servers, *arguments, **{"XDG_STATE_HOME": str(self.home), **variables})
+
+    def roll_in_this_process(self, *arguments: str) -> Finished:
+        """For a test that patches dqshell. Only the first node is restarted."""
+
+        def machine() -> None:
+            wait_until(lambda: bool(self.asked), "the command does not run")
+            restart(self.cluster, self.asked[0])
+
+        with ThreadPoolExecutor(1) as pool:
+            rebooting = pool.submit(machine)
+            done = self.run("rolling-restart", *arguments)
+            rebooting.result()
+        return done
 
     def work_again(self) -> None:
         self.reboot = lambda address, _: restart(self.cluster, address)
@@ -398,14 +412,7 @@ def test_a_change_of_roles_that_an_application_has_disturbed_is_planned_again(
             finally:
                 application.assign(other.id, VOTER)
 
-    def machine() -> None:
-        wait_until(lambda: bool(site.asked), "the command does not run")
-        restart(site.cluster, node)
-
     monkeypatch.setattr(ClusterAdmin, "perform", overtaken)
-    rebooting = threading.Thread(target=machine)
-    rebooting.start()
-    done = site.run("rolling-restart", "--yes", "--stable", "0", "--exec", site.command, node)
-    rebooting.join()
+    done = site.roll_in_this_process("--yes", "--stable", "0", "--exec", site.command, node)
     assert (done.code, done.stderr.count("planning this step again"), site.asked) == (0, 2, [node]), done
     assert site.roles_and_weights() == before

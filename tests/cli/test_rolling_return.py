@@ -7,7 +7,6 @@ import re
 import shlex
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -25,7 +24,6 @@ from dqshell.output.console import Console
 from tests.cli.test_rolling_restart import Site, site, states
 from tests.cluster.reboots import restart
 from tests.conftest import STEADY_LATENCY_MS
-from tests.driver.nodes import wait_until
 from tests.facts import Facts
 
 __all__ = ["site"]
@@ -98,15 +96,8 @@ def test_a_command_that_fails_is_never_hidden_and_a_person_can_stop_it(site, mon
         if len(questions) > 1:
             raise Refused("cancelled")
 
-    def machine():
-        wait_until(lambda: bool(site.asked), "the command does not run")
-        restart(site.cluster, site.asked[0])
-
     monkeypatch.setattr(Console, "confirm", answer)
-    rebooting = threading.Thread(target=machine)
-    rebooting.start()
-    done = site.run("rolling-restart", "--no-proof", "--stable", "0", "--exec", failing, "-f", "json")
-    rebooting.join()
+    done = site.roll_in_this_process("--no-proof", "--stable", "0", "--exec", failing, "-f", "json")
     assert (done.code, states(done), questions[1]) == (1, ["pending"] * 3, Facts("exit code 3", "2 more nodes")), done
     assert site.roles_and_weights() == [("voter", 0)] * 3
     done = site.roll("-q", "--no-proof", "--exec", failing)
@@ -191,10 +182,6 @@ def test_a_node_that_only_misses_a_request_is_not_said_to_have_gone_down(fresh_c
     site, spare = Site(cluster, tmp_path), cluster.addresses[1]
     why_unsteady = rolling_run.why_unsteady
 
-    def machine():
-        wait_until(lambda: bool(site.asked), "the command does not run")
-        restart(cluster, spare)
-
     def while_frozen(*arguments):
         monkeypatch.setattr(rolling_run, "why_unsteady", why_unsteady)
         cluster.pause(2)
@@ -204,9 +191,7 @@ def test_a_node_that_only_misses_a_request_is_not_said_to_have_gone_down(fresh_c
             cluster.resume(2)
 
     monkeypatch.setattr(rolling_run, "why_unsteady", while_frozen)
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(machine)
-        done = site.run("rolling-restart", "--yes", "--stable", "2", "--timeout", "2", "--exec", site.command, spare)
+    done = site.roll_in_this_process("--yes", "--stable", "2", "--timeout", "2", "--exec", site.command, spare)
     assert (done.code, done.stderr) == (0, Facts(f"waiting for {spare} again", "no answer")), done
     assert "gone down" not in done.stderr
 
@@ -386,10 +371,6 @@ def test_a_node_that_misses_the_last_look_loses_its_marker_anyway(fresh_cluster,
     site, spare = Site(cluster, tmp_path), cluster.addresses[1]
     members, put_back = ClusterAdmin.members, RollingRestart._put_back
 
-    def machine():
-        wait_until(lambda: bool(site.asked), "the command does not run")
-        restart(cluster, spare)
-
     def while_frozen(admin):
         monkeypatch.setattr(ClusterAdmin, "members", members)
         cluster.pause(2)
@@ -403,9 +384,7 @@ def test_a_node_that_misses_the_last_look_loses_its_marker_anyway(fresh_cluster,
         return put_back(*arguments)
 
     monkeypatch.setattr(RollingRestart, "_put_back", put_back_after_a_miss)
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(machine)
-        done = site.run("rolling-restart", "--yes", "--stable", "0", "--timeout", "2", "--exec", site.command, spare)
+    done = site.roll_in_this_process("--yes", "--stable", "0", "--timeout", "2", "--exec", site.command, spare)
     assert (done.code, site.roles_and_weights()) == (0, [("voter", 0), ("spare", 0)]), done
 
 

@@ -19,7 +19,7 @@ from dqshell.driver.transport.dial import NotAccepted, NotConnected
 from dqshell.errors import NodeUnreachable
 from tests.facts import Facts
 
-from .views import Cluster, voters
+from .views import Cluster, leaderless, voters
 
 NO_STANDBY = "there is no stand-by that could replace a voter immediately"
 
@@ -100,14 +100,9 @@ def test_a_majority_that_is_gone_leaves_no_quorum_even_while_a_leader_claims_to_
     cluster.kill(3)
     health = judge(cluster)
     assert (health.state, health.leader, health.is_confirmed) == ("no quorum", "n1.invalid:1", False)
-    assert health.problems[0] == Facts("n1.invalid:1 says that it leads", "no majority")
-
-
-def test_a_leader_that_has_lost_its_majority_does_not_hide_the_remedy() -> None:
-    cluster = voters(3)
-    cluster.kill(2)
-    cluster.kill(3)
-    assert judge(cluster).problems[0] == Facts("says that it leads", "start n2.invalid:1", "dqshell recover")
+    assert health.problems[0] == Facts(
+        "n1.invalid:1 says that it leads", "no majority", "start n2.invalid:1", "dqshell recover"
+    )
 
 
 def test_where_nobody_knows_of_a_cluster_nothing_is_reckoned() -> None:
@@ -122,29 +117,20 @@ def test_where_nobody_knows_of_a_cluster_nothing_is_reckoned() -> None:
 
 
 def test_an_election_is_a_problem() -> None:
-    cluster = voters(3)
-    for node in cluster.nodes:
-        node.named_leader, node.is_leader = "", False
-    health = judge(cluster)
+    health = judge(leaderless(3))
     assert (health.state, health.leader) == ("degraded", None)
     assert health.problems == [Facts("no leader", "election")]
 
 
 def test_voters_that_answer_and_elect_nobody_for_long_are_no_election() -> None:
-    cluster = voters(3)
-    for node in cluster.nodes:
-        node.named_leader, node.is_leader = "", False
-    health = Health(cluster.view, {}, None, leaderless=15.2)
+    health = Health(leaderless(3).view, {}, None, leaderless=15.2)
     assert health.summary == Facts("degraded: 3 voters, 0 online, quorum 2: a majority answers", "no leader")
     [problem] = health.problems
     assert problem == Facts("no leader for 15 s", "3 of 3 voters answer")
 
 
 def test_a_voter_that_was_never_told_so_is_no_reason_for_a_recovery_if_another_can_be_started() -> None:
-    cluster = voters(3)
-    cluster.kill(2)
-    for node in cluster.nodes:
-        node.named_leader, node.is_leader = "", False
+    cluster = leaderless(3, 2)
     cluster.nodes[2].members = cluster.nodes[2].members[:2]
     problem = Health(cluster.view, {}, None, leaderless=15.2).problems[0]
     assert problem == Facts("vote of n3.invalid:1", "start n2.invalid:1")
@@ -152,10 +138,7 @@ def test_a_voter_that_was_never_told_so_is_no_reason_for_a_recovery_if_another_c
 
 
 def test_where_voters_are_missing_they_are_to_be_started() -> None:
-    cluster = voters(3)
-    cluster.kill(2)
-    cluster.kill(3)
-    cluster.nodes[0].named_leader, cluster.nodes[0].is_leader = "", False
+    cluster = leaderless(3, 2, 3)
     assert judge(cluster).problems[0] == Facts("no leader", "too few voters", "start n2.invalid:1 and n3.invalid:1")
 
 
@@ -207,11 +190,12 @@ def test_an_only_voter_is_a_warning(others: list[int], advice: str) -> None:
     assert health.warnings == [Facts("n1.invalid:1", "the only voter", advice)]
 
 
-def test_voters_that_would_go_down_together_are_a_warning() -> None:
+@pytest.mark.parametrize(("domain", "warnings"), [(0, []), (7, [Facts("all voters", "same failure domain, 7")])])
+def test_only_a_failure_domain_that_was_set_is_warned_of(domain, warnings):
     cluster = voters(3)
     for node in cluster.nodes:
-        node.failure_domain = 4
-    assert judge(cluster).warnings == [Facts("all voters", "failure domain, 4")]
+        node.failure_domain = domain
+    assert judge(cluster).warnings == warnings
 
 
 def test_an_address_that_a_file_has_otherwise_is_a_warning() -> None:
@@ -271,11 +255,7 @@ def test_a_marked_node_is_to_be_restarted_and_only_a_lost_commit_casts_doubt_on_
 
 @pytest.mark.parametrize("count", [2, 3])
 def test_without_a_known_cause_a_restart_is_advised_only_if_a_majority_remains(count: int) -> None:
-    cluster = voters(3)
-    for node in cluster.nodes:
-        node.named_leader, node.is_leader = "", False
-    if count == 2:
-        cluster.kill(3)
+    cluster = leaderless(3, 3) if count == 2 else leaderless(3)
     problem = Health(cluster.view, {}, None, leaderless=15.2).problems[0]
     assert problem == Facts("no cause", "`dqshell health` on the machines of n1.invalid:1")
     assert ("restart" in problem, "start n3.invalid:1" in problem) == (count == 3, count == 2)

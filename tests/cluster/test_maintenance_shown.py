@@ -39,7 +39,10 @@ def on_a_terminal(cluster, monkeypatch, width):
     return text
 
 
-def test_a_drain_and_a_needed_restart_are_shown_until_the_node_restarts(fresh_cluster, monkeypatch):
+def test_a_needed_restart_is_shown_until_the_restart_and_a_drain_until_the_undrain(fresh_cluster, monkeypatch):
+    def state():
+        return run(cluster, "nodes").stdout.splitlines()[2].split("\t")[3]
+
     monkeypatch.setenv("SUDO_USER", "alice")
     cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
     node = cluster.addresses[2]
@@ -60,29 +63,16 @@ def test_a_drain_and_a_needed_restart_are_shown_until_the_node_restarts(fresh_cl
     assert shown == Facts(f"{node}: drained by alice", f"{node}: must be restarted", "all nodes: dqlite")
 
     cluster.stop(3)
+    assert state() == "DOWN"
     assert [column(cluster, key)[2] for key in ("release", "drained", "needs_restart")] == [None] * 3
     cluster.start(3)
     assert column(cluster, "drained") == column(cluster, "needs_restart") == [False] * 3
-    wait_until(lambda: f"undrain {node}" in run(cluster, "health").stdout, "nothing reminds of the record")
-    assert run(cluster, "undrain", node).code == 0
-    assert "drain" not in run(cluster, "health").stdout
-
-
-def test_a_drained_node_stays_drained_after_its_restart_until_it_is_undrained(fresh_cluster, monkeypatch):
-    def state():
-        return run(cluster, "nodes").stdout.splitlines()[2].split("\t")[3]
-
-    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
-    node = cluster.addresses[2]
-    assert run(cluster, "drain", "--yes", "--no-proof", node).code == 0
-    cluster.stop(3)
-    assert state() == "DOWN"
-    cluster.start(3)
     wait_until(lambda: f"undrain {node}" in run(cluster, "health").stdout, "nothing reminds of the record")
     assert state() == "DRAINED"
     assert on_a_terminal(cluster, monkeypatch, 140) == Facts("DRAINED", f"{node}: drained on this machine")
     assert run(cluster, "undrain", node).code == 0
     assert state() == "follower"
+    assert "drain" not in run(cluster, "health").stdout
 
 
 def test_two_drained_voters_of_three_are_not_both_told_to_go_down():

@@ -23,7 +23,7 @@ from dqshell.driver.routing.advice.finding import Fact, Finding
 from dqshell.driver.transport.dial import Answered, Rejected
 from dqshell.errors import NodeUnreachable, Refused
 
-from .views import Cluster, voters
+from .views import Cluster, leaderless, voters
 
 
 @pytest.mark.parametrize("answer", [BLANK, ALONE, "it leads a cluster of its own", Answered(), Rejected()])
@@ -77,11 +77,7 @@ def test_the_end_of_a_command_can_be_told_on_one_line():
 
 @pytest.mark.parametrize(("count", "is_enough"), [(3, True), (5, False)])
 def test_a_sound_voter_is_started_once_and_not_left_out_by_a_recovery(count, is_enough):
-    cluster = voters(count)
-    for number in range(2, count + 1):
-        cluster.kill(number)
-    cluster.nodes[0].is_leader, cluster.nodes[0].named_leader = False, ""
-    view = cluster.view
+    view = leaderless(count, *range(2, count + 1)).view
     view.application = replace(by_name("microk8s"), home="/var/snap/microk8s/current")
     found = HealthFindings([Finding("it is stopped", "Start it.", "n2.invalid:1", Fact.STOPPED)])
     remarks = Health(view, {}, None, gathered=found).remarks(on_terminal=True)

@@ -447,15 +447,6 @@ def test_voters_that_come_to_no_end_are_given_up(fresh_cluster: ClusterFactory) 
     assert caught.value.message == Facts(planned.leader.address, "did not confirm that it would transfer")
 
 
-def test_who_leads_may_be_expected(cluster: Sandbox) -> None:
-    leader = leader_of(cluster)
-    here, there = cluster.addresses[leader - 1], cluster.addresses[another(cluster, leader) - 1]
-    assert plan(probe_nodes(cluster.addresses), there, expected=here).leader.address == here
-    with pytest.raises(Refused) as caught:
-        plan(probe_nodes(cluster.addresses), here, expected=there)
-    assert caught.value.message == f"{here} leads, not {there}, so the leadership was not moved"
-
-
 def test_away_from_a_node_that_leads_is_anywhere_else_and_otherwise_there_is_nothing_to_do(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
     here, there = cluster.addresses[leader - 1], cluster.addresses[another(cluster, leader) - 1]

@@ -50,3 +50,13 @@ def voters(count: int) -> Cluster:
 
 def up_if(is_online: bool) -> Presence:
     return Presence.ONLINE if is_online else Presence.DOWN
+
+
+def leaderless(count: int, *dead: int) -> Cluster:
+    """Voters that name no leader, of which those with these numbers do not answer."""
+    cluster = voters(count)
+    for node in cluster.nodes:
+        node.named_leader, node.is_leader = "", False
+    for number in dead:
+        cluster.kill(number)
+    return cluster
