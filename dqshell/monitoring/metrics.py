@@ -165,8 +165,9 @@ def _application_gauges(findings: MemberFindings) -> Iterator[Gauge]:
             "product_members_offline", "Members that the application counts as offline.", len(findings.offline)
         )
     if findings.application.has_member_states and all(one.state.phase is not MemberPhase.UNKNOWN for one in members):
-        evacuated = [member for member in members if member.state.is_evacuated]
-        yield _plain_gauge("product_members_evacuated", "Members that are evacuated, even in part.", len(evacuated))
+        yield _plain_gauge(
+            "product_members_evacuated", "Members that are evacuated, even in part.", len(findings.evacuated)
+        )
 
 
 def _database_sizes(context: CommandContext, view: View) -> Samples:

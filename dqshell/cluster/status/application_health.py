@@ -68,6 +68,10 @@ class MemberFindings(HealthFindings):
         """The members that the application counts as offline. One that is still joining is reported separately."""
         return [member for member in self.members if member.state.is_offline and not member.is_pending]
 
+    @property
+    def evacuated(self) -> list[ListedMember]:
+        return [member for member in self.members if member.state.is_evacuated]
+
 
 def judge(view: View, membership: Membership) -> MemberFindings:
     """Compare the application's list of members with the nodes' answers in `view`, and run all checks."""
