@@ -14,8 +14,7 @@ from dqshell.commands.data.exporting import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.tools.import_export.exporting import TableExport, export_to_file
-from dqshell.tools.import_export.importing.form import form_of
-from dqshell.tools.import_export.importing.plan import ImportPlan
+from dqshell.tools.import_export.importing.plan import ImportPlan, form_of
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
 from tests.cli.program import within

@@ -14,8 +14,7 @@ import pytest
 
 from dqshell.errors.classes import Cancelled
 from dqshell.system.decoding import WrongEncoding
-from dqshell.tools.import_export.importing.source import ImportSource
-from dqshell.tools.import_export.importing.text import Text
+from dqshell.tools.import_export.importing.source import ImportSource, Text
 from tests.cli.program import Finished, command, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT

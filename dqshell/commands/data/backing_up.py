@@ -18,15 +18,18 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from functools import partial
 from time import gmtime, strftime
-from typing import NamedTuple
+from typing import BinaryIO, NamedTuple, TextIO
 
 from ...cluster.status.lookup import find_node
+from ...data_directory.source import PIECE_BYTES
 from ...errors import Error, InterfaceError
 from ...errors.facts import ExitCode
 from ...output.console import Console
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.compression import ending_of
+from ...system.environment import OutputFailed
+from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ignore
 from ...system.scratch_folder import remove_abandoned_folders
 from ...tools.backups.backup import (
@@ -43,7 +46,6 @@ from ...tools.backups.backup import (
 from ...tools.backups.compressed import scratch_path, unpacked
 from ...tools.backups.dump import CopyOptions
 from ...tools.backups.obstacles import ONLY_A_PART, Obstacle, advice_after_backup, find_obstacle, tables_in
-from ...tools.backups.piping import send
 from ...tools.backups.sqlite_file import SqliteFile
 from ...tools.backups.unfinished import is_incomplete, staged_among
 from ...tools.recovery.soundness import check_file
@@ -185,9 +187,22 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Backup], content: _Content)
                 raise error.amended(advice=advice) from None
             content.warn_unless_restorable(console, "the backup")
             file = files.enter_context(open(path, "rb"))
-        send(file, console.environment.stdout)
+        _send(file, console.environment.stdout)
     console.notice(f"wrote {_describe(copy.manifest)}, sha256 {copy.manifest.sha256}")
     return copy
+
+
+def _send(file: BinaryIO, stdout: TextIO) -> None:
+    """Write a file to standard output. Raises OutputFailed, BrokenPipeError."""
+    while piece := file.read(PIECE_BYTES):
+        raise_if_interrupted()
+        try:
+            stdout.buffer.write(piece)
+        except BrokenPipeError:
+            raise
+        except OSError as error:
+            raise OutputFailed(error.errno, error.strerror, "standard output") from None
+    stdout.flush()
 
 
 def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> None:

@@ -29,8 +29,7 @@ from ...shell_command import shell_command
 from ...sqltext.quoting import fold
 from ...system import compression
 from ...tools.import_export import exporting
-from ...tools.import_export.importing.form import form_of
-from ...tools.import_export.importing.plan import ImportPlan
+from ...tools.import_export.importing.plan import ImportPlan, form_of
 from ...tools.import_export.importing.run import Import
 from ...tools.import_export.importing.source import ImportSource
 from ...tools.import_export.importing.table import TargetTable

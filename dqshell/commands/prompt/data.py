@@ -88,8 +88,7 @@ def _import_detected(
     shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
 ) -> None:
     """Import as `dqshell import` does, which detects the format."""
-    from ...tools.import_export.importing.form import form_of
-    from ...tools.import_export.importing.plan import ImportPlan
+    from ...tools.import_export.importing.plan import ImportPlan, form_of
     from ...tools.import_export.importing.run import Import
     from ...tools.import_export.importing.source import ImportSource
     from ...tools.import_export.importing.table import TargetTable

@@ -26,12 +26,11 @@ from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
 from ...system.decoding import WrongEncoding
 from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
-from ...tools.import_export.importing.form import FileForm
 from ...tools.import_export.importing.loading import FileLoader
+from ...tools.import_export.importing.plan import FileForm
 from ...tools.import_export.importing.rows import RowMaker
-from ...tools.import_export.importing.source import ImportSource
+from ...tools.import_export.importing.source import ImportSource, Text, encoding_advice
 from ...tools.import_export.importing.table import TargetTable
-from ...tools.import_export.importing.text import Text, encoding_advice
 from ...tools.import_export.marks import EXACT, has_mark, set_mark
 from ...tools.import_export.nul_texts import check_query
 from ...wording import counted

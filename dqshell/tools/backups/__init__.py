@@ -9,7 +9,7 @@ dqlite has no request that loads a file, so a restore creates the tables and ins
     scratch_copy         a temporary copy that is only queried
 
     Handling the file
-    compressed, piping   compressed backups, and those that go through a pipe
+    compressed           packs and unpacks backups
     companions           the WAL, journal and manifest beside a file
     obstacles            why a file cannot be restored
     sqlite_file          reads its schema and rows; contents prepares their values for the server
@@ -17,13 +17,12 @@ dqlite has no request that loads a file, so a restore creates the tables and ins
     Restoring
     restore              the plan: start here. by_table/ does the same for `restore --table`
     trial                whether the server can create the file's tables
-    loading, filling     create the objects, and insert the rows, through restoring_session
+    loading              creates the objects, and inserts the rows, through restoring_session
     batches, staging     load a large file beside the old tables; unfinished recognises what that leaves behind
     row_order            the order of a large table's rows, and which indexes are created before them
 
     Restoring the database of an application, such as LXD
-    members              keeps the present members able to start; start here
+    members              keeps the present members able to start, and says which restart they need; start here
     roster               reads their list, and their certificates
-    member_edits         puts their identities into a copy of the file, which member_readback checks
-    reloading            which restart the application needs afterwards
+    member_edits         puts their identities into a copy of the file, and checks the result
 """

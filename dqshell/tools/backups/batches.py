@@ -26,8 +26,7 @@ from ...errors import Abandoned, Error, Interrupted, Outcome
 from ...errors.classes import Cancelled
 from ...errors.facts import ExitCode
 from ...sqltext.quoting import fold
-from .filling import SharedBatch
-from .loading import BackupLoader
+from .loading import BackupLoader, SharedBatch
 from .row_order import early_indexes, row_order
 from .staging import Staging
 from .unfinished import UNFINISHED_TABLE, clean_up_command, restore_command

@@ -9,7 +9,7 @@ tells texts from real blobs, and the INSERT takes it off again:
     the blob x'0102'      x'620102'         the blob x'0102'
     the integer 7         7                 the integer 7
 
-filling.py gets both the INSERT and its parameters from FileValues.
+loading.py gets both the INSERT and its parameters from FileValues.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Make the statements that give the members in a copy of a backup the identities that they have now.
+"""Give the members in a copy of a backup the identities that they have now, and check the result.
 
 LXD and Incus list their members in a table. A member finds its row there by its address when it starts, and remembers
 the id. Its node in dqlite has the same id. So if node2 has moved from 10.0.0.2 to 10.0.0.7 since the backup, it could
@@ -15,20 +15,29 @@ A Roster is what one database says about the members; `saved` is that of the bac
 
 The statements run on the copy with the application's triggers, and without its foreign keys. So nothing cascades: rows
 that depend on a replaced certificate are deleted here if we know their table. In any other table they are left
-dangling, and member_readback.py then reports that the schema is not one that we know.
+dangling, and `edit_and_check` then reports that the schema is not one that we know.
+
+The edits are made for the releases of LXD and Incus that we know. Another one may have further tables, constraints or
+triggers, so statements that succeed prove nothing. The Roster is therefore read back from the edited copy. Each present
+member must have its identity there, and no foreign key may be newly broken. Otherwise the restore is refused.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 from itertools import count
 
+from ...applications import Application
 from ...applications.facts import IdentityColumns, TrustTable
+from ...errors import Error
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import ForeignKey, SchemaReader
 from ...wire.values import Value
-from .roster import Pair, Roster, Row, TrustEntry
-from .sqlite_file import SqliteFile
+from ...wording import listed, plural
+from .roster import Pair, Roster, Row, TrustEntry, read_roster
+from .sqlite_file import EditRejected, SqliteFile
 
 Edit = tuple[str, Sequence[Value]]
 
@@ -80,7 +89,7 @@ def renumber(identities: IdentityColumns, saved: Roster, pairs: Sequence[Pair], 
         yield "UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ?", [highest, identities.table]
 
 
-def missing_certificates(saved: Roster, live: Roster) -> dict[Value, TrustEntry]:
+def _missing_certificates(saved: Roster, live: Roster) -> dict[Value, TrustEntry]:
     """The present entries that the backup lacks, or has without their certificate."""
     return {
         key: entry
@@ -107,7 +116,7 @@ class CertificateEdits:
         their present names.
         """
         trust, saved = self._trust, self._saved
-        added = missing_certificates(saved, live)
+        added = _missing_certificates(saved, live)
         for key in [*self._outdated(live, pairs, added.values()), *added]:
             yield from self._remove(key)
         renamed = {
@@ -194,3 +203,93 @@ class CertificateEdits:
                 used += self._source.query("SELECT seq FROM sqlite_sequence WHERE name = ?", [table])
             self._ids[table] = count(1 + max((id for (id,) in used if isinstance(id, int)), default=0))
         return next(self._ids[table])
+
+
+# Applying the edits, and reading the members back.
+
+
+def edit_and_check(
+    source: SqliteFile, edits: Sequence[Edit], application: Application, saved: Roster, live: Roster
+) -> str:
+    """Apply the edits to `source`, and check the result. Raises Error.
+
+    Returns a sentence on why the `live` members could not run with the edited file, or "" if they could.
+    """
+    if fault := _uncopyable_certificates(source, saved, live):
+        return fault
+    restored: Roster | None = saved  # without edits, the backup is restored as it is
+    dangled = {}  # by table, the foreign keys that are broken even before the edits
+    if edits:
+        for table in source.stored_tables:
+            with suppress(Error):  # SQLite cannot check a key whose parent has no unique index; it never worked
+                dangled[table.name] = _dangling_rows(source, table.name)
+        try:
+            source.amend(edits)
+        except EditRejected as error:
+            return f"A constraint or trigger in the backup rejects their details, with the error {error.message!r}"
+        restored = read_roster(source.query, application)
+    if restored is None or not _has_identities(restored, saved, live):
+        return "An attempt on a copy of the backup failed to set their ids, names, addresses and certificates"
+    if tables := [repr(name) for name, before in dangled.items() if _dangling_rows(source, name) - before]:
+        return f"Adapting the backup would break foreign keys in the {plural(len(tables), 'table')} {listed(tables)}"
+    return ""
+
+
+def _uncopyable_certificates(source: SqliteFile, saved: Roster, live: Roster) -> str:
+    """Say which of the members' certificates the backup lacks, and dqshell cannot copy into it; or return "".
+
+    `roster.certificates` has the entries by which the application trusts its members, by fingerprint. `entry.pem` is
+    the text of an entry's certificate, and `roster.pem(fingerprint)` looks that text up. Both are "" if no text was
+    found. There are two obstacles:
+
+    1. The backup lacks an entry, and we have no text to copy. That is harmless if each member has its certificate in
+       its own row (`member.certificate`), because no member depends on these entries then.
+    2. `live.strays` are rows that seem to hold a member's certificate, in a table that dqshell does not know. Such a
+       row is harmless if the backup has the same row, or if one of its values is a fingerprint whose certificate the
+       backup has.
+
+    The second check is skipped if the cluster has certificates in the known table, and the backup has all of those.
+    Such a backup was made with the present members' certificates.
+    """
+    missing = _missing_certificates(saved, live)
+    without_pem = [str(entry.name) for entry in missing.values() if not entry.pem]
+    if without_pem and not all(member.certificate for member in live.members):
+        return (
+            f"The present certificate of {listed(without_pem)} is not in the backup, and dqshell did not find "
+            "it in the running database either"
+        )
+    if live.has_certificates and not missing:
+        return ""
+    tables = {
+        repr(stray.table)
+        for stray in live.strays
+        if not stray.is_in(source.query) and not any(map(saved.pem, stray.values.values()))
+    }
+    if tables:
+        return (
+            "dqshell does not know how their certificates are stored in the "
+            f"{plural(len(tables), 'table')} {listed(sorted(tables))}"
+        )
+    return ""
+
+
+def _has_identities(restored: Roster, saved: Roster, live: Roster) -> bool:
+    """Whether all `live` members have their row and their certificate in the `restored` roster.
+
+    `member.row` is a member's id in the application's table.
+    """
+    found = {(member.row, member.name, member.address) for member in restored.members}
+    if any((member.row, member.name, member.address) not in found for member in live.members):
+        return False
+    # The application finds a certificate by its fingerprint. If the backup has a certificate for it, we expect that
+    # text, because the live text may be the very damage that the restore is to undo.
+    present = {key: entry.pem for key, entry in live.certificates.items() if entry.pem}
+    return all(restored.pem(key) == (saved.pem(key) or pem) for key, pem in present.items())
+
+
+def _dangling_rows(source: SqliteFile, table: str) -> Counter[tuple[Value, Value]]:
+    """How many rows break each foreign key of a table, by the key's parent table and number.
+
+    The rows are only counted, because the edits may change their rowids.
+    """
+    return Counter((parent, key) for _, _, parent, key in source.query(f"PRAGMA foreign_key_check({quoted(table)})"))

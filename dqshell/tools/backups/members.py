@@ -13,8 +13,8 @@ So the list in the file (`saved`) is compared with the one in the cluster (`live
     is only in the file                   a warning               a warning
 
 A member "keeps its identity" through edits of a temporary copy of the file (member_edits.py). These are read back
-before anything is loaded (member_readback.py). A member that the file lacks cannot simply be kept: it would have no
-settings for the file's storage pools and networks.
+before anything is loaded. A member that the file lacks cannot simply be kept: it would have no settings for the
+file's storage pools and networks.
 
 `application.identities` describes the columns that must be edited to keep an identity. Only LXD and Incus have it.
 
@@ -31,21 +31,22 @@ sandbox. If no certificates are found, the restore only warns.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 
 from ... import applications
-from ...applications.facts import IdentityColumns, ListedMember
+from ...applications import Application
+from ...applications.facts import IdentityColumns, ListedMember, Patch
+from ...cluster.readiness.upgrade import not_upgraded
 from ...driver import Session
 from ...driver.routing.cluster_identity import FIRST_IDS
 from ...errors import Refused
 from ...shell_command import shell_command
 from ...wording import listed
 from . import member_edits
-from .member_readback import edit_and_check
+from .member_edits import edit_and_check
 from .obstacles import refusal
-from .reloading import Reloading
 from .restore import content_of
 from .restoring_session import ask
 from .roster import Pair, Roster, have_same_address, identity, pair_up, read_roster
@@ -63,7 +64,7 @@ class MemberCheck:
         self._application = applications.PLAIN  # stands for an unknown application, until `reconcile` finds one
         self._nodes: dict[int, str] = {}  # the addresses of dqlite's members, by id; set by `_read_live`
         self._compared: list[ListedMember] = []  # the cluster's members as `reconcile` has found them
-        self._reloading: Reloading | None = None  # set by `_compare`
+        self._reloading: _Reloading | None = None  # set by `_compare`
 
     def reconcile(self) -> None:
         """Edit a temporary copy of `source` so that it has the present members, or raise Refused.
@@ -102,7 +103,7 @@ class MemberCheck:
             # This database lists the members, but `reconcile` has found none of them in the cluster: it is a copy.
             if database == application.database and not known:
                 return
-            reloading = Reloading(application)
+            reloading = _Reloading(application)
         for warning in reloading.warnings(self._source.name):
             self._warn(warning)
 
@@ -188,7 +189,7 @@ class MemberCheck:
         else:
             self._refuse_changed(pairs)
         self._warn_of_missing([member for member in unpaired if not member.is_pending and not self._has_node(member)])
-        self._reloading = Reloading.after_comparing(application, self._source, saved, live)
+        self._reloading = _Reloading.after_comparing(application, self._source, saved, live)
 
     def _warn_of_missing(self, members: Sequence[ListedMember]) -> None:
         application = self._application
@@ -323,3 +324,66 @@ def _how_to_get_the_members() -> str:
 
 def _named(members: Sequence[ListedMember]) -> str:
     return listed([f"{member.name} ({member.address})" if member.address else member.name for member in members])
+
+
+@dataclass(frozen=True)
+class _Reloading:
+    """What an application needs after a restore, because it keeps some things in its memory or in its own files.
+
+    A restore changes the database behind the back of the running application, which may go on with what it has read
+    earlier. A file from an older release needs more. The application upgrades its tables at the next restart. But LXD
+    notes outside this database which one-time patches of the data it has applied, and does not repeat them. So the user
+    gets a command that makes it repeat those that the file lacks.
+    """
+
+    application: Application
+    is_older: bool = False  # the file is from before the end of an upgrade
+    patches: Sequence[Patch] = ()  # those that the members have applied, and that the file lacks
+    is_half_upgraded: bool = False  # only some members of the running cluster have the new release
+
+    @classmethod
+    def after_comparing(cls, application: Application, source: SqliteFile, saved: Roster, live: Roster) -> _Reloading:
+        """`saved` was read from the file `source`, and `live` from the cluster. Raises Error."""
+        is_older = saved.oldest_release < live.oldest_release or saved.schema < live.schema
+        # The schema version tells which patches the members have applied, but an earlier restore may have lowered that
+        # version. So the record in this machine's files counts, too.
+        noted = application.patches_here()
+        applied = [patch for patch in application.patches if live.schema >= patch.since_schema or patch.name in noted]
+        lacking = [patch for patch in applied if _lacks(source, patch)]
+        return cls(application, is_older, lacking, is_half_upgraded=bool(not_upgraded(live.members)))
+
+    def warnings(self, file: str) -> Iterator[str]:
+        """What to do after the restore, in that order."""
+        application, title = self.application, self.application.title
+        if self.is_older:
+            text = (
+                f"{file} is from an older release of {title}. After the restore, requests may fail until you restart "
+                f"{title}, which then upgrades the tables"
+            )
+            if application.has_one_time_patches:
+                text += (
+                    f". Some features may stay broken even then, because {title} does not repeat the data fixes "
+                    "(patches) of its earlier upgrades. Use a backup from the present release if you have one"
+                )
+            yield text
+        if self.patches:
+            abilities = " or ".join(patch.needed_to for patch in self.patches)
+            yield (
+                f"{file} lacks data fixes (patches) that newer releases of {title} need in order to {abilities}. "
+                f"dqshell has not checked for other patches. Each member has the missing patches on record as done. "
+                f"The command below deletes that record, so that {title} applies them at its next start. Run it on "
+                f"each member after the restore and before the restart, even if you plan to downgrade {title}:\n"
+                f"  {application.repeat_patches_command(self.patches)}"
+            )
+        if self.is_half_upgraded:
+            yield f"an upgrade of {title} is half done, so give all members the same release before you restart them"
+        restart = application.how_to_restart_all(at_once=self.is_older or self.is_half_upgraded or bool(self.patches))
+        if application.in_memory:
+            yield f"{title} {application.in_memory}. Right after the restore, {restart}"
+        elif self.is_older or self.is_half_upgraded:
+            yield f"right after the restore, {restart}"
+
+
+def _lacks(source: SqliteFile, patch: Patch) -> bool:
+    """Whether the file has the tables that the patch changes, and the patch's own query finds the change missing."""
+    return set(patch.tables).issubset(source.content) and bool(source.query(patch.is_missing_sql, [])[0][0])

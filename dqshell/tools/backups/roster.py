@@ -12,7 +12,7 @@ in between, so `pair_up` tries three rules in turn:
 A release whose tables we do not know may keep the members' certificates elsewhere. So a text counts as a "stray"
 certificate if its column has a name such as "certificate" or "fingerprint", and its row belongs to a member. An example
 is the row ('node2', '-----BEGIN ...') in a table peers(name, certificate). We cannot put strays into a backup. But
-member_readback.py can tell a backup of the same members, which has them already, from one of other members, which would
+member_edits.py can tell a backup of the same members, which has them already, from one of other members, which would
 lock the present ones out.
 """
 

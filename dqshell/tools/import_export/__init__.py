@@ -5,7 +5,7 @@
     dumping          `.dump`: a database as SQL
 
 An export and a dump get their rows through `consistent_read`, which reads them as of one moment, and `nul_texts`, which
-fetches the texts that a server would cut off. `salvage` finds the readable rows of a damaged table for a dump.
+fetches the texts that a server would cut off.
 
 An import should give back what was exported. `column_kinds` has the rules on column types that both sides follow,
 `lossy_values` warns of values that would change, and `marks` notes on a file what its content does not show.

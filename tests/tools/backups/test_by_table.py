@@ -11,7 +11,7 @@ import pytest
 
 from dqshell.errors.classes import Cancelled, NoLeader
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.by_table.loading import TableLoader
+from dqshell.tools.backups.by_table.restore import TableLoader
 from dqshell.tools.kube.kine import COLUMNS
 from tests.cli.program import within
 from tests.facts import Facts

@@ -1,20 +1,29 @@
-"""Plan the restore of some tables of a file, and tell the user what it will do.
+"""Restore some tables of a file: make the plan, tell the user what it will do, and replace the rows.
 
 `dqshell restore --table books --force shop.db shop` replaces the rows of books, and leaves all other tables alone.
 TableRestore narrows the file to the chosen tables, and then works like the Restore of a whole file (../restore.py). Its
 constructor makes the checks, and changes nothing in the database:
 
-    1. Can each table get the file's rows, and do they fit its constraints (application.py, choice.py)?
+    1. Can each table get the file's rows, and do they fit its constraints (choice.py)?
     2. Can the old rows stay until the new ones are complete? Unlike a whole restore, this one never drops them first.
-    3. Would a foreign key refer to a missing row (references.py), or to the wrong one (reused_ids.py)?
+    3. Would a foreign key refer to a missing row (references.py), or to the wrong one (differences.py)?
 
 If the last check fails, the advice has the command that restores the related tables too, and says how many newer rows
 that would cost.
+
+TableLoader then does the writing. Small tables are emptied and filled in one transaction. Large ones are first loaded
+under temporary names by ../batches.py, and then put in place of the old ones.
+
+Nothing cascades, because a restore turns foreign keys off. SQL cannot turn a trigger off, so those of an existing table
+are dropped, and created again in the same transaction.
+
+An AUTOINCREMENT counter never goes back. If it is 80 in the file and 95 in the database, it stays 95, so that no id is
+given out twice.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from ....driver import Session
 from ....errors import Error, Refused
@@ -25,16 +34,26 @@ from ....system.progress import ReportProgress
 from ....wording import counted, listed, plural
 from .. import restore
 from ..contents import UTF8, FileValues
+from ..loading import BackupLoader
 from ..obstacles import refusal
 from ..restoring_session import RestoringSession
 from ..sqlite_file import SqliteFile
+from ..staging import Staging
 from ..unfinished import restore_command
-from .application import ApplicationCheck
-from .choice import WHOLE_INSTEAD, ChosenTable, TableComparison, find_tables, named, rehearse, the_table
-from .differences import Differences, tables_with_losses
-from .loading import TableLoader
+from .choice import (
+    WHOLE_INSTEAD,
+    ApplicationCheck,
+    ChosenTable,
+    TableComparison,
+    count_rows,
+    find_tables,
+    named,
+    objects_of,
+    rehearse,
+    the_table,
+)
+from .differences import Differences, reused_ids, tables_with_losses
 from .references import FoldedReference, ReferenceCheck
-from .reused_ids import reused_ids
 
 
 class TableRestore(restore.Restore):
@@ -268,3 +287,88 @@ def _queries_of(session: Session) -> Query:
 def _before_and_after(table: ChosenTable) -> str:
     before = counted(table.rows_before, "row") if table.exists else "missing"
     return f"before: {before}; after: {counted(table.stored.count, 'row')}"
+
+
+class TableLoader(BackupLoader):
+    """Does for the `chosen` tables what the loader `whole` would do for the database.
+
+    The file, `source`, lists only these tables by now, with the indexes and triggers that they will have (see
+    `SqliteFile.narrow`). So for an existing table, `source.triggers` has its present triggers, not those in the file.
+    A chosen table has the rows of the file as `stored`, and its present objects in the database as `live`.
+    `check_references` raises Refused if a foreign key dangles at the end.
+    """
+
+    def __init__(
+        self, whole: BackupLoader, chosen: Sequence[ChosenTable], check_references: Callable[[], None]
+    ) -> None:
+        super().__init__(whole.session, whole.source, whole.contents, whole.encoding)
+        self._chosen = chosen
+        self._check_references = check_references
+
+    def command(self) -> str:
+        return restore_command(self.source.origin, self.session.database, [table.name for table in self._chosen])
+
+    def _has_planned_tables(self, planned: Sequence[str]) -> bool:
+        """Whether the chosen tables are defined as in the plan. The other tables, in `planned`, do not matter."""
+        objects = self.session.schema.objects()
+        for table in self._chosen:
+            if {item.sql for item in objects_of(table.name, objects)} != {item.sql for item in table.live}:
+                return False
+        return True
+
+    def replace_at_once(self) -> None:
+        self.filling.read = 0  # the count of copied rows, for the progress
+        counters = self._note_old_state()
+        for table in self._chosen:
+            if table.exists:
+                self.session.empty(table.name, table.objects("trigger"))
+            else:
+                self.make_all(item.sql for item in table.objects("table", "index"))
+            self.filling.copy(table.name, table.stored.columns)
+        self._finish_tables(counters)
+
+    def swap(self, staging: Staging) -> None:
+        """Drop the old tables, and rename the loaded ones, whose temporary names begin with `staging.prefix`."""
+        run = self.session.run
+        counters = self._note_old_state()
+        statistics = []  # of ANALYZE, which DROP TABLE deletes
+        if self.session.schema.find("sqlite_stat1", "table"):
+            for table in self._chosen:
+                statistics += run("SELECT tbl, idx, stat FROM sqlite_stat1 WHERE tbl = ?", [table.name]).fetchall()
+        self.session.drop([table.stored.definition for table in self._chosen if table.exists])
+        staging.rename([item for table in self._chosen for item in table.objects("table", "index")])
+        for name in counters:
+            run("UPDATE sqlite_sequence SET name = ? WHERE name = ?", [name, staging.prefix + name])
+        for row in statistics:
+            run("INSERT INTO sqlite_stat1 (tbl, idx, stat) VALUES (?, ?, ?)", row)
+        self._finish_tables(counters)
+
+    def _note_old_state(self) -> dict[str, int]:
+        """Set `rows_before` of each existing table. Returns the least value of each table's AUTOINCREMENT counter."""
+        live = self.session.query
+        counters = {}
+        for table in self._chosen:
+            if table.exists:
+                table.rows_before = count_rows(live, table.name)
+            if table.stored.definition.definition.has_autoincrement:  # the second `definition` is the parsed SQL
+                counters[table.name] = max(_counter(live, table.name), _counter(self.source.query, table.name))
+        return counters
+
+    def _finish_tables(self, counters: dict[str, int]) -> None:
+        """Check the row counts, raise the counters to these values, create the triggers, and check the foreign keys."""
+        run = self.session.run
+        self._check_rows()
+        for name, least in counters.items():
+            raised = run("UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ?", [least, name])
+            if least and not raised.rows_affected:
+                run("INSERT INTO sqlite_sequence (name, seq) VALUES (?, ?)", [name, least])
+        self.make_all(self.source.triggers)
+        self.session.progress("checking the foreign keys")
+        self._check_references()
+
+
+def _counter(query: Query, table: str) -> int:
+    if SchemaReader(query).find("sqlite_sequence", "table") is None:
+        return 0
+    sql = "SELECT ifnull(max(CAST(seq AS INTEGER)), 0) FROM main.sqlite_sequence WHERE name = ? COLLATE NOCASE"
+    return int(query(sql, [table])[0][0])

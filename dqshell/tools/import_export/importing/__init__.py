@@ -18,5 +18,5 @@ An import has two steps, and run.py leads through both. docs/reference/import.md
        RowMaker      converts both to rows, and finds the bad records among them
        Bulk          sends the rows (driver/bulk/)
 
-conflicts.py, keys.py and lookalikes.py are for --on-conflict. like_sqlite3.py is the `.import` of scripts.
+conflicts.py and lookalikes.py are for --on-conflict. like_sqlite3.py is the `.import` of scripts.
 """

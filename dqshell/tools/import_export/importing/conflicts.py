@@ -16,23 +16,31 @@ field's lookalike (see lookalikes.py). If the row's present value equals either 
 is stored that has the type of the present value.
 
 A "place" is always the position of a column in the file's records, counted from 0.
+
+A record must find the row that it would collide with. So it is compared as the unique index does: with its
+expressions, its collations, and the WHERE of a partial index. In outline:
+
+    the key      CREATE UNIQUE INDEX by_mail ON users (lower(mail)) WHERE active
+    its match    lower(mail) = lower(NEW.mail) AND active AND NEW.active
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
+from typing import NamedTuple
 
 from ....driver.bulk.batch import DEFAULT
 from ....driver.bulk.merge import Merge, incoming_lookalike, incoming_value
 from ....errors import InterfaceError
 from ....render.literals import identifier
+from ....sqltext.definition import after_keyword, in_parentheses
 from ....sqltext.quoting import fold, quoted, text_literal
-from ....sqltext.schema import SchemaReader
+from ....sqltext.schema import Index, SchemaObject, SchemaReader, Table
 from ....sqltext.tokens import tokens
+from ....sqltext.tree import GROUP, TreeNode, items, read_tree, word_at, written
 from ..lossy_values import named_columns
-from .keys import TableKeys, UniqueKey
 from .lookalikes import are_same, is_garbled_to
 from .plan import ImportPlan
 from .table import MAX_COLUMNS, TargetTable, ask
@@ -43,7 +51,122 @@ _NEXT_RECORD = "SELECT RAISE(IGNORE)"
 _IS_NUMBER = "IN ('integer', 'real')"
 
 
-def _same_id(column: str, value: str, key: UniqueKey) -> str:
+class _UniqueKey(NamedTuple):
+    """A primary key, a UNIQUE constraint or a unique index.
+
+    terms      the SQL of each of its columns or expressions, with the collation
+    columns    the columns that a record needs for these
+    condition  the WHERE of a partial index, or ""
+    """
+
+    terms: Sequence[tuple[str, str]]
+    columns: Sequence[str]
+    condition: str = ""
+
+    def fixes(self, column: str) -> bool:
+        """Whether a row found by this key has exactly the record's value in this column. With NOCASE, it may differ."""
+        return (quoted(column), "BINARY") in self.terms
+
+
+class _TableKeys:
+    """The `keys` of a table, the primary one first. `objects` has the table and its indexes.
+
+    Here, a record is a mapping from each column's name to the SQL for its value, such as NEW.mail. `read_tree` parses
+    SQL into nodes. A node is a token, or a GROUP, which is a pair of parentheses with further nodes `inside`.
+    """
+
+    def __init__(self, table: Table, indexes: Sequence[Index], objects: Sequence[SchemaObject]) -> None:
+        self._table = table
+        self._columns = {fold(column.name): column.name for column in table.columns}
+        self._definition = next(entry.definition for entry in objects if entry.kind == "table")
+        # The SQL formula of each generated column.
+        self._generated = {column.name: self._formula(column.name) for column in table.columns if column.is_generated}
+        self.keys: list[_UniqueKey] = []
+        if table.is_keyed_by_rowid:
+            self.keys.append(_UniqueKey([(quoted(table.primary_key[0]), "BINARY")], table.primary_key))
+        statements = {entry.name: entry.sql for entry in objects if entry.kind == "index"}
+        for index in sorted(indexes, key=lambda index: index.origin != "pk"):
+            if index.is_unique:
+                self.keys.append(self._key_of(index, statements.get(index.name, "")))
+
+    def _formula(self, generated_column: str) -> str:
+        words = in_parentheses(after_keyword("AS", self._definition.column(fold(generated_column))))
+        return self._definition.sql[words[0].begin : words[-1].end]
+
+    def _key_of(self, index: Index, sql: str) -> _UniqueKey:
+        """The key of a unique index. In `index.columns`, an expression has the name None, so it is taken from `sql`."""
+        expressions, condition = _parts_of_index(sql)
+        terms = [
+            (expressions[place] if name is None else quoted(name), collation.upper())
+            for place, (name, collation) in enumerate(index.columns)
+        ]
+        return _UniqueKey(terms, self._inputs(",".join(term for term, _ in terms)), condition)
+
+    def _inputs(self, expression: str) -> list[str]:
+        """The columns that an expression depends on. A generated column is replaced by the columns of its formula."""
+        inputs = []
+        for name in self._columns_in(read_tree(expression)):
+            inputs += self._inputs(self._generated[name]) if name in self._generated else [name]
+        return list(dict.fromkeys(inputs))
+
+    def _columns_in(self, nodes: Sequence[TreeNode]) -> list[str]:
+        """Return the columns that parsed SQL mentions, but not functions or types that have the name of a column."""
+        names = []
+        for place, node in enumerate(nodes):
+            is_function_or_table = word_at(nodes, place + 1) in (GROUP, ".")
+            is_type_or_collation = word_at(nodes, place - 1) in ("AS", "COLLATE")
+            is_literal = node.text[0] in "'0123456789"
+            if node.text == GROUP:
+                names += self._columns_in(node.inside)
+            elif node.name in self._columns and not (is_function_or_table or is_type_or_collation or is_literal):
+                names.append(self._columns[node.name])
+        return list(dict.fromkeys(names))
+
+    def match(self, key: _UniqueKey, *records: Mapping[str, str]) -> str:
+        """The condition for the row that has the same key as a record, which has SQL for each writable column.
+
+        With several records, each part of the key may be that of any of them.
+        """
+        conditions = []
+        for term, collation in key.terms:
+            values = list(dict.fromkeys(self.value_of(term, record) for record in records))
+            if len(values) == 1:
+                conditions.append(f"({term}) = {values[0]} COLLATE {quoted(collation)}")
+            else:
+                conditions.append(f"({term}) COLLATE {quoted(collation)} IN ({', '.join(values)})")
+        if key.condition:  # both the row and the record must meet the condition of the partial index
+            conditions += [f"({key.condition})", self.value_of(key.condition, records[0])]
+        return " AND ".join(conditions)
+
+    def value_of(self, expression: str, record: Mapping[str, str]) -> str:
+        """The SQL that computes an expression from the columns of a record, instead of those of the table.
+
+        For lower(mail), that is (SELECT lower(mail) FROM (SELECT NEW.mail AS mail) AS users), so the expression itself
+        need not be rewritten.
+        """
+        columns = []
+        for name in self._columns_in(read_tree(expression)):
+            value = self.value_of(self._generated[name], record) if name in self._generated else record[name]
+            if expression == quoted(name):
+                return value
+            if collation := after_keyword("COLLATE", self._definition.column(fold(name))):
+                value += f" COLLATE {collation[0]}"
+            columns.append(f"{value} AS {quoted(name)}")
+        return f"(SELECT {expression} FROM (SELECT {', '.join(columns) or 'NULL'}) AS {quoted(self._table.name)})"
+
+
+def _parts_of_index(sql: str) -> tuple[list[str], str]:
+    """The expressions of a CREATE INDEX, and its condition. The index of a constraint has no such statement."""
+    nodes = read_tree(sql)
+    for place, node in enumerate(nodes):
+        if node.text == GROUP:
+            terms = [term[:-1] if term[-1].word in ("ASC", "DESC") else term for term in items(node.inside)]
+            # After the parentheses comes the word WHERE, and then the condition.
+            return [written(term) for term in terms], written(nodes[place + 2 :])
+    return [], ""
+
+
+def _same_id(column: str, value: str, key: _UniqueKey) -> str:
     """The SQL for the new value of a column of the primary key, in a row that `key` has found.
 
     If the record has NULL there, the old id stays. If it has another id, the step fails: the record then describes
@@ -83,7 +206,7 @@ class Conflicts:
         if not any(entry.is_stored_table for entry in objects):
             raise InterfaceError(f"--on-conflict needs a key, but {target.shown} is a view or a virtual table")
         self._table = table
-        self._keys = TableKeys(table, schema.indexes(target.name), objects)
+        self._keys = _TableKeys(table, schema.indexes(target.name), objects)
         if not self._keys.keys:
             raise InterfaceError(
                 f"--on-conflict needs a key, but {target.shown} has no primary key or unique column",
@@ -109,7 +232,7 @@ class Conflicts:
                 "If later records have the key, you can instead list all columns with `--columns NAME,...`.",
             )
 
-    def _covered_by(self, columns: Sequence[str]) -> list[UniqueKey]:
+    def _covered_by(self, columns: Sequence[str]) -> list[_UniqueKey]:
         """Return the keys that need no other columns than these."""
         given = set(map(fold, columns))
         return [key for key in self._keys.keys if given.issuperset(map(fold, key.columns))]
@@ -148,7 +271,7 @@ class Conflicts:
         needed = [] if self._is_rowid(keys[0]) else [columns.index(name) for key in keys for name in key.columns]
         return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, may_try_insert, needed)
 
-    def _is_rowid(self, key: UniqueKey) -> bool:
+    def _is_rowid(self, key: _UniqueKey) -> bool:
         return self._table.is_keyed_by_rowid and key is self._keys.keys[0]
 
     def _steps(self, unused: Collection[int], ambiguous: Collection[int]) -> list[str]:
@@ -202,7 +325,7 @@ class Conflicts:
             reason = f"the record's key ({named_columns(columns)}) is NULL, so no row can be found by it"
             yield f"SELECT RAISE(ABORT, {text_literal(reason)}) WHERE {' AND '.join(conditions)}"
 
-    def _may_mistake_for_empty(self, key: UniqueKey) -> bool:
+    def _may_mistake_for_empty(self, key: _UniqueKey) -> bool:
         """Whether a record that lacks this key arrives with empty texts for it, and not with NULL.
 
         That happens in csv and tsv in two cases: the file writes a missing value like an empty text, or all columns of
@@ -217,14 +340,14 @@ class Conflicts:
         return not form.marks_empty_texts or set(key.columns).issubset(self._target.required)
 
     def _refusal_of_empty_key(
-        self, key: UniqueKey, keys: Sequence[UniqueKey], record: dict[str, str], changes: dict[str, str]
+        self, key: _UniqueKey, keys: Sequence[_UniqueKey], record: dict[str, str], changes: dict[str, str]
     ) -> str:
         """A step that fails if a record would change a row that it finds only because both have '' in this key.
 
         The record is accepted if another of the `keys` is not empty in it, and finds the same row.
         """
 
-        def is_empty(one: UniqueKey) -> str:
+        def is_empty(one: _UniqueKey) -> str:
             return " AND ".join(f"{record[name]} = ''" for name in one.columns)
 
         by_others = [f"{self._keys.match(one, record)} AND NOT ({is_empty(one)})" for one in keys if one is not key]
@@ -236,7 +359,7 @@ class Conflicts:
         )
         return f"SELECT RAISE(ABORT, {text_literal(reason)}) FROM {self._target.sql} WHERE {' AND '.join(conditions)}"
 
-    def _matches(self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> Iterator[str]:
+    def _matches(self, key: _UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> Iterator[str]:
         """Yield the SQL conditions by which a key finds a row. `given` and `lookalikes` have SQL, by column.
 
         The first condition compares with the record's values, but with the field itself where that has become a number:
@@ -266,7 +389,7 @@ class Conflicts:
         row = {column.name: "NULL" for column in self._table.writable_columns} | self._table.defaults
         return row | {name: self._unless_absent(value, row[name]) for name, value in given.items()}
 
-    def _changes(self, key: UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
+    def _changes(self, key: _UniqueKey, given: dict[str, str], lookalikes: dict[str, str]) -> dict[str, str]:
         """The SQL for the new values of a row that this key has found, by column.
 
         The columns that the key `fixes` are left out, because the row has exactly the record's values there. Setting

@@ -30,8 +30,8 @@ from ....wire.values import Value
 from ....wording import counted
 from ..formula_marks import unmarked
 from .delimited import ASCII, CSV, DelimitedRecords, Field, Separators
-from .form import FileForm
 from .loading import AnyError, FileLoader
+from .plan import FileForm
 from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource

@@ -34,15 +34,12 @@ from ....output.progress import ProgressLine
 from ....shell_command import shell_command
 from ....system.decoding import WrongEncoding
 from ....wording import counted, plural
-from .application import restart_warning
 from .batch_sizes import BatchSizes
 from .delimited import Misquoted
-from .orphans import has_orphan
 from .records import Record
 from .rows import Chunk, NoNumber, RowMaker
-from .source import ImportSource
-from .table import TargetTable
-from .text import encoding_advice
+from .source import ImportSource, encoding_advice
+from .table import TargetTable, has_orphan, restart_warning
 
 AnyError = TypeVar("AnyError", bound=Error)
 

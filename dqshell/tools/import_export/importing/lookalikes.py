@@ -20,7 +20,7 @@ from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
 from ....wire.values import Value
 from ..column_kinds import converts_nothing, is_for_numbers
-from .form import FileForm
+from .plan import FileForm
 
 _HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch

@@ -31,10 +31,10 @@ from ....errors import DataError
 from ....wire.values import Value
 from ..column_kinds import is_for_floats, is_for_numbers, names_a_number, takes_blobs
 from ..formula_marks import unmarked
-from .form import FileForm
 from .json_records import ObjectConverter
 from .lookalikes import Lookalikes
 from .numbers import COMMA, PLAIN, fits_64_bits, is_integer
+from .plan import FileForm
 from .records import Record, Records
 from .table import TargetColumn
 

@@ -11,14 +11,18 @@ is dropped again.
 from __future__ import annotations
 
 import gc
+import os
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
+from functools import partial
+from json import dumps
+from typing import BinaryIO
 
 from ....driver import Session
 from ....driver.bulk.batch import RejectedRow
 from ....driver.bulk.insert import Bulk
-from ....errors import DataError, Error, Interrupted, Outcome
-from ....errors.classes import Cancelled, LocalProtocolError
+from ....errors import DataError, Error, InterfaceError, Interrupted, Outcome
+from ....errors.classes import Cancelled, LocalProtocolError, reason_of
 from ....errors.facts import ExitCode
 from ....output.console import Console
 from ....render.literals import identifier
@@ -27,16 +31,16 @@ from ....sqltext.quoting import quoted
 from ....system.decoding import WrongEncoding
 from ....wording import counted, plural
 from .conflicts import Conflicts
+from .delimited import Misquoted
+from .json_records import json_text
 from .loading import ORDER_ADVICE, FileLoader, without_rollback
 from .lookalikes import Lookalikes
 from .numbers import COMMA, PLAIN, POINT
 from .plan import ImportPlan
-from .rejects import RejectFile
 from .rows import NoNumber, RowMaker
-from .source import ImportSource
+from .source import ImportSource, encoding_advice
 from .survey import Layout, Survey
 from .table import TargetTable, create_table, drop_if_empty
-from .text import encoding_advice
 
 _MAX_SHOWN_RECORDS = 5  # bad records that are shown if no file collects them
 _MAX_LISTED_COLUMNS = 12
@@ -72,7 +76,7 @@ class Import:
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
         self._rejected = 0  # the number of bad records that were skipped
         self._may_be_out_of_order = False  # whether a rejected row may refer to one that came later
-        self._rejects = RejectFile(plan.reject, appends=plan.skip > 0)
+        self._rejects = _RejectFile(plan.reject, appends=plan.skip > 0)
 
     def run(self, source: ImportSource) -> ExitCode:
         """Import everything. Returns FAILED if records were rejected."""
@@ -263,3 +267,52 @@ def _error_about_file(error: Error, bulk: Bulk) -> Error:
     if bulk.stopped_at is not None:
         error = error.amended(context=f"line {bulk.stopped_at.line}")
     return error
+
+
+class _RejectFile:
+    """A JSON Lines file with the line, the reason and the original of each bad record.
+
+    With `--on-error skip`, an import goes on after a bad record. This file lets the user correct those records later:
+
+        {"line": 3, "reason": "expected 2 fields but found 1", "record": ["7"]}
+
+    It is a context manager. If `path` is "", it writes nothing.
+    """
+
+    def __init__(self, path: str, appends: bool) -> None:
+        self.first_missing = 0  # the line of the first record that could not be written; later ones are missing, too
+        self._path = path
+        self._mode = "ab" if appends else "wb"
+        self._file: BinaryIO | None = None
+
+    def __enter__(self) -> None:
+        if not self._path:
+            return
+        try:
+            # Without a buffer, a failure shows at the record that it concerns.
+            self._file = open(self._path, self._mode, 0, opener=partial(os.open, mode=0o600))  # type: ignore[assignment]
+        except OSError as error:
+            raise InterfaceError(f"cannot write {self._path}: {reason_of(error)}") from None
+
+    def __exit__(self, *_: object) -> None:
+        if self._file is not None:
+            with suppress(OSError):
+                self._file.close()
+
+    def add(self, rejected: RejectedRow) -> None:
+        """Write one record. Raises Error for the first one that cannot be written."""
+        if self._file is None or self.first_missing:
+            return
+        line, content = rejected.origin
+        if isinstance(content, Misquoted):  # its fields have lost their quotes
+            content = content.text
+        text = json_text({"line": line, "reason": rejected.error.message, "record": content}, dumps).encode() + b"\n"
+        size = os.fstat(self._file.fileno()).st_size
+        try:
+            while text:  # without a buffer, a write may take only a part
+                text = text[self._file.write(text) :]
+        except OSError as failed:
+            self.first_missing = line
+            with suppress(OSError):  # remove an incomplete line
+                self._file.truncate(size)
+            raise Error(f"cannot write {self._path}: {reason_of(failed)}") from None

@@ -21,7 +21,7 @@ from contextlib import suppress
 from ....driver import Listener
 from ....errors import InterfaceError
 from .delimited import Separators
-from .form import FileForm
+from .plan import FileForm
 
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _SAMPLE_LINES = 200

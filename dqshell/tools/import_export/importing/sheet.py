@@ -9,6 +9,11 @@
     a formula            its stored result; if it was never calculated, the file is refused
 
 Blank rows are left out, except in a file that `dqshell export` has written (`is_ours`), where blank cells are NULLs.
+
+A workbook is a zip archive of XML files. openpyxl cannot read Excel's "Strict Open XML" format, so such a workbook is
+first translated into the usual one. For cells, the formats differ in two ways. The Strict one has other names for its
+XML namespaces. And it writes dates as text, whose fractions of a second must be rounded to milliseconds:
+08:29:59.99999 becomes 08:30:00.000.
 """
 
 from __future__ import annotations
@@ -20,21 +25,19 @@ from contextlib import suppress
 from datetime import datetime, time, timedelta
 from importlib.util import find_spec
 from itertools import chain, dropwhile, islice
-from typing import IO, Any
-from zipfile import BadZipFile, ZipFile, is_zipfile
+from typing import IO, Any, BinaryIO
+from zipfile import ZIP_DEFLATED, BadZipFile, ZipFile, is_zipfile
 
 from ....driver import Listener
 from ....errors import InterfaceError
 from ....output.output_file import OUR_SHEET
-from ....system.atomic_file import MachineError
+from ....system.atomic_file import MachineError, scratch_space
 from ....system.compression import ZIP
 from ....system.interrupts import raise_if_interrupted
 from ....wire.values import Value
-from .form import FileForm
+from .plan import FileForm
 from .records import Record, Records
-from .source import ImportSource
-from .strict_sheet import is_strict, translate
-from .text import check_kind
+from .source import ImportSource, check_kind
 
 _GET_IT = (
     "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: `pip install -U openpyxl`, "
@@ -46,7 +49,7 @@ _SAMPLE_ROWS = 200  # at the beginning of a sheet, in which a header or values a
 _BOOK = "xl/workbook.xml"
 _PROPERTIES = "docProps/app.xml"
 _PIECE_BYTES = 1 << 20
-_MAX_FORMULA_CELL_BYTES = 1 << 14
+_MAX_CELL_BYTES = 1 << 14
 # A cell with a formula <f>, but without a value <v>. An empty text (t="str") is a result, too.
 _FORMULA = rb'<(?:\w+:)?c (?![^>]*t="str")(?:[^>]* )?r="(\w+)"[^>]*><(?:\w+:)?f(?:[^>]*/>|[^>]*>[^<]*</[^>]*>)'
 _NO_RESULT = re.compile(_FORMULA + rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v></[^>]*>)?</")
@@ -54,6 +57,18 @@ _NO_RESULT = re.compile(_FORMULA + rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v></[^>]*>)?<
 _NO_RESULT_OR_ZERO = re.compile(_FORMULA + rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v>0?</[^>]*>)?</")
 _UNCALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
 _ESCAPE = re.compile("_x([0-9A-Fa-f]{4})_")  # of characters that XML cannot contain, and of texts that look like it
+
+_STRICT_MAIN = b"http://purl.oclc.org/ooxml/spreadsheetml/main"
+_NAMESPACES = {
+    _STRICT_MAIN: b"http://schemas.openxmlformats.org/spreadsheetml/2006/main",
+    b"http://purl.oclc.org/ooxml/officeDocument/relationships": (
+        b"http://schemas.openxmlformats.org/officeDocument/2006/relationships"
+    ),
+}
+# Namespaces are replaced only inside a tag, because the text of a cell may have the same words.
+_TAG_WITH_NAMESPACE = re.compile(rb"<[^<>]*http://purl\.oclc\.org/ooxml/[^<>]*>")
+_LONG_TIME = re.compile(rb'( t="d"[^<>]*>(?:<f[^<>]*/>|<f[^<>]*>[^<]*</f>)?<v>)([\d-]+T)?(\d\d:\d\d:\d\d)(\.\d{4,})')
+_LONG_DURATION = re.compile(rb'( t="d"[^<>]*>(?:<f[^<>]*/>|<f[^<>]*>[^<]*</f>)?<v>PT(?:\d+H)?(?:\d+M)?)(\d+\.\d{4,})S')
 
 
 def is_sheet(source: ImportSource, form: FileForm) -> bool:
@@ -137,10 +152,10 @@ def _check_readable(source: ImportSource) -> None:
 def _in_usual_format(source: ImportSource) -> IO[bytes]:
     """The workbook, or a translation if it is in the Strict format. It is closed with the source."""
     with ZipFile(source.path) as workbook:
-        if not is_strict(workbook):
+        if not _is_strict(workbook):
             return source.again()
         file = source.replacement()
-        translate(workbook, file)
+        _translate(workbook, file)
         return file
 
 
@@ -226,7 +241,7 @@ def _check_formulas(part: IO[bytes], no_result: re.Pattern[bytes]) -> None:
     text = b""
     while piece := part.read(_PIECE_BYTES):
         raise_if_interrupted()
-        text = text[-_MAX_FORMULA_CELL_BYTES:] + piece  # overlap, because a cell may span two pieces
+        text = text[-_MAX_CELL_BYTES:] + piece  # overlap, because a cell may span two pieces
         if match := no_result.search(text):
             raise InterfaceError(
                 f"the formula in cell {match[1].decode()} has no result",
@@ -267,3 +282,66 @@ def _duration_text(duration: timedelta) -> str:
         fraction = f".{size.microseconds:06}".rstrip("0")
     sign = "-" if duration.days < 0 else ""
     return f"{sign}{minutes // 60:02}:{minutes % 60:02}:{second:02}{fraction}"
+
+
+# The Strict format.
+
+
+def _is_strict(workbook: ZipFile) -> bool:
+    if "xl/workbook.xml" not in workbook.namelist():
+        return False
+    with workbook.open("xl/workbook.xml") as part:
+        return any(_STRICT_MAIN in tag for tag in _TAG_WITH_NAMESPACE.findall(part.read(_PIECE_BYTES)))
+
+
+def _translate(workbook: ZipFile, file: BinaryIO) -> None:
+    """Write the workbook to a temporary file, without its pictures. Raises MachineError, and as zipfile does."""
+    with scratch_space(), ZipFile(file, "w", ZIP_DEFLATED, compresslevel=1) as copy:
+        for name in workbook.namelist():
+            if name.endswith((".xml", ".rels")):
+                with workbook.open(name) as strict, copy.open(name, "w") as usual:
+                    for piece in _pieces(strict):
+                        renamed = _TAG_WITH_NAMESPACE.sub(_renamed, piece)
+                        usual.write(_LONG_DURATION.sub(_rounded_duration, _LONG_TIME.sub(_rounded, renamed)))
+
+
+def _pieces(part: IO[bytes]) -> Iterator[bytes]:
+    """Yield the XML in pieces that end between two cells, or at least between two tags."""
+    rest = b""
+    while data := part.read(_PIECE_BYTES):
+        raise_if_interrupted()
+        data = rest + data
+        end = data.rfind(b"<c ", -_MAX_CELL_BYTES)
+        if end < 0:
+            end = data.rfind(b"<", -_MAX_CELL_BYTES)
+        if end < 0:
+            end = len(data)
+        yield data[:end]
+        rest = data[end:]
+    yield rest
+
+
+def _renamed(match: re.Match[bytes]) -> bytes:
+    tag = match[0]
+    for strict, usual in _NAMESPACES.items():
+        tag = tag.replace(strict, usual)
+    return tag
+
+
+def _rounded_duration(match: re.Match[bytes]) -> bytes:
+    """A duration in whole milliseconds. With more digits, openpyxl would drop its seconds."""
+    return b"%b%.3fS" % (match[1], float(match[2]))
+
+
+def _rounded(match: re.Match[bytes]) -> bytes:
+    """A time in whole milliseconds, as openpyxl gives those of other workbooks. It would cut 08:29:59.99999 off.
+
+    The groups of _LONG_TIME are the tags of a date cell up to its value, the day if there is one, the time of day, and
+    a fraction of four or more digits.
+    """
+    tags, day, clock, fraction = (group.decode() for group in match.groups(b""))
+    with suppress(ValueError, OverflowError):  # openpyxl judges what is no time
+        moment = datetime.fromisoformat((day or "2000-01-01T") + clock)
+        moment += timedelta(milliseconds=round(float(fraction) * 1000))
+        return (tags + (moment if day else moment.time()).isoformat(timespec="milliseconds")).encode()
+    return match[0]

@@ -39,9 +39,8 @@ from .plan import ImportPlan
 from .records import BehindMargin, Readable, Records
 from .separators import find_separators
 from .sheet import SheetRecords, is_sheet
-from .source import ImportSource
+from .source import ImportSource, Text
 from .table import TargetColumn, TargetTable, check_column_count, column_names
-from .text import Text
 
 JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # the beginning of an object, or of an array of objects
 _SAMPLE_RECORDS = 1000

@@ -7,7 +7,9 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
 
+from .... import applications
 from ....driver import Session
+from ....driver.bulk.pack import Pack
 from ....driver.bulk.self_references import SelfReference
 from ....driver.node.crashes import with_one_more_leader
 from ....driver.sessions.schema_changes import change_schema
@@ -200,3 +202,61 @@ def create_table(table: str, names: Sequence[str], types: Sequence[str] = ()) ->
     lines = [", ".join(columns[begin : begin + _COLUMNS_PER_LINE]) for begin in begins]
     body = ",\n ".join(lines)
     return f"CREATE TABLE {table}(\n{body})"
+
+
+def has_orphan(table: TargetTable, columns: Sequence[str], pack: Pack) -> bool:
+    """Whether one of these rows, which were just inserted into these columns, lacks its parent. Raises Error.
+
+    SQLite reports the violation of a deferred foreign key only at the COMMIT, without naming a row. But an import must
+    name the bad record. So the batch is inserted again, and this is asked after each of its statements. PRAGMA
+    foreign_key_check would read the whole table each time.
+    """
+    places = {fold(name): place for place, name in enumerate(columns)}
+    for key in table.foreign_keys:
+        if places.keys() >= set(map(fold, key.columns)):
+            values = [pack.row(row)[places[fold(name)]] for row in range(pack.count) for name in key.columns]
+            if table.session.run(_orphan_query(table.sql, key, pack.count), values).fetchall():
+                return True
+    return False
+
+
+def _orphan_query(table: str, key: ForeignKey, rows: int) -> str:
+    """A query that takes the key's values of so many rows as parameters, and returns a row if one is an orphan.
+
+    A value without a parent counts only if the table really has a row with it, because its record may have been
+    skipped, or the value converted.
+    """
+    given = [f"given.column{number + 1}" for number in range(len(key.columns))]
+    stored = [f"child.{quoted(name)}" for name in key.columns]
+
+    def lacks_parent(values: Sequence[str]) -> str:
+        # As for a foreign key, only the affinity of the parent's column counts.
+        same = [f"parent.{quoted(name)} = +{value}" for name, value in zip(key.parent_columns, values, strict=True)]
+        return f"NOT EXISTS (SELECT 1 FROM {quoted(key.parent)} AS parent WHERE {' AND '.join(same)})"
+
+    row = f"({','.join('?' * len(given))})"
+    is_stored = f"({', '.join(stored)}) = ({', '.join(given)})"
+    return f"""SELECT 1 FROM (VALUES {",".join([row] * rows)}) AS given
+        WHERE CASE WHEN {" AND ".join(f"{value} NOT NULL" for value in given)} AND {lacks_parent(given)}
+        THEN EXISTS (SELECT 1 FROM {table} AS child WHERE {is_stored} AND {lacks_parent(stored)}) END LIMIT 1"""
+
+
+def restart_warning(table: TargetTable) -> str:
+    """The advice to restart if the application keeps this table in memory; otherwise "". Raises Error.
+
+    LXD does that with `config`, for example, and then notices imported rows only after a restart.
+    """
+    session = table.session
+
+    def overlooks(application: applications.Application) -> bool:
+        return application.uses(session.database) and application.caches(fold(table.name))
+
+    # Most imports concern no table that any application keeps in memory, and so need no query.
+    if not any(map(overlooks, applications.ALL)):
+        return ""
+    tables = [name for kind, name, _ in SchemaReader(partial(ask, session)).names() if kind == "table"]
+    application = applications.by_tables(tables, session.network.application)
+    if application is None or not overlooks(application):
+        return ""
+    restart = application.how_to_restart_all()
+    return f"{application.title} {application.in_memory}. If this import has changed a row, {restart}"

@@ -10,8 +10,8 @@ import pytest
 
 from dqshell.errors import Error, InterfaceError
 from dqshell.tools.import_export.importing.delimited import CSV, DelimitedRecords
-from dqshell.tools.import_export.importing.form import FileForm
 from dqshell.tools.import_export.importing.loading import ReadAhead
+from dqshell.tools.import_export.importing.plan import FileForm
 from dqshell.tools.import_export.importing.rows import Chunk, RowMaker
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.table import TargetColumn

@@ -16,8 +16,7 @@ from dqshell.errors import Error
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import ExitCode
 from dqshell.system import interrupts
-from dqshell.tools.import_export.importing.form import FileForm
-from dqshell.tools.import_export.importing.plan import ImportPlan
+from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.sheet import SheetRecords
 from dqshell.tools.import_export.importing.source import ImportSource

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dqshell.errors import DataError
-from dqshell.tools.import_export.importing import delimited, escaped
+from dqshell.tools.import_export.importing import backslashes, delimited
 from dqshell.tools.import_export.importing import records as reader_of
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ def by_csv_with_nulls(file: BinaryIO) -> Records:
 
 
 def by_escapes(file: BinaryIO) -> Records:
-    return escaped.EscapedRecords(file)
+    return backslashes.EscapedRecords(file)
 
 
 WIDTH = 2

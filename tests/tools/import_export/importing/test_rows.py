@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from dqshell.render.values import real_text
 from dqshell.tools.import_export.importing.delimited import CSV, DelimitedRecords
-from dqshell.tools.import_export.importing.form import FileForm
+from dqshell.tools.import_export.importing.plan import FileForm
 from dqshell.tools.import_export.importing.rows import RowMaker
 from dqshell.tools.import_export.importing.table import TargetColumn
 from dqshell.wire.values import decode_params

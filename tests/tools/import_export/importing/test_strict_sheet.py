@@ -37,7 +37,7 @@ def save(path, replacements):
 
 
 def test_texts_numbers_and_times_are_imported(cluster, database, tmp_path, monkeypatch):
-    monkeypatch.setattr("dqshell.tools.import_export.importing.strict_sheet._PIECE_BYTES", 333)
+    monkeypatch.setattr("dqshell.tools.import_export.importing.sheet._PIECE_BYTES", 333)
     servers = "-s", cluster.addresses[0]
     done = within(*servers, "import", "--yes", database, save(tmp_path / "a.xlsx", AS_EXCEL_WRITES), "--table", "t")
     assert done.code == 0, done
