@@ -17,7 +17,7 @@ from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import Partial
 from dqshell.system import interrupts
 from dqshell.tools.import_export.importing.loading import FileLoader
-from dqshell.tools.import_export.importing.plan import ImportPlan
+from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.table import TargetTable
@@ -256,7 +256,7 @@ def test_a_bad_record_is_no_reject_before_the_rows_in_front_of_it_are_settled(
             return run(sql, params)  # type: ignore[arg-type]
 
         monkeypatch.setattr(session, "run", losing)
-        plan = ImportPlan("f.csv", "t", stops=False, batch=2, reject=str(tmp_path / "rejects"))
+        plan = ImportPlan("f.csv", "t", FileForm("csv"), stops=False, batch=2, reject=str(tmp_path / "rejects"))
         with pytest.raises(NoLeader) as caught, ImportSource.open(str(tmp_path / "f.csv")) as source:
             Import(session, console(), plan).run(source)
     assert caught.value.advice == Facts("To resume", "--skip 2")
@@ -460,7 +460,7 @@ def test_an_interrupt_waits_a_moment_for_the_answer_to_a_commit(
     with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (a INTEGER, b)")
         monkeypatch.setattr(Connection, "exec", interrupted)
-        importer = Import(session, console(), ImportPlan("rows.csv", "t", batch=100))
+        importer = Import(session, console(), ImportPlan("rows.csv", "t", FileForm("csv"), batch=100))
         with ImportSource.open(str(tmp_path / "rows.csv")) as source, pytest.raises(Interrupted) as caught:
             importer.run(source)
     assert caught.value.partial == Partial("100 rows were imported into t")

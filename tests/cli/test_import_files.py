@@ -17,7 +17,7 @@ from openpyxl import Workbook
 from dqshell.driver import Session
 from dqshell.errors import InterfaceError
 from dqshell.tools.import_export.importing.loading import FileLoader
-from dqshell.tools.import_export.importing.plan import ImportPlan
+from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
 from tests.cli.program import within
@@ -482,7 +482,7 @@ def test_a_file_that_shrinks_is_an_error_with_the_count(
 
         monkeypatch.setattr(FileLoader, "run", shrinking)
         with pytest.raises(InterfaceError, match="became shorter while it was read") as caught:
-            Import(session, console(), ImportPlan(str(path), "t")).run(source)
+            Import(session, console(), ImportPlan(str(path), "t", FileForm("csv"))).run(source)
         [(count, longest)] = session.run("SELECT count(*), min(length(b)) FROM t").fetchall()
     assert caught.value.message == Facts(f"{count:,} rows", "were imported")
     assert 0 < count <= path.read_bytes().count(b"\n")  # the last batch was not complete

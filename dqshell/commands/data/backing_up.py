@@ -45,7 +45,7 @@ from ...tools.backups.backup import (
 )
 from ...tools.backups.compressed import scratch_path, unpacked
 from ...tools.backups.dump import CopyOptions
-from ...tools.backups.obstacles import ONLY_A_PART, Obstacle, advice_after_backup, find_obstacle, tables_in
+from ...tools.backups.obstacles import ONLY_A_PART, Findings, advice_after_backup
 from ...tools.backups.sqlite_file import SqliteFile
 from ...tools.backups.unfinished import is_incomplete, staged_among
 from ...tools.recovery.soundness import check_file
@@ -64,53 +64,6 @@ class _Backup(NamedTuple):
     caveats: Sequence[str] = ()
 
 
-class _Content:
-    """The tables of a backup, and any obstacle to restoring it.
-
-    `examine` reads them from the copy before that is compressed. The warnings are given later.
-    """
-
-    def __init__(self) -> None:
-        self._tables: list[str] = []
-        self._obstacle: Obstacle | None = None
-
-    def examine(self, path: str) -> None:
-        self._tables = tables_in(path)
-        self._obstacle = find_obstacle(path)
-
-    def warn_of_other_data(self, console: Console, database: str) -> None:
-        """Warn if the backup has only a small part of an application's data.
-
-        A Juju controller keeps the rest either outside dqlite, or in a separate database for each of its models.
-        """
-        application = application_with_models(None, [database])
-        if application is None:
-            return
-        if application.resemblance(self._tables) and (elsewhere := application.data_elsewhere(self._tables)):
-            console.reminder(
-                f"the file was written, but it is no backup of the controller: {elsewhere}. Back up the controller "
-                f"with the tools of {application.title}"
-            )
-        elif application.model_tables[0] in self._tables:
-            models = shell_command("dqshell", "models")
-            console.reminder(
-                f"the backup has only the database {database!r}. The models of {application.title} are not in it",
-                "Each model has a database of its own. Back up each model by its name. To list the models, run:\n  "
-                f"{models}",
-            )
-
-    def warn_unless_restorable(self, console: Console, name: str) -> None:
-        _warn_of_staged_tables(console, self._tables, name)
-        obstacle = self._obstacle
-        if obstacle is None:
-            return
-        if obstacle.is_certain:
-            console.warning(f"{name} was made, but dqshell cannot restore it: {obstacle.reason}")
-            console.tell("hint", advice_after_backup(obstacle), shown=True)
-        else:
-            console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}. {obstacle.advice}")
-
-
 def make(
     call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None, *, is_named: bool
 ) -> ExitCode:
@@ -119,7 +72,7 @@ def make(
     `is_named`: the database was an argument, and does not come from the settings.
     """
     console = call.console
-    content = _Content()
+    content = Findings()  # from the copy before that is compressed
     remove_abandoned_folders()  # those of killed runs; `backup` may be the only command that runs regularly
 
     def copy_to(path: str) -> _Backup:
@@ -141,8 +94,8 @@ def make(
                 f"despite its name, {path} is not compressed. dqshell compresses only files that end in .gz, .bz2, "
                 ".xz or .zip"
             )
-        content.warn_unless_restorable(console, path)
-    content.warn_of_other_data(console, database)
+        _warn_unless_restorable(console, content, path)
+    _warn_of_other_data(console, content.tables, database)
     for line in copy.caveats:
         console.caveat(line)
     for loss in copy.manifest.lacks:
@@ -162,7 +115,7 @@ def _new_path_in(folder: str, database: str) -> str:
     return path
 
 
-def _to_stdout(call: Call, copy_to: Callable[[str], _Backup], content: _Content) -> _Backup:
+def _to_stdout(call: Call, copy_to: Callable[[str], _Backup], content: Findings) -> _Backup:
     """Make the backup in a temporary file, and then write it to standard output.
 
     Nothing is written before the copy is whole and checked, so a slow reader costs the node nothing. If `copy_to` fails
@@ -185,7 +138,7 @@ def _to_stdout(call: Call, copy_to: Callable[[str], _Backup], content: _Content)
                     raise
                 advice = "Nothing was written. To keep the damaged copy, name a file instead of '-'."
                 raise error.amended(advice=advice) from None
-            content.warn_unless_restorable(console, "the backup")
+            _warn_unless_restorable(console, content, "the backup")
             file = files.enter_context(open(path, "rb"))
         _send(file, console.environment.stdout)
     console.notice(f"wrote {_describe(copy.manifest)}, sha256 {copy.manifest.sha256}")
@@ -203,6 +156,40 @@ def _send(file: BinaryIO, stdout: TextIO) -> None:
         except OSError as error:
             raise OutputFailed(error.errno, error.strerror, "standard output") from None
     stdout.flush()
+
+
+def _warn_of_other_data(console: Console, tables: list[str], database: str) -> None:
+    """Warn if a backup with these tables has only a small part of an application's data.
+
+    A Juju controller keeps the rest either outside dqlite, or in a separate database for each of its models.
+    """
+    application = application_with_models(None, [database])
+    if application is None:
+        return
+    if application.resemblance(tables) and (elsewhere := application.data_elsewhere(tables)):
+        console.reminder(
+            f"the file was written, but it is no backup of the controller: {elsewhere}. Back up the controller with "
+            f"the tools of {application.title}"
+        )
+    elif application.model_tables[0] in tables:
+        models = shell_command("dqshell", "models")
+        console.reminder(
+            f"the backup has only the database {database!r}. The models of {application.title} are not in it",
+            "Each model has a database of its own. Back up each model by its name. To list the models, run:\n  "
+            f"{models}",
+        )
+
+
+def _warn_unless_restorable(console: Console, content: Findings, name: str) -> None:
+    _warn_of_staged_tables(console, content.tables, name)
+    obstacle = content.obstacle
+    if obstacle is None:
+        return
+    if obstacle.is_certain:
+        console.warning(f"{name} was made, but dqshell cannot restore it: {obstacle.reason}")
+        console.tell("hint", advice_after_backup(obstacle), shown=True)
+    else:
+        console.caveat(f"dqshell cannot tell whether {name} can be restored. {obstacle.reason}. {obstacle.advice}")
 
 
 def _warn_of_staged_tables(console: Console, tables: list[str], name: str) -> None:
@@ -236,7 +223,7 @@ def verify_file(console: Console, path: str) -> CommandResult:
         except Error as error:
             raise _verdict_without_manifest(console, path, plain, error) from None
         manifest = verify(path, console.progress, unchecked.append, plain)
-        tables = tables_in(plain)
+        tables = Findings().examine(plain).tables
         if is_incomplete(tables):
             raise Error(
                 f"{path} matches its manifest, but cannot be restored: {ONLY_A_PART.reason}", advice=ONLY_A_PART.advice
@@ -254,7 +241,7 @@ def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Er
     Raises Error if the file is damaged. Otherwise, it returns the error for the caller to raise, because --verify fails
     without a manifest even if the file is sound.
     """
-    if (obstacle := find_obstacle(plain)) and obstacle.is_certain:
+    if (obstacle := Findings().examine(plain).obstacle) and obstacle.is_certain:
         return Error(f"{path} has no usable manifest, and {obstacle.reason}", advice=obstacle.advice)
     with SqliteFile(plain, console.progress, name=path) as file:
         for line in file.unchecked:

@@ -47,7 +47,7 @@ from .arguments import are_swapped, chosen_database, is_database, is_empty, type
 
 # The options that a corrected import must have again.
 _OPTIONS_TO_REPEAT = """
-    format headers columns skip_lines delimiter quote encoding sheet types null batch on_conflict on_error reject
+    format headers columns skip skip_lines delimiter quote encoding sheet types null batch on_conflict on_error reject
     """.split()
 
 
@@ -245,7 +245,7 @@ def import_(
         if _may_be_two_files(call, words, must_be_new) and is_empty(session):
             raise _two_files(call, words[0], None if must_be_new else table, options)
         if must_be_new:
-            _check_new_table(call, session, plan, [*options, *typed_options(call, "skip")])
+            _check_new_table(call, session, plan, options)
         warn_of_import(call.console, session, table, plan.updates)
         with UsingTokens(session):
             missing_options = ["--table", table] if must_be_new else []  # by then, the table is no longer new
@@ -312,7 +312,6 @@ def _may_be_two_files(call: Call, words: Sequence[str], lacks_table: bool) -> bo
 
 
 def _two_files(call: Call, first: str, table: str | None, options: Sequence[str]) -> InterfaceError:
-    options = [*options, *typed_options(call, "skip")]
     command = _import_command(call.database or "DATABASE", first, table or "TABLE", options)
     return InterfaceError(
         "only one file can be imported at a time", advice=f"Import one after another, beginning with:\n  {command}"
@@ -321,7 +320,7 @@ def _two_files(call: Call, first: str, table: str | None, options: Sequence[str]
 
 def _database_and_file(call: Call, words: Sequence[str], table: str | None, options: Sequence[str]) -> tuple[str, str]:
     """Read the arguments of an import. Raises InterfaceError."""
-    command = "import", *typed_options(call, "table", "skip"), *options
+    command = "import", *typed_options(call, "table"), *options
     named, file = words if len(words) == 2 else (None, words[0])
     if named is None and not _is_readable(file) and is_database(call, file):
         advice = f"Type:\n  {shell_command('dqshell', *command, '--', file, 'FILE')}"

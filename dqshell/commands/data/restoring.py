@@ -19,7 +19,6 @@ from io import BufferedReader
 from pathlib import Path
 from tempfile import mkdtemp
 from time import gmtime, strftime
-from typing import BinaryIO
 
 from ...cluster.readiness.application import wait_after_restore
 from ...data_directory.header import MAGIC
@@ -37,7 +36,6 @@ from ...system.atomic_file import explained, scratch_space
 from ...system.compression import is_compressed
 from ...system.environment import InputFile
 from ...system.interrupts import raise_if_interrupted
-from ...system.progress import ReportProgress
 from ...system.scratch_folder import write_leaving_room
 from ...tools.backups import backup, restore
 from ...tools.backups.by_table.choice import find_tables
@@ -189,7 +187,7 @@ def _result(text: str, plan: restore.Restore, file: str, dry_run: bool, saved: s
         after=after,
         database=plan.database,
         file=file,
-        rows=plan.loading.filling.total,
+        rows=plan.loading.total,
         saved=saved or None,
     ).wrapped()
 
@@ -261,41 +259,32 @@ def _compare_with_manifest(console: Console, file: str) -> None:
 
 @contextmanager
 def _received(call: Call, file: str, name: str, database: str) -> Iterator[str]:
-    """Yield the path of a temporary file with what comes through a pipe, because SQLite needs a real file."""
+    """Yield the path of a temporary file with what comes through a pipe, plain or compressed. SQLite needs a file."""
     console = call.console
     if file == "-" and (call.at_prompt or console.environment.stdin_is_terminal):
         raise InterfaceError(
             "'-' means standard input, but dqshell reads no backup from a terminal, or between your statements",
             advice="Name a file, or start dqshell with the backup piped into it.",
         )
-    pipe = nullcontext(console.environment.stdin) if file == "-" else _open_pipe(file)
-    with pipe as stream, scratch_path() as path:
-        _receive(stream, name, path, console.progress, database)
-        yield path
-
-
-def _open_pipe(path: str) -> BinaryIO:
-    with explained("read", path):
-        return BufferedReader(InputFile(path))
-
-
-def _receive(stream: BinaryIO, name: str, path: str, progress: ReportProgress, database: str) -> None:
-    """Store the SQLite file for a database that comes from a stream, as it is: plain or compressed. Raises Error."""
     with explained("read", name):
-        piece = stream.read(len(MAGIC))
-    if not piece:
-        raise Error(f"{name} is empty", advice="Nothing was restored. Check the command that writes into the pipe.")
-    if piece != MAGIC and not is_compressed(piece):
-        refuse_sql_dump(piece, name, database, is_piped=True)
-        advice = "Nothing was restored. If the backup is compressed, unpack it first, as with zstdcat."
-        raise Error(f"{name} is not an SQLite database", advice=advice)
-    with scratch_space(), open(path, "xb") as file:
-        while piece:
-            raise_if_interrupted()
-            write_leaving_room(file, piece)
-            progress(f"reading {name}: {file.tell() >> 20} MiB")
-            with explained("read", name):
-                piece = stream.read(PIECE_BYTES)
+        pipe = nullcontext(console.environment.stdin) if file == "-" else BufferedReader(InputFile(file))
+    with pipe as stream, scratch_path() as path:
+        with explained("read", name):
+            piece = stream.read(len(MAGIC))
+        if not piece:
+            raise Error(f"{name} is empty", advice="Nothing was restored. Check the command that writes into the pipe.")
+        if piece != MAGIC and not is_compressed(piece):
+            refuse_sql_dump(piece, name, database, is_piped=True)
+            advice = "Nothing was restored. If the backup is compressed, unpack it first, as with zstdcat."
+            raise Error(f"{name} is not an SQLite database", advice=advice)
+        with scratch_space(), open(path, "xb") as copy:
+            while piece:
+                raise_if_interrupted()
+                write_leaving_room(copy, piece)
+                console.progress(f"reading {name}: {copy.tell() >> 20} MiB")
+                with explained("read", name):
+                    piece = stream.read(PIECE_BYTES)
+        yield path
 
 
 def _refuse_kine(source: SqliteFile, tables: Sequence[str]) -> None:

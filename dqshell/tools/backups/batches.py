@@ -110,7 +110,7 @@ class BatchedRestore:
         sizes = {}
         for table in self._source.stored_tables:
             order = row_order(self._source, table, self._early, self._most_pages)
-            sizes[fold(table.name)] = self._loading.filling.stage(table, self._staging.prefix, shared, order)
+            sizes[fold(table.name)] = self._loading.stage(table, self._staging.prefix, shared, order)
         for index in self._source.indexes:
             if index.name not in self._early:
                 create = partial(self._loading.make, index.sql, self._staging.definition(index))

@@ -53,7 +53,7 @@ class FileValues:
         self._source = source
         self._is_backup = is_backup
         self._shadows = {table.name for table in source.tables if table.is_shadow}
-        self.encoding = str(self.setting("encoding"))
+        self.encoding = str(source.setting("encoding"))
         self.converted: list[str] = []
         self.harmful: list[str] = []
         self._meanings: dict[tuple[str, str], str] = {}  # SQL that replaces the words, by table and quoted column
@@ -62,14 +62,6 @@ class FileValues:
             if table.count:
                 progress(f"looking at {table.name}")
                 self._scan_table(table)
-
-    def setting(self, name: str) -> Value:
-        """The value of a PRAGMA."""
-        return self._first_row(f"pragma_{name}", [name])[0]  # type: ignore[no-any-return]
-
-    def internal_tables(self) -> list[str]:
-        """The names of SQLite's own tables."""
-        return [table.name for table in self._source.schema.objects("table") if table.is_internal]
 
     def _first_row(self, table: str, columns: Sequence[str]) -> Sequence[Any]:
         return next(self._source.rows(table, columns, 1))[0]

@@ -7,9 +7,8 @@ ones.
 Both end with `finish`, before the COMMIT. If books has 1,000 rows in the file and 999 in the database, that raises
 Error, and the transaction is rolled back.
 
-_TableFiller copies the rows. A commit for each table would be slow if a large file has hundreds of small ones. So a
-table that fills a batch gets batches of its own, and the smaller ones are collected in a SharedBatch, and committed
-together.
+A commit for each table would be slow if a large file has hundreds of small ones. So a table that fills a batch gets
+batches of its own, and the smaller ones are collected in a SharedBatch, and committed together.
 """
 
 from __future__ import annotations
@@ -42,15 +41,17 @@ _WIDE_ROWS_PER_BATCH = 50  # rows in one batch, if each row has more than MAX_PA
 
 
 class BackupLoader:
-    """Loads `source` into a database with this `encoding`. Each method needs a transaction, and raises Error.
+    """Loads `source` into a database with this `encoding`. Each method but `stage` needs a transaction. Raises Error.
 
-    `contents` has what was found out about the file's values, and `filling` copies its rows.
+    `contents` reads the rows from the file, and has what was found out about their values.
     """
 
     def __init__(self, session: RestoringSession, source: SqliteFile, contents: FileValues, encoding: str) -> None:
         self.session = session
         self.source = source
-        self.filling = _TableFiller(session, contents, encoding, sum(table.count for table in source.tables))
+        self.total = sum(table.count for table in source.tables)  # the rows to restore
+        self.read = 0  # the rows that were read so far, for the progress line
+        self._throttle = Throttle()
         self.changed: list[str] = []  # set by `finish`: the columns in which the server has stored texts as numbers
         self.contents = contents
         self.encoding = encoding
@@ -73,12 +74,12 @@ class BackupLoader:
     def replace_at_once(self) -> None:
         """Drop the old content, and load the new one."""
         self.session.drop(self.session.objects())
-        self.filling.read = 0  # the count of copied rows, for the progress
+        self.read = 0  # the transaction may be a repetition
         self.make_all(self.source.definitions)
         for table in self.source.stored_tables:
             if table.is_shadow:  # it stores the data of a virtual table, which creates it now or on first use
                 self.session.run(table.sql.replace("CREATE TABLE", "CREATE TABLE IF NOT EXISTS", 1))
-            self.filling.copy(table.name, table.columns)
+            self.copy(table.name, table.columns)
         self.make_all(index.sql for index in self.source.indexes)
         self.finish()
 
@@ -133,60 +134,18 @@ class BackupLoader:
         run = self.session.run
         if self.source.has_statistics:
             run("ANALYZE sqlite_schema")  # creates sqlite_stat1
-            self.filling.replace("sqlite_stat1", ["rowid", "tbl", "idx", "stat"])
+            self._replace("sqlite_stat1", ["rowid", "tbl", "idx", "stat"])
         if not self.source.has_sequence:
             return
         if self.session.schema.find("sqlite_sequence", "table") is None:
             # Only a table with AUTOINCREMENT creates sqlite_sequence, and the file no longer has such a table.
             run("CREATE TABLE dqshell_sequence (id INTEGER PRIMARY KEY AUTOINCREMENT)")
             run("DROP TABLE dqshell_sequence")
-        self.filling.replace("sqlite_sequence", ["rowid", "name", "seq"])
+        self._replace("sqlite_sequence", ["rowid", "name", "seq"])
         for name in self.source.staged:  # tables that an unfinished restore left in the file; they are not restored
             run("DELETE FROM sqlite_sequence WHERE name = ?", [name])
 
-
-class SharedBatch:
-    """Collects small pieces of work, and commits as many together as fit into a batch. Methods raise Error.
-
-    With `again=True`, the session repeats a transaction once if it was certainly lost.
-    """
-
-    def __init__(self, session: RestoringSession) -> None:
-        self._session = session
-        self._pieces: list[Callable[[], None]] = []
-        self._size = 0
-
-    def add(self, piece: Callable[[], None], size: int) -> None:
-        """Add work that writes about so many bytes. It is repeated if its transaction is lost."""
-        if self._size + size > MAX_BATCH_BYTES:
-            self.flush()
-        self._pieces.append(piece)
-        self._size += size
-
-    def flush(self) -> None:
-        if self._pieces:
-            self._session.commit(self._run, again=True)
-        self._pieces, self._size = [], 0
-
-    def _run(self) -> None:
-        for piece in self._pieces:
-            piece()
-
-
-class _TableFiller:
-    """Copies the rows of tables: in the open transaction if there is one, and otherwise in batches.
-
-    `contents` reads the rows from the file, and `encoding` is the text encoding of the database that gets them. `read`
-    counts the rows that were read so far, and `total` is the expected number, for the progress line.
-    """
-
-    def __init__(self, session: RestoringSession, contents: FileValues, encoding: str, total: int) -> None:
-        self.read = 0
-        self.total = total
-        self._session = session
-        self._contents = contents
-        self._encoding = encoding
-        self._throttle = Throttle()
+    # Copying the rows: in the open transaction if there is one, and otherwise in batches.
 
     def copy(self, table: str, columns: Sequence[str]) -> None:
         """Add the rows of a table. Raises Error."""
@@ -220,26 +179,21 @@ class _TableFiller:
         `around` is the SQL before and after the rows. Bulk sends many rows in one INSERT. With `careless`, it sets no
         savepoints. It needs them only to leave out a bad row, and here a bad row ends the whole transaction.
         """
-        around = self._contents.insert(table, columns, self._encoding, prefix)
+        around = self.contents.insert(table, columns, self.encoding, prefix)
         if len(columns) > MAX_PARAMS:
             self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), iter(rows))
             return
-        bulk = Bulk(self._session, columns=columns, around=around, careless=True)  # type: ignore[arg-type]
+        bulk = Bulk(self.session, columns=columns, around=around, careless=True)  # type: ignore[arg-type]
         if order:
             bulk.most_rows, bulk.most_bytes = order.batch, MAX_SORTED_BATCH_BYTES
         for row in rows:
             bulk.add(row)
         bulk.flush()
 
-    def replace(self, table: str, columns: Sequence[str]) -> None:
+    def _replace(self, table: str, columns: Sequence[str]) -> None:
         """Replace the content of one of SQLite's own tables. Raises Error."""
-        # These rows are not part of the total, so they must not show in the count.
-        before = self.read
-        try:
-            self._session.run(f"DELETE FROM {table}")
-            self.copy(table, columns)
-        finally:
-            self.read = before
+        self.session.run(f"DELETE FROM {table}")
+        self.copy(table, columns)
 
     def _copy_wide(self, insert: Statement, rows: Iterator[Row]) -> None:
         """Insert rows of more than MAX_PARAMS values, one by one.
@@ -249,17 +203,47 @@ class _TableFiller:
 
         def send(batch: Sequence[Row]) -> None:
             for row in batch:
-                self._session.run(insert, row)
+                self.session.run(insert, row)
 
         while batch := list(islice(rows, _WIDE_ROWS_PER_BATCH)):
-            if self._session.transaction.in_progress:
+            if self.session.transaction.in_progress:
                 send(batch)
             else:
-                self._session.commit(partial(send, batch), again=True)
+                self.session.commit(partial(send, batch), again=True)
 
     def _rows(self, table: str, columns: Sequence[str], order: RowOrder | None = None) -> Iterator[Row]:
-        for rows in self._contents.rows(table, columns, self._encoding, order):
+        for rows in self.contents.rows(table, columns, self.encoding, order):
             yield from rows
+            if table.startswith("sqlite_"):  # these rows are not part of the total
+                continue
             self.read += len(rows)
-            if not table.startswith("sqlite_") and self._throttle.is_due():
-                self._session.progress(f"restoring {table}: {self.read} of {self.total} rows")
+            if self._throttle.is_due():
+                self.session.progress(f"restoring {table}: {self.read} of {self.total} rows")
+
+
+class SharedBatch:
+    """Collects small pieces of work, and commits as many together as fit into a batch. Methods raise Error.
+
+    With `again=True`, the session repeats a transaction once if it was certainly lost.
+    """
+
+    def __init__(self, session: RestoringSession) -> None:
+        self._session = session
+        self._pieces: list[Callable[[], None]] = []
+        self._size = 0
+
+    def add(self, piece: Callable[[], None], size: int) -> None:
+        """Add work that writes about so many bytes. It is repeated if its transaction is lost."""
+        if self._size + size > MAX_BATCH_BYTES:
+            self.flush()
+        self._pieces.append(piece)
+        self._size += size
+
+    def flush(self) -> None:
+        if self._pieces:
+            self._session.commit(self._run, again=True)
+        self._pieces, self._size = [], 0
+
+    def _run(self) -> None:
+        for piece in self._pieces:
+            piece()

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, suppress
 from typing import NamedTuple
 
 from ...errors import Error, Refused
@@ -55,35 +55,27 @@ def refusal(what: str, advice: str) -> Refused:
 
 def check_restorable(path: str, name: str = "") -> None:
     """Raise Error if this machine cannot restore the file to any server. Messages call it `name`, or by its path."""
-    obstacle = find_obstacle(path)
+    obstacle = Findings().examine(path).obstacle
     if obstacle is not None and obstacle.is_certain:
         advice = f"Nothing was restored. {obstacle.advice}"
         raise obstacle.error(f"{name or path} cannot be restored: {obstacle.reason}", advice=advice)
 
 
-def find_obstacle(path: str) -> Obstacle | None:
-    """The worst obstacle in a file. None if there is none, or if SQLite cannot read the file at all."""
-    try:
-        with _schema_of(path) as schema:
-            return next(_obstacles(schema), None)
-    except (sqlite3.Error, UnicodeError):
-        return None
+class Findings:
+    """The names of the `tables` in a file, and its worst `obstacle` if it has one. `examine` sets both."""
 
+    def __init__(self) -> None:
+        self.tables: list[str] = []
+        self.obstacle: Obstacle | None = None
 
-def tables_in(path: str) -> list[str]:
-    """The names of the tables in a file; none if SQLite cannot read it."""
-    try:
-        with _schema_of(path) as schema:
-            return [table.name for table in schema.objects("table")]
-    except (sqlite3.Error, UnicodeError):
-        return []
-
-
-@contextmanager
-def _schema_of(path: str) -> Iterator[SchemaReader]:
-    with closing(open_database(path, reading_options(path))) as connection:
-        connection.execute("PRAGMA writable_schema=ON")  # SQLite then skips the definitions that it cannot read
-        yield SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())
+    def examine(self, path: str) -> Findings:
+        """Read the schema of a plain file. Nothing is found if SQLite cannot read the file at all."""
+        with suppress(sqlite3.Error, UnicodeError), closing(open_database(path, reading_options(path))) as connection:
+            connection.execute("PRAGMA writable_schema=ON")  # SQLite then skips the definitions that it cannot read
+            schema = SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())
+            self.tables = [table.name for table in schema.objects("table")]
+            self.obstacle = next(_obstacles(schema), None)
+        return self
 
 
 def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:

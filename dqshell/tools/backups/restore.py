@@ -133,6 +133,7 @@ class Restore:
     """
 
     restored = "the whole file"  # for messages
+    can_save_first = True
 
     def __init__(
         self, source: SqliteFile, contents: FileValues, session: Session, replaces: Sequence[str], force: bool
@@ -222,21 +223,18 @@ class Restore:
             f"the replaced rows may stay readable in the unused space of {self.database} and of its later backups, "
             "until new rows overwrite them. This matters only if the old rows contain secrets"
         )
-        if after > least * _NOTABLE_SIZE_RATIO:
-            yield from self._smaller_way(least)
-
-    def _smaller_way(self, size: int) -> Iterator[str]:
-        yield (
-            f"to limit {self.database} to about {readable_size(size)}, use --save-first. That option saves the old "
-            "tables to a file, and drops them before it loads the new ones. Programs then find no tables until the "
-            "restore has finished"
-        )
+        if self.can_save_first and after > least * _NOTABLE_SIZE_RATIO:
+            yield (
+                f"to limit {self.database} to about {readable_size(least)}, use --save-first. That option saves the "
+                "old tables to a file, and drops them before it loads the new ones. Programs then find no tables "
+                "until the restore has finished"
+            )
 
     def summary(self, will: str = "will") -> str:
         """What is restored, and what is dropped. A dry run gives "would" as `will`, also for the other messages."""
         tables = [table for table in self.source.tables if not table.is_shadow]
         # The total includes the rows of shadow tables, because those are the rows of a virtual table.
-        total = self.loading.filling.total
+        total = self.loading.total
         content = f"{counted(len(tables), 'table')}, {total} {plural(total, 'row')}"
         manner = "in batches" if self.in_batches else "in one transaction"
         text = f"{self.source.name} ({content}) {will} be restored into {self.database}, {manner}"
@@ -289,13 +287,33 @@ class Restore:
                 f"{self.database} has the temporary tables of an earlier, unfinished restore, which {will} be "
                 f"dropped. If that earlier restore is still running, it {will} fail"
             )
-        yield from _conversions(self.contents, self.database, self._encoding)
+        if self.contents.converted:
+            yield (
+                f"the restore converts words in {_the_columns(self.contents.converted)}, because the type BOOLEAN "
+                "cannot hold text. Words such as 'true' and 'false' become 1 and 0, and an empty text becomes NULL"
+            )
+        if self._encoding != self.contents.encoding:
+            yield (
+                f"the texts are converted from {self.contents.encoding} to {self._encoding}, because {self.database} "
+                "cannot change its encoding"
+            )
         yield from self._left_out()
 
     def _left_out(self) -> Iterator[str]:
+        """Yield what the database does not get from the file.
+
+        Servers use only one page size, and most can fail after auto_vacuum has shrunk a database (see CANNOT_SHRINK
+        and CRASHES_ON_DUMP).
+        """
         if self.source.staged:
             yield f"{self.source.name} has the temporary tables of an unfinished restore, which are left out"
-        yield from _settings_left_out(self.contents, self._auto_vacuum)
+        internals = [table.name for table in self.source.schema.objects("table") if table.is_internal]
+        parts = [f"table {name}" for name in internals if name not in _RESTORED_INTERNALS]
+        for name, present in ("auto_vacuum", self._auto_vacuum), ("page_size", _SERVER_PAGE_BYTES):
+            if self.source.setting(name) != present:
+                parts.append(f"setting {name}")
+        if parts:
+            yield f"the restore leaves out the file's {listed(parts)}. This does not affect the rows of your tables"
 
     def try_out(self) -> str:
         """Find out whether the server can make the tables, views and indexes. Changes nothing. Raises Error.
@@ -334,8 +352,7 @@ class Restore:
 
         Raises Error, whose outcome is that of the whole restore.
         """
-        filling = self.loading.filling
-        _log.info("restoring %d rows into %s", filling.total, self.database)
+        _log.info("restoring %d rows into %s", self.loading.total, self.database)
         self._session.progress = progress
         if self._plain.is_new():
             self._plain.creation.create()
@@ -344,8 +361,8 @@ class Restore:
         if self.in_batches:
             self.try_out()  # the batches create no virtual table, so they would not notice a missing module
         self._load(saved)
-        _log.info("restored %d rows into %s", filling.read, self.database)
-        return filling.read
+        _log.info("restored %d rows into %s", self.loading.read, self.database)
+        return self.loading.read
 
     def _load(self, saved: str) -> None:
         try:
@@ -377,31 +394,3 @@ class Restore:
 
 def _the_columns(names: Sequence[str]) -> str:
     return f"the {plural(len(names), 'column')} {listed([repr(name) for name in names], _MAX_LISTED_NAMES)}"
-
-
-def _conversions(contents: FileValues, database: str, encoding: str) -> Iterator[str]:
-    """A notice for each way in which the values in a database with this encoding will differ from the file's."""
-    if contents.converted:
-        yield (
-            f"the restore converts words in {_the_columns(contents.converted)}, because the type BOOLEAN cannot hold "
-            "text. Words such as 'true' and 'false' become 1 and 0, and an empty text becomes NULL"
-        )
-    if encoding != contents.encoding:
-        yield (
-            f"the texts are converted from {contents.encoding} to {encoding}, because {database} cannot change its "
-            "encoding"
-        )
-
-
-def _settings_left_out(contents: FileValues, auto_vacuum: int) -> Iterator[str]:
-    """A notice if the database does not get some settings or internal tables of the file. Raises Error.
-
-    Servers use only one page size, and most can fail after auto_vacuum has shrunk a database (see CANNOT_SHRINK and
-    CRASHES_ON_DUMP).
-    """
-    parts = [f"table {name}" for name in contents.internal_tables() if name not in _RESTORED_INTERNALS]
-    for name, present in ("auto_vacuum", auto_vacuum), ("page_size", _SERVER_PAGE_BYTES):
-        if contents.setting(name) != present:
-            parts.append(f"setting {name}")
-    if parts:
-        yield f"the restore leaves out the file's {listed(parts)}. This does not affect the rows of your tables"

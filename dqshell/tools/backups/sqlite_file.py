@@ -15,7 +15,7 @@ import os
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
 from ...driver.sessions.exactly_once.token import TABLE
@@ -174,14 +174,18 @@ class SqliteFile:
         self.views: list[str] = []
         self.size = size
 
+    def setting(self, name: str) -> Any:
+        """The value of a PRAGMA."""
+        return self.query(f"PRAGMA {name}")[0][0]
+
     def bytes_in_use(self, schema: str) -> int:
-        pages, free, length = (self._read(f"PRAGMA {schema}.{name}").fetchone()[0] for name in _SIZE)
-        return int(pages - free) * int(length)
+        pages, free, length = (int(self.setting(f"{schema}.{name}")) for name in _SIZE)
+        return (pages - free) * length
 
     def _read_schema(self) -> None:
         """Read the size, the settings and the schema into the attributes."""
         self.size = self.bytes_in_use("main")
-        self.settings = {name: int(self._read(f"PRAGMA {name}").fetchone()[0]) for name in _SETTINGS}
+        self.settings = {name: int(self.setting(name)) for name in _SETTINGS}
         self.schema = schema = SchemaReader(self.query)
         everything = schema.objects()
         self.staged = staged_among([item.name for item in everything if item.kind == "table"])

@@ -149,7 +149,7 @@ class NodeComparison:
                     result.state, result.problem = BEHIND, "it was still catching up"
                     return result
             except _NotCopied as error:
-                result.state, result.problem = error.state, str(error)
+                result.state, result.problem = error.args
                 return result
             except (Interrupted, NoLeader, ProgrammingError):
                 raise
@@ -259,15 +259,7 @@ class NodeComparison:
 
 
 class _NotCopied(Exception):
-    """A node did not send its copy."""
-
-    state = UNKNOWN
-
-
-class _Behind(_NotCopied):
-    """A node lags too far behind to be asked for a copy."""
-
-    state = BEHIND
+    """A node did not send its copy, or lags too far behind to be asked. The arguments are its state and the problem."""
 
 
 def _may_overwrite_first_page(evidence: Evidence, node: _NodeCopy, leader: _NodeCopy) -> bool:
@@ -332,8 +324,8 @@ def _errors_of_node() -> Iterator[None]:
     except (Interrupted, ProgrammingError, MachineError):
         raise
     except FollowerMayLag:
-        raise _Behind("it lacks recent transactions") from None
+        raise _NotCopied(BEHIND, "it lacks recent transactions") from None
     except Error as error:
         if not may_ask_another(error) or (isinstance(error, DumpUnsafe) and not isinstance(error, DumpUnsafeNow)):
             raise  # the request may have crashed the node, or would be unsafe on any node
-        raise _NotCopied(error.message) from None
+        raise _NotCopied(UNKNOWN, error.message) from None

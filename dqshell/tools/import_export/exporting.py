@@ -86,8 +86,8 @@ class TableExport:
         self._console = console
         self._settings = settings
         self._is_view = table.is_view
-        self._names = [column for column, _ in columns]
-        self._lossy = [lossy_values(kind, settings) for _, kind in columns]
+        self._names = [column.name for column in columns]
+        self._lossy = [lossy_values(column.kind, settings) for column in columns]
         # Without "t.", SQLite would take the quoted name of a column that was dropped meanwhile for a text.
         selected = ", ".join(f"t.{quoted(column)}" for column in self._names)
         self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))

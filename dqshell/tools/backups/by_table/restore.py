@@ -52,7 +52,7 @@ from .choice import (
     rehearse,
     the_table,
 )
-from .differences import Differences, reused_ids, tables_with_losses
+from .differences import Differences
 from .references import FoldedReference, ReferenceCheck
 
 
@@ -68,6 +68,7 @@ class TableRestore(restore.Restore):
     """
 
     restored = "every chosen table"
+    can_save_first = False  # that would drop the old rows first
 
     def __init__(
         self,
@@ -110,11 +111,12 @@ class TableRestore(restore.Restore):
             self.unfinished = []  # do not drop what earlier restores have left behind: this one needs no room
         progress("checking the foreign keys")
         self._is_all_utf8 = contents.encoding == self._encoding == UTF8
+        self._differences = Differences(source.query, self._live, self._is_all_utf8)
         self._references = ReferenceCheck(source.query, self._live, self._names, self._is_all_utf8)
         if dangling := self._references.would_dangle():
             change = f"Change the rows whose foreign keys would break, and run the restore again. {WHOLE_INSTEAD}"
             raise refusal(self._describe(dangling), self._how_to_add([], dangling, otherwise=change))
-        if reused := reused_ids(source.query, self._live, self._references.keys, self._names, self._is_all_utf8):
+        if reused := self._differences.reused_ids(self._references.keys, self._names):
             raise self._refusal_of(reused)
         self.loading = TableLoader(self.loading, self.chosen, self._check_references)
 
@@ -197,10 +199,10 @@ class TableRestore(restore.Restore):
                     self._choose(name)
                 except Refused as error:
                     raise Refused(f"You cannot restore {the_table(name)} as well, because {error.message}") from None
-            saved, names = self.source.query, self._names + others
-            references = ReferenceCheck(saved, self._live, names, self._is_all_utf8)
+            names = self._names + others
+            references = ReferenceCheck(self.source.query, self._live, names, self._is_all_utf8)
             dangling = references.would_dangle()
-            dangling += reused_ids(saved, self._live, references.keys, names, self._is_all_utf8)
+            dangling += self._differences.reused_ids(references.keys, names)
             wanted = []
         return others
 
@@ -214,8 +216,7 @@ class TableRestore(restore.Restore):
         except Refused as error:
             return f"{error.message}. {otherwise}"
         command = restore_command(self.source.origin, self.database, self._names + others)
-        differences = Differences(self.source.query, self._live, self._is_all_utf8)
-        newer = {name: differences.count_newer_rows(name) for name in others}
+        newer = {name: self._differences.count_newer_rows(name) for name in others}
         if losses := [f"{counted(rows, 'row')} of {name!r}" for name, rows in newer.items() if rows]:
             were = plural(sum(newer.values()), "was", "were")
             cost = f"You would then lose {listed(losses)} that {were} added or changed after the backup"
@@ -244,10 +245,6 @@ class TableRestore(restore.Restore):
         yield from super().warnings(will)
         yield from self._application.warnings(self._names)
 
-    def _smaller_way(self, size: int) -> Iterator[str]:
-        """Suggest nothing. A whole restore suggests --save-first here, but that would drop the old rows first."""
-        yield from ()
-
     def _left_out(self) -> Iterator[str]:
         """Yield what this restore does not check, or does not bring back."""
         yield from self._unchecked
@@ -266,7 +263,7 @@ class TableRestore(restore.Restore):
                     f"a trigger of {the_table(table.name)} will fail as long as {self.database} lacks "
                     f"{the_table(*absent)}"
                 )
-        if others := tables_with_losses(self.source.query, self._live, self._names, self._is_all_utf8):
+        if others := self._differences.tables_with_losses(self._names):
             by_hand = f"If you need that data, copy it from {self.source.name} by hand"
             yield (
                 f"earlier deletions from {the_table(*self._names)} may have cascaded to {the_table(*others)}. This "
@@ -317,14 +314,14 @@ class TableLoader(BackupLoader):
         return True
 
     def replace_at_once(self) -> None:
-        self.filling.read = 0  # the count of copied rows, for the progress
+        self.read = 0  # the transaction may be a repetition
         counters = self._note_old_state()
         for table in self._chosen:
             if table.exists:
                 self.session.empty(table.name, table.objects("trigger"))
             else:
                 self.make_all(item.sql for item in table.objects("table", "index"))
-            self.filling.copy(table.name, table.stored.columns)
+            self.copy(table.name, table.stored.columns)
         self._finish_tables(counters)
 
     def swap(self, staging: Staging) -> None:

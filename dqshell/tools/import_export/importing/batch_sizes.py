@@ -14,17 +14,14 @@ The pages that the batches may change also count towards the size of the load (s
 
 from __future__ import annotations
 
-from functools import partial
-
 from ....driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ....driver.sessions.large_loads import CHANGED_PAGE_BYTES, PAGE_BYTES
 from ....errors import ProgrammingError
 from ....sql.cost.table_sizes import MAX_COUNTED_ROWS, counting, table_rows
 from ....sqltext.quoting import quoted, text_literal
-from ....sqltext.schema import SchemaReader
 from ....system import clock
 from ....wire.values import Value
-from .table import TargetTable, ask
+from .table import TargetTable
 
 _MIN_ROWS = 1000  # fewer rows are not worth the queries about the table
 _MAX_GROWN_ROWS, _MAX_GROWN_BYTES = 250_000, 12 << 20  # a batch stays in our memory until it is committed
@@ -95,13 +92,12 @@ class ChangedTrees:
         self.pages = self.rows = 0
         self.most_pages = table.session.load.most_commit_pages
         self.has_triggers = self.refers_to_itself = False
-        self._query = partial(ask, table.session)
+        self._query = table.query
         self._key = ""  # the column that is the rowid, as long as all rows have gone to the end of the table
         self._last_key: Value = None
-        schema = SchemaReader(self._query)
-        objects = schema.objects(table=table.name)
+        objects = table.schema.objects(table=table.name)
         stored = [item.name for item in objects if item.is_stored_table]
-        layout = schema.table(stored[0]) if stored else None
+        layout = table.schema.table(stored[0]) if stored else None
         if layout is None:
             return
         self._name = layout.name

@@ -91,7 +91,7 @@ def _wanted_types(columns: Sequence[TargetColumn], plan: ImportPlan) -> list[str
         if names and fold(name) not in map(fold, names):
             advice = f"Its columns are: {', '.join(names)}."
             raise InterfaceError(f"--types: the file has no column {name!r}", advice=advice)
-    usual = plan.types if plan.form.has_only_texts else DETECTED
+    usual = plan.usual_type if plan.form.has_only_texts else DETECTED
     return [named.get(fold(name), usual) for name in names]
 
 

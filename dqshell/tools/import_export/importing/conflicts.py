@@ -27,7 +27,6 @@ expressions, its collations, and the WHERE of a partial index. In outline:
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -37,13 +36,13 @@ from ....errors import InterfaceError
 from ....render.literals import identifier
 from ....sqltext.definition import after_keyword, in_parentheses
 from ....sqltext.quoting import fold, quoted, text_literal
-from ....sqltext.schema import Index, SchemaObject, SchemaReader, Table
+from ....sqltext.schema import Index, SchemaObject, Table
 from ....sqltext.tokens import tokens
 from ....sqltext.tree import GROUP, TreeNode, items, read_tree, word_at, written
 from ..lossy_values import named_columns
 from .lookalikes import are_same, is_garbled_to
 from .plan import ImportPlan
-from .table import MAX_COLUMNS, TargetTable, ask
+from .table import MAX_COLUMNS, TargetTable
 
 _MAX_MERGED_COLUMNS = MAX_COLUMNS // 2  # each may need a second one for its lookalikes
 _ABSENT = f"x'{DEFAULT.hex()}'"  # the value of a column that an object of JSON leaves out
@@ -194,7 +193,7 @@ class Conflicts:
         self._target = target
         self._plan = plan
         self._columns: Sequence[str] = ()  # those of the file
-        schema = SchemaReader(partial(ask, target.session))
+        schema = target.schema
         table = None if target.session.is_missing() else schema.table(target.name)
         if table is None:
             raise InterfaceError(
@@ -266,7 +265,7 @@ class Conflicts:
             # A key `fixes` a column if the row that it finds has exactly the record's value there. A column that all
             # keys fix is never updated.
             updated = [quoted(name) for name in columns if not all(key.fixes(name) for key in keys)]
-        ask(self._target.session, "PRAGMA temp_store=MEMORY")  # a temporary file would crash old servers
+        self._target.query("PRAGMA temp_store=MEMORY")  # a temporary file would crash old servers
         may_try_insert = not (self._has_triggers or self._plan.form.is_json)
         needed = [] if self._is_rowid(keys[0]) else [columns.index(name) for key in keys for name in key.columns]
         return Merge(self._target.sql, list(map(quoted, columns)), updated, self._steps, may_try_insert, needed)
@@ -337,7 +336,8 @@ class Conflicts:
         form = self._plan.form
         if not form.has_only_texts or self._is_rowid(key):
             return False
-        return not form.marks_empty_texts or set(key.columns).issubset(self._target.required)
+        required = {column.name for column in self._table.columns if column.is_not_null}
+        return not form.marks_empty_texts or required.issuperset(key.columns)
 
     def _refusal_of_empty_key(
         self, key: _UniqueKey, keys: Sequence[_UniqueKey], record: dict[str, str], changes: dict[str, str]

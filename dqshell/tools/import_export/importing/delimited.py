@@ -44,12 +44,8 @@ class Separators:
     @property
     def options(self) -> dict[str, Any]:
         """The same as arguments for Python's csv.reader."""
-        options: dict[str, Any] = {"delimiter": self.column, "skipinitialspace": self.has_blanks}
-        if self.quote:
-            options["quotechar"] = self.quote
-        else:
-            options["quoting"] = csv.QUOTE_NONE
-        return options
+        quoting = {"quotechar": self.quote} if self.quote else {"quoting": csv.QUOTE_NONE}
+        return {"delimiter": self.column, "skipinitialspace": self.has_blanks, **quoting}
 
 
 _NUL = "\0" if sys.version_info >= (3, 11) else "\udc00"  # replaces NUL for csv, which refuses it in Python 3.10
@@ -94,11 +90,7 @@ class DelimitedRecords(RecordsInLines):
         self._blanks_behind_quotes = re.compile(rf"((?:^|{column}){blanks}{quote}{rest})(?: +(?={column}|\Z))?").sub
         self._opening_quotes = re.compile(f"{blanks}(?:({quote}){rest})?[^{column}]*{column}").findall  # of each field
         csv.field_size_limit(records.MAX_RECORD_BYTES)
-        self._fields: Iterator[list[str]]
-        if self._is_ascii:
-            self._fields = self._split()
-        else:
-            self._fields = csv.reader(self._texts(), **separators.options)
+        self._fields = self._split() if self._is_ascii else csv.reader(self._texts(), **separators.options)
 
     def __next__(self) -> Record:
         while True:
@@ -202,10 +194,8 @@ class DelimitedRecords(RecordsInLines):
         first = self._lines.skip(len(lines))
 
         def record(place: int) -> Record:
-            fields = text_of(lines[place]).split(self._separators.column)
-            if has_nulls:
-                return first + place, [field or None for field in fields]
-            return first + place, list(fields)
+            text = text_of(lines[place])
+            return first + place, self._with_nulls(list(text.split(self._separators.column)), text)
 
         return JoinedPack(joined, self._column, width, len(lines), record, has_nulls)
 

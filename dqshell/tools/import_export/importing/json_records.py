@@ -39,6 +39,7 @@ _BLANKS = " \t\r\n"
 _NEAR_END_CHARACTERS = 12  # characters before the end at which an incomplete value may look invalid
 _PLAIN_TYPES = {str, int, float, type(None)}
 _INEXACT = re.compile(r"[0-9][.eE]|-0")  # in numbers that Python may write in another way
+_encode = JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
 class JsonRecords(RecordsInLines):
@@ -104,9 +105,12 @@ class JsonValues(Records):
     def _read_record(self) -> Record:
         line = self._line
         try:
-            return line, _with_digits(*self._read_value(_decoder().raw_decode))
+            value, text = self._read_value(_decoder().raw_decode)
         except _RepeatedKey:  # the record stays a text, so it fails again when it is converted
             return line, self._read_value(self._parse)[1]
+        if not isinstance(value, (dict, list)):
+            raise DataError(f"line {line}: the record is neither a JSON object nor an array")
+        return line, _with_digits(value, text)
 
     def _enter(self, columns: set[str], listener: Listener, wanted: str) -> Iterator[Record]:
         """Return the records of a file that begins with an object.
@@ -126,19 +130,18 @@ class JsonValues(Records):
 
     def _go_to(self, wanted: str) -> None:
         """Go to the value of a key in the object that begins here, and is in memory as a whole."""
-        while True:
-            self._offset += 1  # behind a brace or comma
-            self._next_character()
-            key, self._offset = self._parse(self._buffer, self._offset)
-            self._next_character()
-            self._offset += 1  # behind a colon
-            self._next_character()
-            if key == wanted:
-                return
-            _, end = self._parse(self._buffer, self._offset)
-            self._line += self._buffer.count("\n", self._offset, end)
-            self._offset = end
-            self._next_character()
+        self._skip_sign()  # the brace
+        while self._read_value(self._parse)[0] != wanted:
+            self._skip_sign()  # the colon
+            self._read_value(self._parse)
+            self._skip_sign()  # the comma
+        self._skip_sign()
+
+    def _skip_sign(self) -> None:
+        """Skip one character, and the blanks around it."""
+        self._next_character()
+        self._offset += 1
+        self._next_character()
 
     def _next_character(self) -> str:
         """The next character that is not blank; "" at the end."""
@@ -154,7 +157,7 @@ class JsonValues(Records):
                 return ""
 
     def _read_value(self, parse: Callable[[str, int], tuple[Any, int]]) -> tuple[object, str]:
-        """The next object or array, and its text."""
+        """The next value, and its text."""
         while True:
             try:
                 value, end = parse(self._buffer, self._offset)
@@ -169,8 +172,6 @@ class JsonValues(Records):
                 raise InterfaceError(f"line {self._line}: {_reason_of(error)}") from None
             except RecursionError:
                 raise self._malformed("it is nested too deeply") from None
-            if not isinstance(value, (dict, list)):
-                raise DataError(f"line {self._line}: the record is neither a JSON object nor an array")
             text = self._buffer[self._offset : end]
             self._line += text.count("\n")
             self._offset = end
@@ -276,6 +277,8 @@ class ObjectConverter:
     def __init__(self, columns: Sequence[str], defaults: Collection[int]) -> None:
         self._defaults = defaults
         self._places = {fold(column): place for place, column in enumerate(columns)}
+        if "?" in self._places:  # a new table gives this name to the column for an empty key
+            self._places.setdefault("", self._places["?"])
         self._width = len(columns)
         self._keys: list[str] = []  # of the previous object, because the next one usually has the same
         self._order: list[int] = []  # their positions
@@ -289,11 +292,9 @@ class ObjectConverter:
             return [_as_value(item) for item in value]
         keys = list(value)
         if keys != self._keys:
-            places = {key: self._place(key) for key in keys}
-            order = [place for place in places.values() if place is not None]
-            if len(order) < len(keys):
-                unknown = next(key for key, place in places.items() if place is None)
-                raise DataError(f"there is no column {unknown!r} to import into")
+            if unknown := [key for key in keys if fold(key) not in self._places]:
+                raise DataError(f"there is no column {unknown[0]!r} to import into")
+            order = [self._places[fold(key)] for key in keys]
             if len(set(order)) < len(order):
                 raise DataError("a column is named more than once")
             self._order, self._keys = order, keys
@@ -303,12 +304,6 @@ class ObjectConverter:
         for place, item in zip(self._order, value.values(), strict=True):
             row[place] = item if type(item) in _PLAIN_TYPES else _as_value(item)
         return row
-
-    def _place(self, key: str) -> int | None:
-        place = self._places.get(fold(key))
-        if place is None and not key:
-            return self._places.get("?")  # a new table gives this name to the column for an empty key
-        return place
 
 
 def parse(text: str) -> Any:
@@ -375,17 +370,12 @@ def _as_value(item: Any) -> Value:
         return int(item)
     if isinstance(item, (dict, list)):
         try:
-            return json_text(item, _encoder())
+            return json_text(item, _encode)
         except RecursionError:
             raise DataError("it is nested too deeply") from None
     if isinstance(item, Digits):  # a number of the record itself, not one inside a text
         return _decoder().decode(item.text)  # type: ignore[no-any-return]
     return item  # type: ignore[no-any-return]
-
-
-@cache
-def _encoder() -> Callable[[object], str]:
-    return JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
 def json_text(item: object, encode: Callable[[object], str]) -> str:

@@ -36,7 +36,7 @@ from .records import Readable, Record, Records
 from .rows import RowMaker
 from .source import ImportSource
 from .survey import JSON_RECORDS
-from .table import TargetColumn, TargetTable, check_column_count, column_names, create_table
+from .table import TargetColumn, TargetTable, column_names, create_table
 
 
 def end_rows_with_newline(settings: Settings) -> None:
@@ -110,9 +110,7 @@ class DotImport:
         records.keeps_empty = True
         for _ in range(self._skip):
             next(records, None)
-        columns = None
-        if not self._session.is_missing():  # the database exists
-            columns = self._table.columns()
+        columns = None if self._session.is_missing() else self._table.columns()
         self._check_format(source.beginning(), columns)
         if columns is None:
             _, header = next(records, (0, None))
@@ -120,7 +118,7 @@ class DotImport:
                 header = [unmarked(name or "") for name in header]
             columns = self._create(header)
         if columns:
-            kinds = dict(self._table.ordinary_columns() or ())
+            kinds = {column.name: column.kind for column in self._table.ordinary_columns() or ()}
             # sqlite3 inserts texts into every column. So do we, unless the declared type would make servers crash.
             as_texts = [
                 TargetColumn(name, kinds[name] if needs_fitting(kinds.get(name, "")) else "TEXT") for name in columns
@@ -152,7 +150,6 @@ class DotImport:
         if changed:
             renames = ",\n".join(f"{quoted(before)} to {quoted(after)}" for before, after in changed)
             self._tell(f"Columns renamed during .import {self._file} due to duplicates:\n{renames}")
-        check_column_count(len(names))
         statement = create_table(self._table.sql, names)
         if self._verbose:
             self._console.line(statement.replace(f"{quoted('main')}.", "", 1) + "\n")

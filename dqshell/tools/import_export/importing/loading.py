@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, NoReturn, TypeVar
 
@@ -112,8 +113,7 @@ class FileLoader:
 
         Raises Error; `bulk` says how far the load came, and `done` where to resume.
 
-        `batch` is the user's limit for the rows of a batch. `source.total` is the size of the file in bytes, and
-        `source.size` and `chunk.size` are offsets: how far the file has been read.
+        `batch` is the user's limit for the rows of a batch.
         """
         table = self._table
         sizes = BatchSizes(table, batch, self.updates)
@@ -128,7 +128,7 @@ class FileLoader:
         progress = ProgressLine(console, source.name.rpartition("/")[2], "rows", source.total)
         self.read = self.skipped
         try:
-            with table.session.load.running(source.total - source.size):
+            with table.session.load.running(source.total - source.offset):
                 for chunk in chunks:
                     sizes.adjust(self.bulk, chunk.count)
                     if chunk.pack is None:
@@ -138,7 +138,7 @@ class FileLoader:
                         bulk.extend(chunk.pack)
                     self.last_line = chunk.record(chunk.count - 1)[0]
                     self.settle()
-                    progress.update(chunk.size, self.read - self.skipped)
+                    progress.update(chunk.end, self.read - self.skipped)
                 self._has_read_all = True
                 self.bulk.flush()
         finally:
@@ -306,9 +306,6 @@ class ReadAhead:
     """Yields all records in chunks, and can read some in advance while the servers work.
 
     A chunk has `chunk_size` records, unless they are large, or it is the last one of a batch.
-
-    Despite their names, `source.size` and `chunk.size` are offsets in the file, in bytes. So `chunk.size - self._read`
-    is the length of a new chunk.
     """
 
     def __init__(self, take: Take, chunk_size: int, batch: int, source: ImportSource) -> None:
@@ -335,7 +332,7 @@ class ReadAhead:
                 chunk = following
             else:
                 return
-            self._taken = chunk.size
+            self._taken = chunk.end
             yield chunk
 
     def read_on(self) -> bool:
@@ -357,10 +354,8 @@ class ReadAhead:
         if chunk is None:
             return False
         if chunk.pack is not None:
-            try:
+            with suppress(LocalProtocolError):  # it is raised again when the pack is sent
                 chunk.pack.encode()
-            except LocalProtocolError:  # it is raised again when the pack is sent
-                pass
         self._waiting.append(chunk)
         self._ahead += chunk.count
         return True
@@ -371,8 +366,8 @@ class ReadAhead:
             self._left -= chunk.count
             if self._left == 0:
                 self._left = self._batch
-            chunk.size = self._source.size
+            chunk.end = self._source.offset
             # After a chunk of large records, take them singly, so that a statement stays small.
-            self._next_count = self._usual_count if chunk.size - self._read < MAX_BATCH_BYTES else 1
-            self._read = chunk.size
+            self._next_count = self._usual_count if chunk.end - self._read < MAX_BATCH_BYTES else 1
+            self._read = chunk.end
         return chunk

@@ -22,9 +22,8 @@ FORMATS = ("csv", "tsv", "jsonl", "json", "xlsx")
 _TYPED = {"\\t": "\t", "tab": "\t", "comma": ",", "semicolon": ";", "pipe": "|", "space": " "}  # what users may type
 
 DETECTED = "detected"
-_TYPE = re.compile(
-    r"(?is) *(?:(.+?) *= *)??(detected|text|numeric|decimal-point|decimal-comma) *(?:,|$)"
-)  # a name may have commas
+# A column's name may have commas.
+_TYPE = re.compile(r"(?is) *(?:(.+?) *= *)??(detected|text|numeric|decimal-point|decimal-comma) *(?:,|$)")
 
 
 @dataclass
@@ -106,52 +105,40 @@ def _read_types(options: Sequence[str]) -> dict[str, str]:
     return types
 
 
+@dataclass
 class ImportPlan:
     """What to import, and how. Raises InterfaceError if the options contradict each other."""
 
-    def __init__(
-        self,
-        file: str,
-        table: str,
-        *,
-        form: FileForm | None = None,
-        columns: Sequence[str] = (),
-        header: bool = False,
-        skip: int = 0,
-        null: str | None = None,
-        batch: int | None = None,
-        stops: bool = True,
-        reject: str = "",
-        types: Sequence[str] = (),
-        on_conflict: str | None = None,
-    ) -> None:
-        self.file = file
-        self.table = table
-        self.form = form or form_of(file)  # what is known about the file; by default, its name decides
-        self.columns = list(columns)  # the columns for the fields; by default, all columns
-        self.header = header  # the first record names the columns
-        self.skip = skip  # records to skip after the header
-        self.null = null  # the text that means NULL
-        self.form.has_nulls = null is None
-        self.batch = batch  # the most rows that are committed together; by default, batch_sizes.py decides
-        self.stops = stops  # a bad record ends the import
-        self.reject = reject  # a file for bad records; with `skip`, they are appended to it
-        self.named_types = _read_types(types)  # by column (see column_types.py)
-        self.types = self.named_types.pop("")  # the type of all other columns, if the file has no types
-        self.on_conflict = on_conflict  # update or ignore; without it, a duplicate is a bad record
-        self.updates = on_conflict == "update"
-        if not table:
+    file: str
+    table: str
+    form: FileForm  # what is known about the file
+    columns: Sequence[str] = ()  # the columns for the fields; by default, all columns
+    header: bool = False  # the first record names the columns
+    skip: int = 0  # records to skip after the header
+    null: str | None = None  # the text that means NULL
+    batch: int | None = None  # the most rows that are committed together; by default, batch_sizes.py decides
+    stops: bool = True  # a bad record ends the import
+    reject: str = ""  # a file for bad records; with `skip`, they are appended to it
+    types: Sequence[str] = ()  # the values of --types
+    on_conflict: str | None = None  # update or ignore; without it, a duplicate is a bad record
+
+    def __post_init__(self) -> None:
+        self.form.has_nulls = self.null is None
+        self.named_types = _read_types(self.types)  # by column (see column_types.py)
+        self.usual_type = self.named_types.pop("")  # the type of all other columns, if the file has no types
+        self.updates = self.on_conflict == "update"
+        if not self.table:
             raise InterfaceError("the table has no name")
-        if header and columns:
+        if self.header and self.columns:
             raise InterfaceError(
                 "the header (-H) and --columns both name the columns", advice="Use either -H or --columns."
             )
-        if null is not None and self.form.is_json:
+        if self.null is not None and self.form.is_json:
             raise InterfaceError("--null is for csv and tsv only, because JSON has its own null value")
-        if reject and stops:
+        if self.reject and self.stops:
             raise InterfaceError(
                 "--reject saves skipped records, but `--on-error stop` skips no records. Leave out one of the two "
                 "options"
             )
-        if os.path.exists(reject) and os.path.exists(file) and os.path.samefile(reject, file):
+        if os.path.exists(self.reject) and os.path.exists(self.file) and os.path.samefile(self.reject, self.file):
             raise InterfaceError("--reject would overwrite the imported file", advice="Give --reject another file.")

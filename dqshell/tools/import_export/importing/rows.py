@@ -51,7 +51,7 @@ class Chunk:
     pack: Pack | None  # the rows for them; None if one of them may be bad
     count: int
     record: Callable[[int], Any]  # returns one of the records, by its position
-    size: int = 0  # not the chunk's own size: the bytes of the whole file that were read so far
+    end: int = 0  # how far the file had been read after this chunk, in bytes
 
 
 class NoNumber(DataError):
@@ -95,9 +95,7 @@ class RowMaker:
         self._objects = ObjectConverter(self.names, defaults) if form.is_json else None
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
-        self._numbers: dict[
-            int, TargetColumn
-        ] = {}  # the columns of csv and tsv that have numeric affinity, by position
+        self._numbers: dict[int, TargetColumn] = {}  # by position, the columns of csv and tsv with numeric affinity
         self._required: list[int] = []  # the positions of the columns in which NULL becomes an empty text
         self._converters: dict[int, Convert] = {}  # by position, for the columns that need one
         for place, column in enumerate(columns):

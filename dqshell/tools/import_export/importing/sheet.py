@@ -154,7 +154,7 @@ def _in_usual_format(source: ImportSource) -> IO[bytes]:
     with ZipFile(source.path) as workbook:
         if not _is_strict(workbook):
             return source.again()
-        file = source.replacement()
+        file = source.temporary_file()
         _translate(workbook, file)
         return file
 

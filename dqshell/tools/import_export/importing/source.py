@@ -17,7 +17,7 @@ import os
 import select
 from codecs import BOM_UTF8, lookup
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from io import BufferedReader, BytesIO, FileIO
 from subprocess import PIPE, Popen
@@ -65,13 +65,13 @@ class ImportSource:
     def __init__(self, name: str, file: BinaryIO, process: Popen[bytes] | None = None, path: str = "") -> None:
         self.name = name  # for messages
         self.path = path  # where it can be opened again, or ""
-        self.size = 0  # bytes that were read so far
+        self.offset = 0  # the bytes that were read so far
         self.is_ahead = False  # True while the caller reads ahead; `read` then leaves interrupts to the caller
         self.total = size_of(file)  # the bytes of the whole file; 0 if unknown
         self.has_marks = self.total > 0  # an export marks formulas only in a regular file (see formula_marks.py)
         self._start = file.tell() if self.total else 0  # not 0 if another program has read a part of stdin
         self._file = file
-        self._again: BinaryIO | None = None  # the file that `again` or `replacement` has opened
+        self._others = ExitStack()  # the files from `again` and `temporary_file`
         self._process = process
 
     @classmethod
@@ -94,8 +94,7 @@ class ImportSource:
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         self._file.close()
-        if self._again is not None:
-            close(self._again)
+        self._others.close()
         if self._process is None:
             return
         assert self._process.stdout is not None
@@ -109,20 +108,17 @@ class ImportSource:
     def keep(self, console: Console) -> None:
         """Copy a pipe into a temporary file, from which it is read instead. Raises InterfaceError and MachineError."""
         progress = ProgressLine(console, self.name.rpartition("/")[2], "bytes")
-        with scratch_space():
-            copy = TemporaryFile(dir=scratch_directory())  # noqa: SIM115, because `__exit__` closes it
-            try:
+        copy = self.temporary_file()
+        try:
+            with scratch_space():
                 while piece := self.read(_READ_BYTES):
                     copy.write(piece)
-                    progress.update(self.size, self.size)
+                    progress.update(self.offset, self.offset)
                 copy.seek(0)
-            except BaseException:
-                close(copy)
-                raise
-            finally:
-                progress.finish()
+        finally:
+            progress.finish()
         self._file.close()
-        self._file, self.total, self.size = copy, self.size, 0
+        self._file, self.total, self.offset = copy, self.offset, 0
         if self._process is not None and wait_for_end(self._process):
             raise Error(f"the command has ended with exit code {self._process.returncode}, so nothing was imported")
 
@@ -142,20 +138,18 @@ class ImportSource:
     def rewind(self) -> None:
         """Go back to where the reading began. That is possible only in a regular file, which has a `total`."""
         self._file.seek(self._start)
-        self.size = 0
-        if self._again is not None:
-            close(self._again)
+        self.offset = 0
 
     def again(self) -> BinaryIO:
         """Open the same file again, for a library that needs to seek. It is closed with this one. Raises OSError."""
-        self._again = _InterruptibleReader(FileIO(self.path))
-        return self._again
+        return self._others.enter_context(_InterruptibleReader(FileIO(self.path)))
 
-    def replacement(self) -> BinaryIO:
-        """Instead of `again`: an empty temporary file, for the content in another form. Raises MachineError."""
+    def temporary_file(self) -> BinaryIO:
+        """An empty file for a copy of the content. It is closed with this one. Raises MachineError."""
         with scratch_space():
-            self._again = TemporaryFile(dir=scratch_directory())  # noqa: SIM115
-        return self._again
+            file = TemporaryFile(dir=scratch_directory())  # noqa: SIM115
+        self._others.callback(close, file)
+        return file
 
     def read(self, size: int) -> bytes:
         if not self.is_ahead:
@@ -164,12 +158,12 @@ class ImportSource:
             data: bytes = self._file.read1(size)  # type: ignore[attr-defined]  # what there is by now
         except OSError as error:
             raise InterfaceError(f"cannot read {self.name}: {reason_of(error)}") from None
-        self.size += len(data)
+        self.offset += len(data)
         # An early end must not pass for the end of the data.
-        if not data and self._start + self.size < self.total and size_of(self._file) < self.total:
+        if not data and self._start + self.offset < self.total and size_of(self._file) < self.total:
             raise InterfaceError(
                 f"{self.name} became shorter while it was read: it had {self.total:,} bytes, and ended after "
-                f"{self._start + self.size:,}"
+                f"{self._start + self.offset:,}"
             )
         return data
 
@@ -280,7 +274,7 @@ class Text:
     def _with_newlines(self, pieces: Iterator[bytes], progress: ProgressLine | None) -> Iterator[bytes]:
         for piece in pieces:
             if progress:
-                progress.update(self._source.size, self._source.size)
+                progress.update(self._source.offset, self._source.offset)
             yield piece.replace(b"\r", b"\n") if self._has_only_returns else piece
 
     @contextmanager

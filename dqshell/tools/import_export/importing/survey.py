@@ -40,7 +40,7 @@ from .records import BehindMargin, Readable, Records
 from .separators import find_separators
 from .sheet import SheetRecords, is_sheet
 from .source import ImportSource, Text
-from .table import TargetColumn, TargetTable, check_column_count, column_names
+from .table import TargetColumn, TargetTable, column_names
 
 JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # the beginning of an object, or of an array of objects
 _SAMPLE_RECORDS = 1000
@@ -75,9 +75,10 @@ class Survey:
         self._console = console
         self._form.is_export = has_mark(source.path, EXACT)
         self._known = table.described(self._form.is_export)  # its columns; None if it is missing
-        self._existing = None if self._known is None else table
+        self._is_new = self._known is None
+        self._existing = None if self._is_new else table
         self._names = [column.name for column in self._known or ()]
-        self._needs_header = plan.header or (self._known is None and not plan.columns)
+        self._needs_header = plan.header or (self._is_new and not plan.columns)
         self._width = 0 if self._needs_header else len(plan.columns or self._names)  # of a record, if that is known
         self._is_headerless = has_mark(source.path, HEADERLESS) and not plan.header
 
@@ -91,7 +92,7 @@ class Survey:
         if is_sheet(source, form):
             form.format = "xlsx"
             return self._of_sheet()
-        if self._known is None and not source.total:
+        if self._is_new and not source.total:
             source.keep(self._console)
         text = Text(source, form.encoding, self._console)
         self._detect_json(text.head)
@@ -103,13 +104,12 @@ class Survey:
         records = SheetRecords(self._source, self._form, self._console)
         sample = self._without_title([Sampled.of(*record) for record in records.first if record[1]])
         margin = 0 if records.is_ours else self._margin(sample)
-        names, has_header = self._names_in([Sampled(line, fields[margin:]) for line, fields in sample])
+        columns, has_header = self._columns_of(sample, margin)
         if sample and (has_header or not records.is_ours):  # our export may begin with rows of NULLs
             records.drop_above(sample[0].line + has_header)
-        columns = self._columns(names) if sample or not self._needs_header else []
         choose_types(columns, self._plan, self._existing, None, self._console)
         found_header = has_header and not self._plan.header
-        return Layout(BehindMargin(records, margin) if margin else records, columns, self._known is None, found_header)
+        return Layout(BehindMargin(records, margin) if margin else records, columns, self._is_new, found_header)
 
     def _of_text(self, text: Text) -> Layout:
         form, plan = self._form, self._plan
@@ -122,10 +122,9 @@ class Survey:
         whole_sample = self._sample(reader, text.head)
         sample = self._without_title(whole_sample)
         margin = self._margin(sample)
-        names, has_header = self._names_in([Sampled(line, fields[margin:]) for line, fields in sample])
+        columns, has_header = self._columns_of(sample, margin)
         if sample and (has_header or sample[0] is not whole_sample[0]):
             form.skip_lines = sample[0].line - 1
-        columns = self._columns(names) if sample or not self._needs_header else []
 
         skips = bool(sample) and self._skips_separators(signs)
         doubts = separators.column == "\t" and form.quote is None and not signs.has_backslash  # in the rest of a pipe
@@ -145,10 +144,10 @@ class Survey:
                 yield open_records(file)
 
         may_have_commas = signs.has_comma_number or separators.column == ";"
-        looks_ahead = self._known is None or (may_have_commas and not form.is_export)
+        looks_ahead = self._is_new or (may_have_commas and not form.is_export)
         choose_types(columns, plan, self._existing, surveyed if looks_ahead else None, self._console)
         found_header = has_header and not plan.header
-        return Layout(open_records(text.whole()), columns, self._known is None, found_header=found_header)
+        return Layout(open_records(text.whole()), columns, self._is_new, found_header=found_header)
 
     def _skips_separators(self, signs: Signs) -> bool:
         """Whether a line such as `,,` is blank. In an export, in a pipe, and with --null, it is a row of NULLs."""
@@ -165,7 +164,7 @@ class Survey:
             return JsonValues(file, set(map(fold, self._names)), listener, self._form.sheet)
 
         keys: list[str] | None = []
-        if self._known is None and not self._plan.columns:
+        if self._is_new and not self._plan.columns:
             with text.surveyed("keys") as file:
                 keys = keys_in(open_records(file, Listener()))
             if keys == []:
@@ -178,17 +177,17 @@ class Survey:
         if self._plan.on_conflict:
             with text.surveyed("keys") as file, suppress(Error):  # the head of a pipe may end inside a record
                 keys = keys_in(islice(open_records(file, Listener()), _SAMPLE_RECORDS))
-        names = keys if self._known is None and not self._plan.columns else self._plan.columns
+        names = keys if self._is_new and not self._plan.columns else self._plan.columns
         columns = [] if names is None else self._columns(names)
         choose_types(columns, self._plan, self._existing, None, self._console)
-        return Layout(open_records(text.whole(), self._console), columns, self._known is None, keys=keys or ())
+        return Layout(open_records(text.whole(), self._console), columns, self._is_new, keys=keys or ())
 
     def _detect_json(self, head: bytes) -> None:
         """Correct the format if the file is JSON, or another kind of JSON than its name or the user has said."""
         form, source = self._form, self._source
         if form.is_guessed and form.format == "csv" and JSON_RECORDS.match(head):
             # A single line is read as json if it is the whole file, or has records under a key, as from a web service.
-            may_be_all = source.size == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
+            may_be_all = source.offset == source.total or re.search(rb'"\s*:\s*\[\s*\{', head)
             form.format = "json" if may_be_all and b"\n" not in head.strip() else "jsonl"
             self._console.notice(f"the file is read as JSON, as with `-f {form.format}`")
         # An array of objects, or a value that goes on in the next line.
@@ -230,31 +229,33 @@ class Survey:
             self._console.notice(f"the data begin in column {margin + 1}, so the empty columns before it are ignored")
         return margin
 
-    def _names_in(self, sample: Sequence[Sampled]) -> tuple[Sequence[str], bool]:
-        """The names of the columns for the fields, or none for all columns; and whether the file has a header."""
+    def _columns_of(self, sample: Sequence[Sampled], margin: int) -> tuple[list[TargetColumn], bool]:
+        """The columns for the fields, by the table at the top; and whether the file has a header."""
         plan = self._plan
+        if not sample and self._needs_header:
+            return [], False
         if not sample or plan.columns or self._is_headerless:
-            return plan.columns, False
+            return self._columns(plan.columns), False
+        sample = [Sampled(line, fields[margin:]) for line, fields in sample]
         names = sample[0].names
         if self._source.has_marks and self._form.has_only_texts:
             names = list(map(unmarked, names))
         if plan.header:
-            return names, True
-        if self._known is None:
+            return self._columns(names), True
+        if self._is_new:
             header.refuse_row_as_header(sample)
         elif not header.columns_named(names, self._names):
             if not plan.skip:  # with --skip, this record is not imported, so a header does no harm
                 header.refuse_header_as_row(sample[0], self._names, self._table.shown, plan.updates)
-            return (), False
+            return self._columns(()), False
         self._console.caveat(
             f"line {sample[0].line} is taken as the header, as if you had given -H, and is not imported"
         )
-        return names, True
+        return self._columns(names), True
 
     def _columns(self, names: Sequence[str]) -> list[TargetColumn]:
         """The columns with these names, or all columns if there are no names. Those of a new table get no type yet."""
         if self._known is None:
-            check_column_count(len(names))
             return [TargetColumn(name, "") for name in column_names(names)[0]]
         if not names:
             return self._known

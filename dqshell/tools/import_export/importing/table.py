@@ -46,15 +46,6 @@ class TargetColumn:
         return self.holds_numbers or names_a_number(self.kind)
 
 
-def check_column_count(columns: int) -> None:
-    """Refuse more columns than a new table can have. Raises InterfaceError."""
-    if columns > MAX_COLUMNS:
-        raise InterfaceError(
-            f"{columns:,} columns are too many: a table of SQLite can have {MAX_COLUMNS:,}",
-            advice="Divide the columns among several files, and import each into a table of its own.",
-        )
-
-
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:
     """Return the rows of one of our own queries. If the leader fails meanwhile, the query is run once more."""
     return with_one_more_leader(lambda: session.run(sql, params).fetchall())
@@ -79,11 +70,12 @@ class TargetTable:
         self.sql = quoted(name)  # its name in statements
         if schema:
             self.sql = f"{quoted(schema)}.{self.sql}"
-        # `ordinary_columns` sets these three.
+        # `ordinary_columns` sets these two.
         self.is_view = False
-        self.required: frozenset[str] = frozenset()  # the names of the columns that cannot be NULL
         self.defaults: dict[str, str] = {}  # the SQL of the columns' defaults, by name
         self.session = session
+        self.query = partial(ask, session)
+        self.schema = SchemaReader(self.query)
 
     def columns(self) -> list[str] | None:
         """The columns that `SELECT *` returns; None if the table does not exist."""
@@ -96,65 +88,59 @@ class TargetTable:
         result.close()
         return result.columns or []
 
-    def ordinary_columns(self) -> list[tuple[str, str]] | None:
-        """Return the name and declared type, in capitals, of each column that is not generated.
-
-        Returns None if the table does not exist.
-        """
-        table = SchemaReader(partial(ask, self.session), MAIN_AND_TEMP).table(self.name)
+    def ordinary_columns(self) -> list[TargetColumn] | None:
+        """The columns that are not generated, as they are declared; None if the table does not exist."""
+        table = SchemaReader(self.query, MAIN_AND_TEMP).table(self.name)
         if table is None:
             return None
         self.is_view = table.is_view
         self.defaults = table.defaults
-        self.required = frozenset(column.name for column in table.writable_columns if column.is_not_null)
-        columns = [(column.name, column.type.upper()) for column in table.writable_columns]
-        if any(kind == "ANY" for _, kind in columns) and self._is_strict():
-            return [(name, STRICT_ANY if kind == "ANY" else kind) for name, kind in columns]
+        columns = [TargetColumn(one.name, one.type.upper(), one.is_not_null) for one in table.writable_columns]
+        for column in columns:
+            if column.kind == "ANY" and self._is_strict:
+                column.kind = STRICT_ANY
         return columns
 
+    @cached_property
     def _is_strict(self) -> bool:
-        entry = SchemaReader(partial(ask, self.session)).find(self.name, "table")
+        entry = self.schema.find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
-    def described(self, is_export: bool = False) -> list[TargetColumn] | None:
-        """The columns that are not generated; None if the table or its database does not exist.
+    def described(self, is_export: bool) -> list[TargetColumn] | None:
+        """As `ordinary_columns`, with what the first rows show. Also None if the database does not exist.
 
         If the file `is_export`, the columns of an empty table count as holding numbers, or those would become texts.
         """
         columns = None if self.session.is_missing() else self.ordinary_columns()
-        if columns is None:
-            return None
-        numbers = self._untyped_with_numbers(columns, is_export)
-        return [
-            TargetColumn(name, kind, name in self.required, place in numbers)
-            for place, (name, kind) in enumerate(columns)
-        ]
+        if untyped := [column for column in columns or () if converts_nothing(column.kind)]:
+            self._look_for_numbers(untyped, is_export)
+        return columns
 
     def texts_in(self, column: str) -> set[str]:
         """The texts and blobs that a column for numbers has, as an export writes them. These may go back in."""
         value = quoted(column)
         text = rf"CASE typeof({value}) WHEN 'blob' THEN '\x' || lower(hex({value})) ELSE {value} END"
         sql = f"SELECT DISTINCT {text} FROM {self.sql} WHERE typeof({value}) IN ('text', 'blob') LIMIT {_SAMPLE_VALUES}"
-        return {str(found) for (found,) in ask(self.session, sql)}
+        return {str(found) for (found,) in self.query(sql)}
 
-    def _untyped_with_numbers(self, columns: Sequence[tuple[str, str]], if_empty: bool) -> list[int]:
-        """The positions of the `columns` that store a text as it is, but have a number in one of the first rows.
+    def _look_for_numbers(self, columns: Sequence[TargetColumn], if_empty: bool) -> None:
+        """Set `holds_numbers` of those `columns` that have a number in one of the first rows.
 
-        The query returns one text with a digit for each such column, as in "010", where 1 means that it has a number.
+        The query returns one text with a digit for each column, as in "010", where 1 means that it has a number.
         """
-        untyped = {place: quoted(name) for place, (name, kind) in enumerate(columns) if converts_nothing(kind)}
-        entry = SchemaReader(partial(ask, self.session)).find(self.name, "table") if untyped else None
+        entry = self.schema.find(self.name, "table")
         if entry is None or not entry.is_stored_table:
-            return []
-        tests = [f"ifnull(max(typeof({name}) IN ('integer', 'real')), {int(if_empty)})" for name in untyped.values()]
-        flags = joined(" || ", tests)
-        sample = f"SELECT {', '.join(untyped.values())} FROM {self.sql} LIMIT {_SAMPLE_VALUES // len(untyped)}"
-        [(found,)] = ask(self.session, f"SELECT {flags} FROM ({sample})")
-        return [place for place, flag in zip(untyped, str(found), strict=True) if flag == "1"]
+            return
+        names = [quoted(column.name) for column in columns]
+        tests = [f"ifnull(max(typeof({name}) IN ('integer', 'real')), {int(if_empty)})" for name in names]
+        sample = f"SELECT {', '.join(names)} FROM {self.sql} LIMIT {_SAMPLE_VALUES // len(names)}"
+        [(found,)] = self.query(f"SELECT {joined(' || ', tests)} FROM ({sample})")
+        for column, digit in zip(columns, str(found), strict=True):
+            column.holds_numbers = digit == "1"
 
     @cached_property
     def foreign_keys(self) -> list[ForeignKey]:
-        return SchemaReader(partial(ask, self.session)).foreign_keys(self.name)
+        return self.schema.foreign_keys(self.name)
 
     def self_references(self, columns: Sequence[str]) -> list[SelfReference]:
         """The foreign keys by which rows with these columns refer to each other."""
@@ -171,9 +157,14 @@ def column_names(fields: Iterable[str | None]) -> tuple[list[str], list[tuple[st
     """Return names for the columns of a new table as sqlite3 makes them, and the old and new name of each changed one.
 
     An empty name becomes "?". If names are equal, ignoring the case of ASCII letters, each gets its number appended,
-    with leading zeros if the result would exist already.
+    with leading zeros if the result would exist already. Raises InterfaceError if there are too many.
     """
     raw = [field or "?" for field in fields]
+    if len(raw) > MAX_COLUMNS:
+        raise InterfaceError(
+            f"{len(raw):,} columns are too many: a table of SQLite can have {MAX_COLUMNS:,}",
+            advice="Divide the columns among several files, and import each into a table of its own.",
+        )
     folded = [fold(name) for name in raw]
     repeated = {name for name, count in Counter(folded).items() if count > 1}
     digits = len(str(len(raw)))
@@ -254,7 +245,7 @@ def restart_warning(table: TargetTable) -> str:
     # Most imports concern no table that any application keeps in memory, and so need no query.
     if not any(map(overlooks, applications.ALL)):
         return ""
-    tables = [name for kind, name, _ in SchemaReader(partial(ask, session)).names() if kind == "table"]
+    tables = [name for kind, name, _ in table.schema.names() if kind == "table"]
     application = applications.by_tables(tables, session.network.application)
     if application is None or not overlooks(application):
         return ""

@@ -58,7 +58,7 @@ def test_no_more_is_read_than_the_next_batch_needs(opened: Callable[[str], Impor
         while chunks.read_on():
             read_on += 1
         assert 0 < read_on <= 100
-        assert next(iter(chunks)).size <= 6_500_000
+        assert next(iter(chunks)).end <= 6_500_000
 
 
 def test_chunks_fill_a_batch_exactly(opened: Callable[[str], ImportSource]) -> None:
@@ -71,7 +71,7 @@ def test_a_source_that_may_have_to_be_waited_for_is_not_read_before_it_is_needed
     source = ImportSource("a pipe", io.BufferedReader(io.BytesIO(b"1\n2\n")))
     chunks = ahead(source)
     assert not chunks.read_on()
-    assert source.size == 0
+    assert source.offset == 0
     assert rows(chunks) == ["1", "2"]
 
 

@@ -46,7 +46,7 @@ def test_an_import_that_was_interrupted_goes_on_where_it_ended(
     def run(interrupt: Interrupt, skip: int) -> list[int]:
         """Import it; how many records to skip the next time: two numbers if it is unknown what became of some."""
         screen = console()
-        plan = ImportPlan(str(file), "t", skip=skip, batch=2, stops=False, reject=str(rejects))
+        plan = ImportPlan(str(file), "t", FileForm("csv"), skip=skip, batch=2, stops=False, reject=str(rejects))
         with (
             Session(cluster.addresses, "db", create=True) as session,
             UsingTokens(session),
@@ -102,7 +102,9 @@ def test_the_record_that_names_the_columns_of_a_new_table_is_never_a_row(
                 if command == ".import":
                     shell.run(f".import --skip {skip} {file} t")
                 else:
-                    Import(session, shell.interpreter.console, ImportPlan(str(file), "t", skip=skip)).run(source)
+                    Import(
+                        session, shell.interpreter.console, ImportPlan(str(file), "t", FileForm("csv"), skip=skip)
+                    ).run(source)
         except Error as error:
             shell.interpreter.console.error(error)
         errors = shell.errors
@@ -149,7 +151,7 @@ def test_an_interrupt_of_the_last_commit_comes_too_late(
 
         monkeypatch.setattr(session, "run", interrupted)
         screen = console()
-        assert Import(session, screen, ImportPlan(str(file), "t", batch=2)).run(source) is ExitCode.OK
+        assert Import(session, screen, ImportPlan(str(file), "t", FileForm("csv"), batch=2)).run(source) is ExitCode.OK
     assert "notice: 3 rows imported into t" in said(screen.environment.stderr)
 
 
