@@ -9,6 +9,7 @@ import json
 import os
 import re
 import shlex
+import zipfile
 from itertools import count, zip_longest
 from pathlib import Path
 from random import Random
@@ -46,6 +47,10 @@ class Table:
     @property
     def columns(self):
         return dict(self.sql("SELECT name, type FROM pragma_table_info(?)", self.name))
+
+    @property
+    def is_database_empty(self):
+        return self.sql("SELECT name FROM sqlite_schema") == []
 
     def dqshell(self, command, *words, **more):
         return within(command, *self._words, *words, **more)
@@ -169,3 +174,20 @@ def save(rows, format):
     path.unlink(missing_ok=True)
     path.write_bytes(data.encode() if isinstance(data, str) else data)
     return path
+
+
+def zipped(**members):
+    file = io.BytesIO()
+    with zipfile.ZipFile(file, "w") as archive:
+        for name, text in members.items():
+            archive.writestr(name, text)
+    return file.getvalue()
+
+
+def changed_zip(data, replacements):
+    """A zip archive, such as a workbook, in all of whose files these bytes are replaced."""
+    with zipfile.ZipFile(io.BytesIO(data)) as archive:
+        parts = {name: archive.read(name) for name in archive.namelist()}
+    for old, new in replacements.items():
+        parts = {name: part.replace(old, new) for name, part in parts.items()}
+    return zipped(**parts)

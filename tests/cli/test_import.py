@@ -5,15 +5,13 @@ from __future__ import annotations
 import json
 import re
 import resource
-from time import monotonic
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
-from unittest.mock import Mock
 
 import pytest
 
-from dqshell.driver import Connection, Limits, Session
+from dqshell.driver import Connection, Session
 from dqshell.errors import Error, Interrupted, NoLeader
-from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import Partial
 from dqshell.system import interrupts
 from dqshell.tools.import_export.importing.loading import FileLoader
@@ -21,131 +19,85 @@ from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.table import TargetTable
-from dqshell.tools.import_export.importing.tokens import UsingTokens
-from tests.cli.program import Finished, Running, within
+from tests.cli.import_tables import table
+from tests.cli.program import Running, within
 from tests.driver.nodes import leader_of, leads, mend, wait_until
 from tests.facts import Facts
-from tests.limits import AT_ONCE, LIMIT
+from tests.limits import LIMIT
 from tests.memory import console
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from dqshell.sandbox.local import Sandbox
     from tests.conftest import ClusterFactory
+
+__all__ = ["table"]
 
 pytestmark = pytest.mark.slow
 
 
-class Into:
-    """Imports into one database."""
-
-    def __init__(self, cluster: Sandbox, database: str, directory: Path) -> None:
-        self._servers = ",".join(cluster.addresses)
-        self._database = database
-        self.directory = directory
-
-    def run(self, data: str | bytes, *options: str, name: str = "data.csv", stdin: bool = False) -> Finished:
-        path = self.directory / name
-        path.write_bytes(data.encode() if isinstance(data, str) else data)
-        return within(*self.words(*options, file="-" if stdin else name), stdin=path.read_bytes() if stdin else b"")
-
-    def words(self, *options: str, file: str = "data.csv") -> list[str]:
-        """The command line that imports a file."""
-        path = file if file == "-" else str(self.directory / file)
-        return ["-s", self._servers, "import", self._database, path, "--table", "t", *options]
-
-    def export(self, *words: str) -> Finished:
-        return within("-s", self._servers, "export", self._database, *words)
-
-    def sql(self, text: str) -> str:
-        done = within("-s", self._servers, "-f", "quote", self._database, text)
-        assert done.code == 0, done
-        return done.stdout
+def test_a_table_that_is_missing_gets_its_columns_from_the_first_record(table):
+    done = (t := table()).run('id,name\r\n1,Ada\r\n2,"Grace\nH."\r\n')
+    assert (done.code, done.stdout, t) == (0, "", [[1, "Ada"], [2, "Grace\nH."]])
+    assert "notice: the table t0 was created, with the columns id INTEGER, name TEXT\n" in done.stderr
+    assert re.search(r"notice: 2 rows imported into t0 in \d+\.\d s( \([\d,]+ a second\))?\n$", done.stderr)
+    assert t.sql("SELECT name FROM sqlite_schema") == [("t0",)], "the table of commit tokens is left"
 
 
-@pytest.fixture
-def into(cluster: Sandbox, database: str, tmp_path: Path) -> Into:
-    return Into(cluster, database, tmp_path)
+def test_columns_are_chosen_by_a_header_or_by_an_option(table):
+    t = table("(a INTEGER, b DEFAULT 'b', c REAL, d AS (a + 1))")
+    t.load("C,A\n1.5,7\n", "-H").load("8,x\n", "--columns", "a,b").load("9,y,2\n")
+    assert t == [[7, "b", 1.5, 8], [8, "x", None, 9], [9, "y", 2.0, 10]]
+    done = t.run("a,nope\n1,2\n", "-H")
+    assert (done.code, done.first) == (2, "error: the table t0 has no column 'nope'")
+    assert t.run("1,2\n", "-H", "--columns", "a").code == 2
 
 
-def test_a_table_that_is_missing_gets_its_columns_from_the_first_record(into: Into) -> None:
-    done = into.run('id,name\r\n1,Ada\r\n2,"Grace\nH."\r\n')
-    assert (done.code, done.stdout) == (0, "")
-    assert "notice: the table t was created, with the columns id INTEGER, name TEXT\n" in done.stderr
-    assert re.search(r"notice: 2 rows imported into t in \d+\.\d s( \([\d,]+ a second\))?\n$", done.stderr)
-    assert into.sql("SELECT * FROM t") == "1,'Ada'\n2,char(10)\n".replace("char(10)", "'Grace\nH.'")
+def test_only_the_letters_of_ascii_have_no_case_in_names(table):
+    t = table().load('{"É": 1, "é": 2}\n', file="t.jsonl").load("é,É\n4,3\n", "-H")
+    assert (t, list(t.columns)) == ([[1, 2], [3, 4]], ["É", "é"])
 
 
-def test_columns_are_chosen_by_a_header_or_by_an_option(into: Into) -> None:
-    into.sql("CREATE TABLE t (a INTEGER, b DEFAULT 'b', c REAL, d AS (a + 1))")
-    assert into.run("C,A\n1.5,7\n", "-H").code == 0
-    assert into.run("8,x\n", "--columns", "a,b").code == 0
-    assert into.run("9,y,2\n").code == 0
-    assert into.sql("SELECT * FROM t") == "7,'b',1.5,8\n8,'x',NULL,9\n9,'y',2.0,10\n"
-    done = into.run("a,nope\n1,2\n", "-H")
-    assert done.code == 2
-    assert done.first == "error: the table t has no column 'nope'"
-    assert into.run("1,2\n", "-H", "--columns", "a").code == 2
-
-
-def test_only_the_letters_of_ascii_have_no_case_in_names(into: Into) -> None:
-    assert into.run('{"É": 1, "é": 2}\n', name="data.jsonl").code == 0
-    assert into.run("é,É\n4,3\n", "-H").code == 0
-    assert into.sql('SELECT "É", "é" FROM t') == "1,2\n3,4\n"
-
-
-def test_tab_separated_text_comes_back_as_it_was_written(into: Into, cluster: Sandbox, database: str) -> None:
-    into.sql("CREATE TABLE t (a INTEGER, b TEXT, c BLOB, d)")
-    into.sql(
-        "INSERT INTO t VALUES (1, 'tab' || char(9) || 'line' || char(10, 13) || 'back\\slash', x'00ff41', 'x'), "
-        "(NULL, NULL, NULL, ''), (-9223372036854775808, '\\N', x'', '\\x41'), (3, 'é', 'text', NULL)"
-    )
-    before = into.sql("SELECT * FROM t")
-    text = within("-s", cluster.addresses[0], "-f", "tsv", database, "SELECT * FROM t").bytes
-    into.sql("DELETE FROM t")
-    assert into.run(text, name="data.tsv").code == 0
-    assert into.sql("SELECT * FROM t") == before
+def test_tab_separated_text_comes_back_as_it_was_written(table):
+    rows = [[1, "tab\tline\n\rback\\slash", b"\0\xffA", "x"], [None, None, None, ""]]
+    rows += [[-(1 << 63), r"\N", b"", r"\x41"], [3, "é", "text", None]]
+    t = table("(a INTEGER, b TEXT, c BLOB, d)", rows)
+    text = t.dqshell("sql", "-f", "tsv", "SELECT * FROM t0").bytes
+    t.sql("DELETE FROM {t}")
+    assert t.load(text, file="t.tsv") == rows
 
 
 @pytest.mark.parametrize("options", [(), ("--null", "none")])
-def test_an_empty_line_is_an_empty_text_where_there_is_one_column(options: tuple[str, ...], into: Into) -> None:
-    into.sql("CREATE TABLE t (a)")
-    assert into.run("\nx\n\r\n\nb\n\n", *options, name="data.tsv").code == 0
-    assert into.sql("SELECT * FROM t") == "''\n'x'\n''\n''\n'b'\n''\n"
-    assert into.run("\n", *options, "--skip", "0", name="data.tsv").code == 0
-    assert into.sql("SELECT count(*) FROM t") == "7\n"
+def test_an_empty_line_is_an_empty_text_where_there_is_one_column(table, options):
+    t, rows = table("(a)"), [[""], ["x"], [""], [""], ["b"], [""]]
+    assert t.load("\nx\n\r\n\nb\n\n", *options, file="t.tsv") == rows
+    assert t.load("\n", *options, "--skip", "0", file="t.tsv") == [*rows, [""]]
 
 
-def test_json_lines_keep_their_types(into: Into) -> None:
-    lines = [
-        '{"a": 1, "b": "x", "c": 0.5}',
-        "",
-        '{"c": null, "A": true}',
-        '[3, {"k": [1]}, "z"]',
-        '{"a": 9007199254740993}',
-    ]
-    assert into.run("\n".join(lines), name="data.jsonl").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'x',0.5\n1,NULL,NULL\n3,'{\"k\":[1]}','z'\n9007199254740993,NULL,NULL\n"
-    done = into.run('{"a": 1, "A": 2}\n', name="data.jsonl")
-    assert done.first == Facts("error: line 1", "more than once", "0 rows")
-    into.sql("DROP TABLE t")
-    assert into.run('{"a": 1, "b": "2"}\n', "--columns", "a,b", name="data.jsonl").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'2'\n"
+def test_json_lines_keep_their_types(table):
+    text = '{"a": 1, "b": "x", "c": 0.5}\n\n{"c": null, "A": true}\n[3, {"k": [1]}, "z"]\n{"a": 9007199254740993}'
+    t = table().load(text, file="t.jsonl")
+    assert t == [[1, "x", 0.5], [1, None, None], [3, '{"k":[1]}', "z"], [9007199254740993, None, None]]
+    assert t.run('{"a": 1, "A": 2}\n', file="t.jsonl").first == Facts("error: line 1", "more than once", "0 rows")
+    assert table().load('{"a": 1, "b": "2"}\n', "--columns", "a,b", file="t.jsonl") == [[1, "2"]]
 
 
-def test_bad_records_are_rejected_with_line_and_reason(into: Into, tmp_path: Path) -> None:
-    into.sql("CREATE TABLE t (a INTEGER PRIMARY KEY, b NOT NULL)")
-    rejects = tmp_path / "rejects.jsonl"
-    done = into.run('1,x\n2\n"3\n",y\n1,z\nfour,w\n5,v\n', "--reject", str(rejects), "--null", "y")
-    assert done.code == 1
-    assert done.stderr.endswith(", 4 rejected\n")
-    assert into.sql("SELECT * FROM t") == "1,'x'\n5,'v'\n"
-    found = [json.loads(line) for line in rejects.read_text().splitlines()]
-    assert [(one["line"], one["reason"], one["record"]) for one in sorted(found, key=lambda one: one["line"])] == [
+def rejects():
+    """The records in the file `bad`."""
+    return [json.loads(line) for line in Path("bad").read_text().splitlines()]
+
+
+def rejected_lines():
+    return [record["line"] for record in rejects()]
+
+
+def test_bad_records_are_rejected_with_line_and_reason(table):
+    t = table("(a INTEGER PRIMARY KEY, b NOT NULL)")
+    done = t.run('1,x\n2\n"3\n",y\n1,z\nfour,w\n5,v\n', "--reject", "bad", "--null", "y")
+    assert (done.code, done.stderr.endswith(", 4 rejected\n"), t) == (1, True, [[1, "x"], [5, "v"]])
+    assert sorted((one["line"], one["reason"], one["record"]) for one in rejects()) == [
         (2, "expected 2 fields but found 1", ["2"]),
-        (3, "NOT NULL constraint failed: t.b", ["3\n", "y"]),
-        (5, "UNIQUE constraint failed: t.a", ["1", "z"]),
+        (3, "NOT NULL constraint failed: t0.b", ["3\n", "y"]),
+        (5, "UNIQUE constraint failed: t0.a", ["1", "z"]),
         (6, Facts("'four'", "not a number"), ["four", "w"]),
     ]
 
@@ -153,7 +105,7 @@ def test_bad_records_are_rejected_with_line_and_reason(into: Into, tmp_path: Pat
 @pytest.mark.parametrize(
     ("data", "name", "reason"),
     [
-        ("1,x\n2,y\n1,z\n4,w\n", "f.csv", "UNIQUE constraint failed: t.a"),
+        ("1,x\n2,y\n1,z\n4,w\n", "f.csv", "UNIQUE constraint failed: t0.a"),
         ("1,x\n2,y\n3\n4,w\n", "f.csv", "expected 2 fields but found 1"),
         ('[1, "x"]\n{"a": 2, "b": 1}\n{"no": 1}\n', "f.jsonl", "there is no column 'no' to import into"),
         ('[1, "x"]\n{"a": 2, "b": 1}\n{oops\n', "f.jsonl", "not JSON"),
@@ -161,82 +113,62 @@ def test_bad_records_are_rejected_with_line_and_reason(into: Into, tmp_path: Pat
         ('[1, "x"]\n{"a": 2, "b": 1}\n[3, "\\u0000"]\n', "f.jsonl", "the text has a NUL"),
     ],
 )
-def test_it_stops_at_a_bad_record_and_says_where_to_go_on(data: str, name: str, reason: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
-    done = into.run(data, name=name)
-    assert done.code == 1
-    assert done.first.startswith("error: line 3: ")
-    assert reason in done.first
-    assert done.first == Facts("2 rows", "were imported")
+def test_it_stops_at_a_bad_record_and_says_where_to_go_on(table, data, name, reason):
+    done = (t := table("(a INTEGER PRIMARY KEY, b)")).run(data, file=name)
+    assert (done.code, done.first.startswith("error: line 3: ")) == (1, True)
+    assert done.first == Facts(reason, "2 rows", "were imported")
     assert done.stderr == Facts("hint: Correct line 3", "--skip 2")
-    assert into.sql("SELECT count(*), max(a) FROM t") == "2,2\n"
+    assert t.sql("SELECT a FROM {t}") == [(1,), (2,)]
     if data.endswith("4,w\n"):
-        assert into.run(data, "--skip", "3", name=name).code == 0
-        assert into.sql("SELECT a FROM t") == "1\n2\n4\n"
+        assert t.load(data, "--skip", "3", file=name).sql("SELECT a FROM {t}") == [(1,), (2,), (4,)]
 
 
-def test_a_file_that_ends_inside_quotes_has_a_bad_record(into: Into, tmp_path: Path) -> None:
-    into.sql("CREATE TABLE t (a, b)")
-    data = '1,x\n2,"y"\n3,"open\n4,z\n'
-    done = into.run(data)
-    assert done.code == 1
-    assert done.first == Facts("error: line 3", "ends inside quotes", "2 rows")
-    assert into.sql("SELECT * FROM t") == "'1','x'\n'2','y'\n"
-    assert into.run(data, "--skip", "2", "--reject", str(tmp_path / "bad")).code == 1
-    assert json.loads((tmp_path / "bad").read_text())["record"] == '3,"open\n4,z'
-    assert into.run('"a,b\n1,2\n', "-H").code == 2
-    assert into.sql("SELECT count(*) FROM t") == "2\n"
+def test_a_file_that_ends_inside_quotes_has_a_bad_record(table):
+    data, t, rows = '1,x\n2,"y"\n3,"open\n4,z\n', table("(a, b)"), [["1", "x"], ["2", "y"]]
+    done = t.run(data)
+    assert (done.code, done.first, t) == (1, Facts("error: line 3", "ends inside quotes", "2 rows"), rows)
+    assert t.run(data, "--skip", "2", "--reject", "bad").code == 1
+    assert [one["record"] for one in rejects()] == ['3,"open\n4,z']
+    assert (t.run('"a,b\n1,2\n', "-H").code, t) == (2, rows)
 
 
-def test_what_cannot_be_meant_is_refused_before_anything_is_done(into: Into) -> None:
-    into.sql("CREATE TABLE t (a, b)")
+def test_what_cannot_be_meant_is_refused_before_anything_is_done(table):
+    t = table("(a, b)")
     for words in (["--columns", "a,b,A"], ["-H"]):
-        done = into.run("a,b,A\n1,2,3\n", *words)
+        done = t.run("a,b,A\n1,2,3\n", *words)
         assert (done.code, done.first) == (2, Facts("error: the column 'a'", "more than once"))
-    done = into.run("1,2\n", "--table", "")
+    done = t.run("1,2\n", "--table", "")
     assert (done.code, done.stderr) == (2, Facts("error: the table", "no name"))
-    into.sql("DROP TABLE t")
+    t.sql("DROP TABLE {t}")
     many = ",".join(f"c{number}" for number in range(2001))
-    for data, name in ((f"{many}\n", "data.csv"), (json.dumps({str(key): 1 for key in range(2001)}), "data.jsonl")):
-        done = into.run(data, "-H", name=name)
+    for data, name in ((f"{many}\n", "t.csv"), (json.dumps({str(key): 1 for key in range(2001)}), "t.jsonl")):
+        done = t.run(data, "-H", file=name)
         assert (done.code, done.first) == (2, Facts("2,001 columns", "too many", "2,000"))
-    assert into.sql("SELECT name FROM sqlite_schema") == ""
-    assert into.run(f"{many}\n{many}\n".replace(",c2000", ""), "-H").stderr == Facts("2,000 columns", "1 row imported")
+    assert t.is_database_empty
+    assert t.run(f"{many}\n{many}\n".replace(",c2000", ""), "-H").stderr == Facts("2,000 columns", "1 row imported")
 
 
-def test_a_file_in_another_format_is_not_taken_for_csv(into: Into) -> None:
-    into.sql("CREATE TABLE t (a)")
-    done = into.run("<p>", name="data.html")
-    assert (done.code, done.first) == (2, "error: a .html file cannot be imported")
-    assert into.sql("SELECT * FROM t") == ""
-    assert into.run('{"a":1}\n', "-f", "jsonl", name="data.html").code == 0
-    assert into.sql("SELECT * FROM t") == "1\n"
+def test_a_file_in_another_format_is_not_taken_for_csv(table):
+    done = (t := table("(a)")).run("<p>", file="t.html")
+    assert (done.code, done.first, t) == (2, "error: a .html file cannot be imported", [])
+    assert t.load('{"a":1}\n', "-f", "jsonl", file="t.html") == [[1]]
 
 
-def test_an_object_without_keys_names_no_columns(into: Into) -> None:
-    done = into.run("{}\n{}\n", name="data.jsonl")
-    assert (done.code, done.first) == (2, Facts("no table t", "no keys to name its columns"))
+def test_an_object_without_keys_names_no_columns(table):
+    done = table().run("{}\n{}\n", file="t.jsonl")
+    assert (done.code, done.first) == (2, Facts("no table t0", "no keys to name its columns"))
 
 
-def test_rejects_are_of_what_a_next_run_passes_over_and_are_added_to_by_it(into: Into, tmp_path: Path) -> None:
-    into.sql("CREATE TABLE t (a INTEGER, b)")
-    into.sql("CREATE TRIGGER stop BEFORE INSERT ON t WHEN new.a = 7 BEGIN SELECT raise(ABORT, 'not now'); END")
-    rejects = tmp_path / "rejects.jsonl"
+def test_rejects_are_of_what_a_next_run_passes_over_and_are_added_to_by_it(table):
+    t = table("(a INTEGER, b)")
+    t.sql("CREATE TRIGGER stop BEFORE INSERT ON {t} WHEN new.a = 7 BEGIN SELECT raise(ABORT, 'not now'); END")
     data = "".join("bad\n" if number in (2, 5, 9, 12) else f"{number},x\n" for number in range(1, 15))
-    words = ("--reject", str(rejects), "--batch", "3")
-
-    def rejected() -> list[int]:
-        return [json.loads(line)["line"] for line in rejects.read_text().splitlines()]
-
-    done = into.run(data, *words, "--on-error", "skip")
-    assert done.code == 1
-    assert sorted(rejected()) == [2, 5, 7, 9, 12]
-    into.sql("DROP TRIGGER stop; DELETE FROM t")
-    assert into.run(data, *words, "--skip", "11").code == 1
-    assert sorted(rejected()) == [2, 5, 7, 9, 12, 12]
-    assert into.sql("SELECT a FROM t") == "13\n14\n"
-    assert into.run(data, *words).code == 1
-    assert rejected() == [2, 5, 9, 12]
+    assert t.rejected(data, "--batch", "3", "--on-error", "skip") == [2, 5, 7, 9, 12]
+    t.sql("DROP TRIGGER stop")
+    t.sql("DELETE FROM {t}")
+    assert t.rejected(data, "--batch", "3", "--skip", "11") == [2, 5, 7, 9, 12, 12]
+    assert t == [[13, "x"], [14, "x"]]
+    assert t.rejected(data, "--batch", "3") == rejected_lines() == [2, 5, 9, 12]
 
 
 def test_a_bad_record_is_no_reject_before_the_rows_in_front_of_it_are_settled(
@@ -263,30 +195,25 @@ def test_a_bad_record_is_no_reject_before_the_rows_in_front_of_it_are_settled(
     assert [json.loads(line)["line"] for line in (tmp_path / "rejects").read_text().splitlines()] == [2]
 
 
-def test_rejects_that_cannot_be_written_are_an_error(into: Into) -> None:
-    into.sql("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
-    done = into.run("1,x\n1,y\n2,z\n", "--reject", "/dev/full")
-    assert done.code == 1
+def test_rejects_that_cannot_be_written_are_an_error(table):
+    done = table("(a INTEGER PRIMARY KEY, b)").run("1,x\n1,y\n2,z\n", "--reject", "/dev/full")
     full = "cannot write /dev/full: no space left on device"
-    assert done.first == Facts(full, "2 rows", "were imported", "from line 2 on could not be saved")
+    assert (done.code, done.first) == (1, Facts(full, "2 rows", "were imported", "from line 2 on could not be saved"))
 
 
-def test_a_reject_that_fits_only_in_part_is_not_left_in_half(into: Into, tmp_path: Path) -> None:
-    into.sql("CREATE TABLE t (a INTEGER PRIMARY KEY, b)")
-    path = tmp_path / "rejects"
+def test_a_reject_that_fits_only_in_part_is_not_left_in_half(table):
+    t, file = table("(a INTEGER PRIMARY KEY, b)"), Path("t.csv")
+    file.write_text("".join(f"1,{number:090}\n" for number in range(20)))
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
-    data = "".join(f"1,{number:090}\n" for number in range(20))
-    (tmp_path / "data.csv").write_text(data)
-    words = into.words("--reject", str(path))
     try:
         resource.setrlimit(resource.RLIMIT_FSIZE, (1000, hard))
-        done = within(*words)
+        done = t.run(file, "--reject", "bad")
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
     assert "rejected records from line " in done.first
-    rejected = [json.loads(line)["line"] for line in path.read_text().splitlines()]
-    assert rejected == list(range(2, 2 + len(rejected)))
-    assert 0 < len(rejected) < 19
+    lines = rejected_lines()
+    assert lines == list(range(2, 2 + len(lines)))
+    assert 0 < len(lines) < 19
 
 
 def test_bad_records_are_counted_where_it_goes_on_after_a_loss() -> None:
@@ -295,93 +222,28 @@ def test_bad_records_are_counted_where_it_goes_on_after_a_loss() -> None:
     assert [loading.done(settled) for settled in (0, 1, 2, 3, 4, 5, 6)] == [0, 3, 4, 5, 7, 8, 9]
 
 
-def test_nothing_to_import_is_fine(into: Into) -> None:
-    assert into.run("").code == 0
-    into.sql("CREATE TABLE t (a)")
-    assert into.run("").code == 0
-    assert into.run("a\n", "-H").code == 0
-    assert into.sql("SELECT count(*) FROM t") == "0\n"
-
-
-def test_the_tokens_of_an_import_are_gone_when_it_is_over(into: Into) -> None:
-    assert into.run("a\n1\n").code == 0
-    assert into.sql("SELECT name FROM sqlite_schema") == "'t'\n"
-
-
-def test_an_import_that_is_interrupted_leaves_no_row_among_the_tokens_of_others(
-    cluster: Sandbox, database: str
-) -> None:
-    with Session(cluster.addresses, database, exactly_once=True, create=True) as other:
-        other.run("CREATE TABLE t (a)")
-        with Session(cluster.addresses, database, create=True) as session:
-            tokens = UsingTokens(session)
-            tokens.__enter__()
-            session.run("INSERT INTO t VALUES (1)")
-            session.reconnect("interrupted")
-            tokens.__exit__(Interrupted, Interrupted("interrupted"), None)
-            assert session.run("SELECT count(*) FROM dqshell_sessions").fetchall() == [(1,)]
-
-
-def test_the_tokens_of_an_import_are_gone_also_where_its_connection_is(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database, create=True) as session:
-        session.run("CREATE TABLE t (a)")
-        with UsingTokens(session):
-            session.run("INSERT INTO t VALUES (1)")
-            session._state.drop("interrupted")
-        assert session.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]
-
-
-def test_an_import_that_is_interrupted_does_not_wait_for_a_leader_to_clean_up(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(1)
-    with Session(cluster.addresses, "db", limits=Limits(wait=LIMIT), create=True) as session:
-        tokens = UsingTokens(session)
-        tokens.__enter__()
-        session.run("CREATE TABLE t (a)")
-        cluster.pause(1)
-        session._state.drop("interrupted")
-        begun = monotonic()
-        tokens.__exit__(Interrupted, Interrupted("interrupted"), None)
-        assert monotonic() - begun < AT_ONCE
-
-
-def test_no_leader_is_looked_for_again_only_to_clean_up(cluster: Sandbox, database: str) -> None:
-    with Session(cluster.addresses, database, create=True) as session:
-        tokens = UsingTokens(session)
-        tokens.__enter__()
-        session._state.drop("lost")
-        tokens.__exit__(NoLeader, NoLeader("no leader"), None)
-        assert session.node is None
-
-
-def test_what_cannot_be_done_is_said_before_anything_is(into: Into, cluster: Sandbox, database: str) -> None:
-    servers = ",".join(cluster.addresses)
-    done = within("-s", servers, "import", database, "none.csv", "--table", "t")
+def test_what_cannot_be_done_is_said_before_anything_is(table):
+    done = (t := table()).run(Path("none.csv"))
     assert (done.code, done.first) == (2, "error: cannot open none.csv: no such file or directory")
-    assert within("-s", servers, "import", database, "none.csv").code == 2
-    done = into.run("a\n1\n", "-H", "--reject", "/nowhere/at/all")
+    assert t.dqshell("import", "none.csv").code == 2
+    done = t.run("a\n1\n", "-H", "--reject", "/nowhere/at/all")
     assert (done.code, done.first) == (2, "error: cannot write /nowhere/at/all: no such file or directory")
-    assert into.sql("SELECT name FROM sqlite_schema") == ""
+    assert t.is_database_empty
 
 
 @pytest.mark.parametrize(
     ("name", "options", "message"),
     [
-        ("data.csv", ("--reject", "{0}/data.csv"), "--reject would overwrite"),
-        (
-            "data.csv",
-            ("--reject", "{0}/before", "--on-error", "stop"),
-            "--reject saves skipped records",
-        ),
-        ("data.jsonl", ("--null", ""), "--null is for csv and tsv"),
+        ("t.csv", ("--reject", "./t.csv"), "--reject would overwrite"),
+        ("t.csv", ("--reject", "before", "--on-error", "stop"), "--reject saves skipped records"),
+        ("t.jsonl", ("--null", ""), "--null is for csv and tsv"),
     ],
 )
-def test_options_that_contradict_each_other_are_refused_and_leave_files_as_they_are(
-    name: str, options: tuple[str, ...], message: str, into: Into, tmp_path: Path
-) -> None:
-    (tmp_path / "before").write_text("rejects of before")
-    done = into.run("[1]\n", *(option.format(tmp_path) for option in options), name=name)
+def test_options_that_contradict_each_other_are_refused_and_leave_files_as_they_are(table, name, options, message):
+    Path("before").write_text("rejects of before")
+    done = table().run("[1]\n", *options, file=name)
     assert (done.code, done.first.startswith(f"error: {message}")) == (2, True), done
-    assert [(tmp_path / kept).read_text() for kept in (name, "before")] == ["[1]\n", "rejects of before"]
+    assert [Path(kept).read_text() for kept in (name, "before")] == ["[1]\n", "rejects of before"]
 
 
 def write_rows(path: Path, rows: int) -> None:
@@ -435,16 +297,6 @@ def test_a_commit_that_nobody_confirms_is_settled_and_no_row_is_doubled(
     assert within("-s", servers, "db", "SELECT count(*), count(DISTINCT a) FROM t").stdout == "3000|3000\n", done
 
 
-def test_a_second_interrupt_does_not_hide_what_the_first_one_has_done(
-    cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with Session(cluster.addresses, database, create=True) as session:
-        tokens = UsingTokens(session)
-        tokens.__enter__()
-        monkeypatch.setattr(session, "connect", Mock(side_effect=Cancelled("interrupted")))
-        tokens.__exit__(Interrupted, Interrupted("so many rows were imported"), None)
-
-
 @pytest.mark.usefixtures("hears")
 def test_an_interrupt_waits_a_moment_for_the_answer_to_a_commit(
     cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -481,55 +333,45 @@ def _wait_for_rows(session: Session, rows: int) -> None:
     wait_until(arrived, f"{rows} rows did not arrive")
 
 
-def test_rows_that_are_ignored_are_not_counted_and_those_that_go_through_a_view_are(into: Into) -> None:
-    into.sql("CREATE TABLE t (a UNIQUE ON CONFLICT IGNORE)")
-    assert "notice: 2 rows imported into t" in into.run("1\n1\n2\n").stderr
-    assert "notice: 0 rows imported into t" in into.run("1\n2\n").stderr
-    into.sql(
-        "ALTER TABLE t RENAME TO u; CREATE VIEW t AS SELECT a FROM u;"
-        "CREATE TRIGGER through INSTEAD OF INSERT ON t BEGIN INSERT INTO u VALUES (new.a); END"
-    )
-    assert "notice: 2 rows imported into t" in into.run("3\n4\n").stderr
+def test_rows_that_are_ignored_are_not_counted_and_those_that_go_through_a_view_are(table):
+    t, view = table("(a UNIQUE ON CONFLICT IGNORE)"), table()
+    assert "notice: 2 rows imported into t0" in t.run("1\n1\n2\n").stderr
+    assert "notice: 0 rows imported into t0" in t.run("1\n2\n").stderr
+    view.sql("CREATE VIEW {t} AS SELECT a FROM t0")
+    view.sql("CREATE TRIGGER through INSTEAD OF INSERT ON {t} BEGIN INSERT INTO t0 VALUES (new.a); END")
+    assert "notice: 2 rows imported into t1" in view.run("3\n4\n").stderr
 
 
-def test_nothing_is_said_of_attempts_that_a_bad_row_has_ended(into: Into, tmp_path: Path) -> None:
-    into.sql("CREATE TABLE t (a)")
-    into.sql("CREATE TRIGGER no BEFORE INSERT ON t WHEN new.a = '2' BEGIN SELECT RAISE(ROLLBACK, 'no two'); END")
-    done = into.run("1\n2\n3\n", "--reject", str(tmp_path / "rejects"))
-    assert re.fullmatch(r"notice: 2 rows imported into t .*, 1 rejected\n", done.stderr)
+def test_nothing_is_said_of_attempts_that_a_bad_row_has_ended(table):
+    t = table("(a)")
+    t.sql("CREATE TRIGGER no BEFORE INSERT ON {t} WHEN new.a = '2' BEGIN SELECT RAISE(ROLLBACK, 'no two'); END")
+    done = t.run("1\n2\n3\n", "--reject", "bad")
+    assert re.fullmatch(r"notice: 2 rows imported into t0 .*, 1 rejected\n", done.stderr)
 
 
-def test_texts_become_what_they_mean_in_a_boolean_or_a_date(into: Into) -> None:
-    into.sql("CREATE TABLE t (id INTEGER PRIMARY KEY, active BOOLEAN, at DATETIME, note)")
-    assert into.run("id,active\n1,true\n2,\n", "-H").code == 0
-    assert into.run("3,No,,\n4,1,2026-01-31,true\n").code == 0
-    assert into.run("5\t\t\tyes\n6\t\\N\t\\N\t\\N\n", name="data.tsv").code == 0
-    assert into.run('{"id": 7, "active": "f", "at": ""}\n[8, true, 5, "no"]\n', name="data.jsonl").code == 0
-    assert into.sql("SELECT * FROM t").splitlines() == [
-        *("1,1,NULL,NULL", "2,NULL,NULL,NULL", "3,0,NULL,NULL", "4,1,'2026-01-31','true'"),
-        *("5,NULL,'','yes'", "6,NULL,NULL,NULL", "7,0,'',NULL", "8,1,5,'no'"),
+def test_texts_become_what_they_mean_in_a_boolean_or_a_date(table):
+    t = table("(id INTEGER PRIMARY KEY, active BOOLEAN, at DATETIME, note)")
+    t.load("id,active\n1,true\n2,\n", "-H").load("3,No,,\n4,1,2026-01-31,true\n")
+    t.load("5\t\t\tyes\n6\t\\N\t\\N\t\\N\n", file="t.tsv")
+    t.load('{"id": 7, "active": "f", "at": ""}\n[8, true, 5, "no"]\n', file="t.jsonl")
+    assert t == [
+        *([1, 1, None, None], [2, None, None, None], [3, 0, None, None], [4, 1, "2026-01-31", "true"]),
+        *([5, None, "", "yes"], [6, None, None, None], [7, 0, "", None], [8, 1, 5, "no"]),
     ]
 
 
-def test_what_would_end_nodes_is_refused_with_its_line(into: Into) -> None:
-    into.sql("CREATE TABLE t (id, active BOOLEAN, at DATETIME)")
-    data = "1,true,\n2,maybe,\n3,,1.5\n4,,x\n"
-    done = into.run(data)
-    assert done.code == 1
-    assert "line 2: 'maybe' in column 'active': BOOLEAN takes true or false" in done.stderr
-    done = into.run(data, "--skip", "1", "--reject", str(into.directory / "bad"))
-    assert "1 row imported" in done.stderr
-    rejected = [json.loads(line) for line in (into.directory / "bad").read_text().splitlines()]
-    assert [(each["line"], each["reason"].partition(":")[0]) for each in rejected] == [
-        (2, "'maybe' in column 'active'"),
-        (3, "'1.5' in column 'at'"),
-    ]
-    assert into.sql("SELECT id FROM t").split() == ["'1'", "'4'"]
+def test_what_would_end_nodes_is_refused_with_its_line(table):
+    t, data = table("(id, active BOOLEAN, at DATETIME)"), "1,true,\n2,maybe,\n3,,1.5\n4,,x\n"
+    done = t.run(data)
+    assert (done.code, done.stderr) == (1, Facts("line 2: 'maybe' in column 'active': BOOLEAN takes true or false"))
+    assert "1 row imported" in t.run(data, "--skip", "1", "--reject", "bad").stderr
+    reasons = [(one["line"], one["reason"].partition(":")[0]) for one in rejects()]
+    assert reasons == [(2, "'maybe' in column 'active'"), (3, "'1.5' in column 'at'")]
+    assert t.sql("SELECT id FROM {t}") == [("1",), ("4",)]
 
 
-def test_a_word_that_may_stand_for_null_is_named_if_it_makes_numbers_text(into: Into) -> None:
-    data = "id,price\n1,9.99\n2,n/a\n3,120.5\n"
-    assert into.run(data, "-H").stderr == Facts("'price'", "n/a", "--null")
-    into.sql("DROP TABLE t")
-    assert "--null" not in into.run(data, "-H", "--null", "n/a").stderr
-    assert into.sql("SELECT price FROM t") == "9.99\nNULL\n120.5\n"
+def test_a_word_that_may_stand_for_null_is_named_if_it_makes_numbers_text(table):
+    data, t = "id,price\n1,9.99\n2,n/a\n3,120.5\n", table()
+    assert table().run(data, "-H").stderr == Facts("'price'", "n/a", "--null")
+    assert "--null" not in t.run(data, "-H", "--null", "n/a").stderr
+    assert t == [[1, 9.99], [2, None], [3, 120.5]]

@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.errors.classes import ANSWERS_NOTHING
 from tests.cli.conftest import Program
-from tests.cli.test_import_files import zipped
+from tests.cli.import_tables import zipped
 from tests.driver.simulated import CTRL_C, IO_ERROR, LEADERSHIP_LOST, NOT_LEADER, SimulatedCluster
 from tests.facts import Facts
 

@@ -7,9 +7,10 @@ import io
 import json
 import os
 import threading
-import zipfile
 from datetime import date, datetime, timedelta
-from typing import TYPE_CHECKING, Any
+from math import inf
+from pathlib import Path
+from typing import Any
 
 import pytest
 from openpyxl import Workbook
@@ -20,32 +21,15 @@ from dqshell.tools.import_export.importing.loading import FileLoader
 from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
-from tests.cli.program import within
-from tests.cli.test_import import Into
+from tests.cli.import_tables import as_xlsx, changed_zip, table, zipped
 from tests.facts import Facts
 from tests.memory import console
 
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
+__all__ = ["table"]
 
 PEOPLE = 'id,name,city\n1,Anna,Genève\n2,"Bob, Jr.",Köln\n'
 PLAIN = PEOPLE.replace("Genève", "Genf")
-ROWS = "1,'Anna','Genève'\n2,'Bob, Jr.','Köln'\n"
-
-
-@pytest.fixture
-def into(cluster: Sandbox, database: str, tmp_path: Path) -> Into:
-    return Into(cluster, database, tmp_path)
-
-
-def zipped(**members: str) -> bytes:
-    file = io.BytesIO()
-    with zipfile.ZipFile(file, "w") as archive:
-        for name, text in members.items():
-            archive.writestr(name, text)
-    return file.getvalue()
+ROWS = [[1, "Anna", "Genève"], [2, "Bob, Jr.", "Köln"]]
 
 
 @pytest.mark.slow
@@ -74,17 +58,15 @@ def zipped(**members: str) -> bytes:
     ],
     ids=lambda value: type(value).__name__,  # bytes of archives have the time in them
 )
-def test_all_of_these_are_the_same_table(data: bytes, name: str, options: tuple[str, ...], into: Into) -> None:
-    done = into.run(data, "-H", *options, name=name)
-    assert done.code == 0, done
-    assert into.sql("SELECT * FROM t") == ROWS
-    assert into.sql("SELECT name FROM pragma_table_info('t')") == "'id'\n'name'\n'city'\n"
+def test_all_of_these_are_the_same_table(table, data, name, options):
+    t = table().load(data, "-H", *options, file=name)
+    assert (t, list(t.columns)) == (ROWS, ["id", "name", "city"])
 
 
 @pytest.mark.slow
-def test_what_was_found_out_is_said(into: Into) -> None:
-    assert into.run("a;b\n1,5;2\n", "-H").stderr == Facts("separated by semicolons", "--delimiter")
-    assert into.sql("SELECT * FROM t") == "1.5,2\n"
+def test_what_was_found_out_is_said(table):
+    t = table()
+    assert (t.run("a;b\n1,5;2\n", "-H").stderr, t) == (Facts("separated by semicolons", "--delimiter"), [[1.5, 2]])
 
 
 @pytest.mark.parametrize(
@@ -100,14 +82,11 @@ def test_what_was_found_out_is_said(into: Into) -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_what_cannot_be_told_is_refused_with_its_cause(
-    data: bytes, name: str, cause: str, hint: str, into: Into
-) -> None:
-    done = into.run(data, "-H", *(("--encoding", "klingon") if cause == "--encoding" else ()), name=name)
-    assert done.code in (1, 2), done
-    assert cause in done.stderr
-    assert hint in done.stderr
-    assert into.sql("SELECT name FROM sqlite_schema") == ""
+def test_what_cannot_be_told_is_refused_with_its_cause(table, data, name, cause, hint):
+    t = table()
+    done = t.run(data, "-H", *(("--encoding", "klingon") if cause == "--encoding" else ()), file=name)
+    assert (done.code in (1, 2), cause in done.stderr, hint in done.stderr) == (True, True, True), done
+    assert t.is_database_empty
 
 
 @pytest.mark.parametrize(
@@ -120,128 +99,90 @@ def test_what_cannot_be_told_is_refused_with_its_cause(
     ],
 )
 @pytest.mark.parametrize("name", ["a.json", "a.jsonl", "a"])
-def test_json_as_people_have_it(data: str, name: str, into: Into) -> None:
-    done = into.run(data, "-H", name=name)
-    assert done.code == 0, done
-    assert into.sql("SELECT a, b, d FROM t") == "1,'[1,{\"c\":2}]',NULL\nNULL,NULL,'é'\n"
+def test_json_as_people_have_it(table, data, name):
+    t = table().load(data, "-H", file=name)
+    assert t.sql("SELECT a, b, d FROM {t}") == [(1, '[1,{"c":2}]', None), (None, None, "é")]
 
 
 @pytest.mark.slow
-def test_long_arrays_take_no_more_memory_and_name_the_line_of_a_mistake(into: Into) -> None:
+def test_long_arrays_take_no_more_memory_and_name_the_line_of_a_mistake(table):
     item = '{"a": 1, "b": "' + "x" * 100 + '"}'
     data = "[\n" + ",\n".join([item] * 20_000)
-    assert into.run(data + "\n]\n", name="a.json").code == 0
-    assert into.sql("SELECT count(*), min(length(b)) FROM t") == "20000,100\n"
-    done = into.run(data + "\n", name="a.json")
+    t = table().load(data + "\n]\n", file="a.json")
+    assert t.sql("SELECT count(*), min(length(b)) FROM {t}") == [(20_000, 100)]
+    done = t.run(data + "\n", file="a.json")
     assert (done.code, done.first) == (2, Facts("error: line 20002: not JSON", "ends inside"))
-    done = into.run("[{}] x", name="a.json")
-    assert done.first == Facts("line 1: not JSON", "after the array: 'x'")
-    assert "nested too deeply" in into.run('[{"a": ' + "[" * 100_000, name="a.json").first
+    assert t.run("[{}] x", file="a.json").first == Facts("line 1: not JSON", "after the array: 'x'")
+    assert "nested too deeply" in t.run('[{"a": ' + "[" * 100_000, file="a.json").first
 
 
 @pytest.mark.slow
-def test_values_go_into_typed_columns_as_they_are_meant(into: Into) -> None:
-    into.sql("CREATE TABLE t (id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
-    done = into.run('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,"2,5",,,z,""\n', "-H")
-    assert done.code == 0
-    assert into.sql("SELECT * FROM t") == (
-        "1,NULL,'31.12.2024',1,'',NULL\nNULL,1234.5,NULL,0,'x','y'\n3,2.5,NULL,NULL,'z',''\n"
-    )
-    done = into.run("4,1,2024-01-01,perhaps,x,y\n")
+def test_values_go_into_typed_columns_as_they_are_meant(table):
+    t = table("(id INTEGER, price REAL, born DATE, active BOOLEAN, note TEXT NOT NULL, any)")
+    t.load('id,price,born,active,note,any\n1,,31.12.2024,yes,,\n,"1.234,50",,f,x,y\n3,"2,5",,,z,""\n', "-H")
+    assert t == [[1, None, "31.12.2024", 1, "", None], [None, 1234.5, None, 0, "x", "y"], [3, 2.5, None, None, "z", ""]]
+    done = t.run("4,1,2024-01-01,perhaps,x,y\n")
     assert "line 1: 'perhaps' in column 'active': BOOLEAN takes true or false" in done.first
 
 
-def test_the_first_bad_lines_are_shown_with_their_reasons(into: Into) -> None:
+def test_the_first_bad_lines_are_shown_with_their_reasons(table):
     data = "a,b\n" + "".join(f"{number},x{',more' if number % 2 else ''}\n" for number in range(20))
-    done = into.run(data, "-H", "--on-error", "skip")
-    assert done.code == 1
+    done = table().run(data, "-H", "--on-error", "skip")
+    assert (done.code, done.stderr) == (1, Facts("notice: line 3 is skipped", "10 rejected", "--reject FILE"))
     assert done.stderr.count("is skipped: expected 2 fields but found 3") == 5
-    assert "notice: line 3 is skipped" in done.stderr
-    assert done.stderr == Facts("10 rejected", "--reject FILE")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("separator", [",", ";", "\t", "|"])
-def test_a_header_may_name_only_some_of_the_columns(separator: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT, price REAL, note TEXT DEFAULT 'none')")
-    done = into.run("Price,Name\n1.5,Anna\n2,price\n".replace(",", separator))
+def test_a_header_may_name_only_some_of_the_columns(table, separator):
+    t = table("(id INTEGER PRIMARY KEY, name TEXT, price REAL, note TEXT DEFAULT 'none')")
+    done = t.run("Price,Name\n1.5,Anna\n2,price\n".replace(",", separator))
     assert done.stderr == Facts("line 1", "is not imported", "-H")
-    assert into.sql("SELECT * FROM t") == "1,'Anna',1.5,'none'\n2,'price',2.0,'none'\n"
-    assert "expected 4 fields but found 2" in into.run("Anna,Bert\nBert,x\n").stderr
-    titled = into.run("Note\n3,Bert,1,x\n", "--on-error", "skip")  # a title, not the name of the only column
+    assert t == [[1, "Anna", 1.5, "none"], [2, "price", 2.0, "none"]]
+    assert "expected 4 fields but found 2" in t.run("Anna,Bert\nBert,x\n").stderr
+    titled = t.run("Note\n3,Bert,1,x\n", "--on-error", "skip")  # a title, not the name of the only column
     assert "1 row imported" in titled.stderr
 
 
-def test_a_table_that_was_created_for_nothing_is_gone_again(into: Into) -> None:
-    done = into.run("a,b\n1,2,3\n4,5\n7,8\n", "-H")
-    assert done.code == 1
-    assert done.stderr == Facts("line 2", "expected 2 fields but found 3", "nothing was imported", "t was dropped")
-    assert into.sql("SELECT name FROM sqlite_schema") == ""
+def test_a_table_that_was_created_for_nothing_is_gone_again(table):
+    done = (t := table()).run("a,b\n1,2,3\n4,5\n7,8\n", "-H")
+    assert done.stderr == Facts("line 2", "expected 2 fields but found 3", "nothing was imported", "t0 was dropped")
+    assert (done.code, t.is_database_empty) == (1, True)
+
+
+def workbook(**sheets):
+    book, file = Workbook(write_only=True), io.BytesIO()
+    for title, rows in sheets.items():
+        sheet = book.create_sheet(title)
+        for row in rows:
+            sheet.append(row)
+    book.save(file)
+    return file.getvalue()
 
 
 @pytest.mark.slow
-def test_spreadsheets_are_read(into: Into) -> None:
-    book = Workbook()
-    sheet = book.active
-    assert sheet is not None
-    sheet.title = "First"
-    for row in (
-        ["id", "name", "born", "seen", "price", "ok"],
-        [1, "Anna", date(1990, 1, 2), datetime(2024, 5, 6, 7, 8, 9), 12.5, True],
-        [],
-        [2.0, None, None, None, 3, False],
-    ):
-        sheet.append(row)
-    other = book.create_sheet("Other")
-    other.append(["Title"])
-    other.append(["a", "b"])
-    other.append([1, "x"])
-    book.save(into.directory / "b.xlsx")
-    data = (into.directory / "b.xlsx").read_bytes()
-    done = into.run(data, "-H", name="b.xlsx")
-    assert done.code == 0
-    assert into.sql("SELECT * FROM t") == ("1,'Anna','1990-01-02','2024-05-06 07:08:09',12.5,1\n2,NULL,NULL,NULL,3,0\n")
-    into.sql("DROP TABLE t")
-    assert into.run(data, "-H", "--sheet", "2", "--skip-lines", "1", name="b.csv").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'x'\n"
-    assert "The sheets are: First, Other." in into.run(data, "--sheet", "Third", name="b.xlsx").stderr
-    assert "cannot be read" in into.run(b"PK\x03\x04 no", name="b.xlsx").first
+def test_spreadsheets_are_read(table):
+    anna = [1, "Anna", date(1990, 1, 2), datetime(2024, 5, 6, 7, 8, 9), 12.5, True]
+    first = [["id", "name", "born", "seen", "price", "ok"], anna, [], [2.0, None, None, None, 3, False]]
+    data = workbook(First=first, Other=[["Title"], ["a", "b"], [1, "x"]])
+    t = table().load(data, "-H", file="b.xlsx")
+    assert t == [[1, "Anna", "1990-01-02", "2024-05-06 07:08:09", 12.5, 1], [2, None, None, None, 3, 0]]
+    assert table().load(data, "-H", "--sheet", "2", "--skip-lines", "1", file="b.csv") == [[1, "x"]]
+    assert "The sheets are: First, Other." in t.run(data, "--sheet", "Third", file="b.xlsx").stderr
+    assert "cannot be read" in t.run(b"PK\x03\x04 no", file="b.xlsx").first
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("format", ["tsv", "jsonl", "json"])
-def test_what_export_writes_comes_back_as_it_was(format: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (a INTEGER, b TEXT, c REAL, d)")
-    into.sql(
-        'INSERT INTO t VALUES (1, \'"quoted"\', 0.1, \'"a ""b"" c"\'), (NULL, \'\', NULL, NULL), '
-        "(-5, 'a;b', 1e300, ''), "
-        "(7, 'line' || char(10) || 'tab' || char(9) || '\\n', 2.0, 'C:\\new')"
-    )
-    before = into.sql("SELECT * FROM t")
-    path = into.directory / f"out.{format}"
-    done = into.export("t", "-o", str(path), "-H")
-    assert done.code == 0, done
-    into.sql("DELETE FROM t")
-    done = into.run(path.read_bytes(), *(["-H"] if format == "tsv" else []), name=f"in.{format}")
-    assert done.code == 0, done
-    assert into.sql("SELECT * FROM t") == before
-
-
-def test_a_pipe_with_a_name_loses_nothing(into: Into) -> None:
+def test_a_pipe_with_a_name_loses_nothing(table):
     """Whoever opens it a second time takes away what the first one was to read."""
-    pipe = into.directory / "pipe"
-    os.mkfifo(pipe)
+    os.mkfifo(pipe := Path("pipe"))
     writer = threading.Thread(target=pipe.write_text, args=(PEOPLE, "utf-8"))
     writer.start()
-    done = within(*into.words("-H", file="pipe"))
+    assert table().load(pipe, "-H") == ROWS
     writer.join()
-    assert done.code == 0, done
-    assert into.sql("SELECT * FROM t") == ROWS
 
 
-def test_blanks_behind_a_closing_quote_make_no_bad_record(into: Into) -> None:
-    assert into.run('id,name\n1,"Anna" \n"2"  ,"Bob"\n', "-H").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'Anna'\n2,'Bob'\n"
+def test_blanks_behind_a_closing_quote_make_no_bad_record(table):
+    assert table().load('id,name\n1,"Anna" \n"2"  ,"Bob"\n', "-H") == [[1, "Anna"], [2, "Bob"]]
 
 
 @pytest.mark.parametrize(
@@ -253,29 +194,25 @@ def test_blanks_behind_a_closing_quote_make_no_bad_record(into: Into) -> None:
         ("a.csv", '"1","C:\\\\temp"\n"2",\\N\n"3","a,b\\\nc"\n'),
     ],
 )
-def test_escapes_of_other_databases_are_read(name: str, data: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (id INTEGER, body TEXT)")
-    assert into.run(data, name=name).code == 0
-    assert into.sql("SELECT * FROM t") == "1,'C:\\temp'\n2,NULL\n3,'a,b\nc'\n"
+def test_escapes_of_other_databases_are_read(table, name, data):
+    assert table("(id INTEGER, body TEXT)").load(data, file=name) == [[1, r"C:\temp"], [2, None], [3, "a,b\nc"]]
 
 
-def test_the_mark_behind_the_last_record_is_no_record(into: Into) -> None:
-    assert into.run("v\na\n\\.\n", "-H", name="a.tsv").code == 0
-    assert into.sql("SELECT * FROM t") == "'a'\n"
+def test_the_mark_behind_the_last_record_is_no_record(table):
+    assert table().load("v\na\n\\.\n", "-H", file="a.tsv") == [["a"]]
 
 
 @pytest.mark.parametrize(
-    "table",
+    "drawn",
     [
         "+----+\n| id |\n+----+\n|  1 |\n+----+\n",
         " id | v \n----+---\n  1 | a\n",
         "| id | v |\n|:---|---|\n| 1 | a |\n",
     ],
 )
-def test_a_table_drawn_for_a_terminal_is_refused(table: str, into: Into) -> None:
-    done = into.run(table, "-H", name="a.txt")
-    assert done.code == 2
-    assert "drawn with lines" in done.first
+def test_a_table_drawn_for_a_terminal_is_refused(table, drawn):
+    done = table().run(drawn, "-H", file="a.txt")
+    assert (done.code, done.first) == (2, Facts("drawn with lines"))
 
 
 @pytest.mark.parametrize(
@@ -287,189 +224,133 @@ def test_a_table_drawn_for_a_terminal_is_refused(table: str, into: Into) -> None
         ("a.csv", '"id","p","q"\n"1","C:\\\\temp\\\\new","say \\"hi\\", x"\n"2","D:\\\\Users",\n'),
     ],
 )
-def test_backslashes_mean_what_the_program_meant_that_wrote_the_file(name: str, data: str, into: Into) -> None:
-    assert into.run(data, "-H", name=name).code == 0
-    assert into.sql("SELECT * FROM t") == "1,'C:\\temp\\new','say \"hi\", x'\n2,'D:\\Users',NULL\n"
+def test_backslashes_mean_what_the_program_meant_that_wrote_the_file(table, name, data):
+    assert table().load(data, "-H", file=name) == [[1, r"C:\temp\new", 'say "hi", x'], [2, r"D:\Users", None]]
 
 
 @pytest.mark.parametrize(
-    ("field", "value"),
-    [
-        (r'"C:\temp\New\N"', r"'C:\temp\New\N'"),
-        (r'"a\\b\,c\'d"', r"'a\b,c''d'"),
-        (r"\N", "NULL"),
-    ],
+    ("field", "value"), [(r'"C:\temp\New\N"', r"C:\temp\New\N"), (r'"a\\b\,c\'d"', r"a\b,c'd"), (r"\N", None)]
 )
-def test_far_into_a_file_with_escaped_quotes_only_escapes_are_replaced(field: str, value: str, into: Into) -> None:
+def test_far_into_a_file_with_escaped_quotes_only_escapes_are_replaced(table, field, value):
     filler = f'2,"{"x" * 1000}"\n' * 1100
-    assert into.run(f'id,p\n1,"say \\"hi\\" now"\n{filler}3,{field}\n', "-H").code == 0
-    assert into.sql("SELECT p FROM t WHERE id <> 2") == f"'say \"hi\" now'\n{value}\n"
+    t = table().load(f'id,p\n1,"say \\"hi\\" now"\n{filler}3,{field}\n', "-H")
+    assert t.sql("SELECT p FROM {t} WHERE id <> 2") == [('say "hi" now',), (value,)]
 
 
 @pytest.mark.parametrize(
-    ("name", "data", "options"),
+    ("name", "text", "option"),
     [
-        ("a.tsv", "id\tp\n1\tC:\\temp\n2\t\n", [("--quote", '"')]),
-        ("a.txt", "id\tp\n1\tred\\tea\n2\t\n", [("--quote", '"')]),
-        ("a.csv", "id,p\n1,D:\\Users\n2,\\N\n", [("--null", "\\N")]),
-        ("a.csv", "id,p\n1,C:\\temp\n2,\\N\n", [("--null", "\\N")]),
+        ("a.tsv", "id\tp\n1\tC:\\temp\n2\t\n", ("--quote", '"')),
+        ("a.txt", "id\tp\n1\tred\\tea\n2\t\n", ("--quote", '"')),
+        ("a.csv", "id,p\n1,D:\\Users\n2,\\N\n", ("--null", "\\N")),
+        ("a.csv", "id,p\n1,C:\\temp\n2,\\N\n", ("--null", "\\N")),
     ],
 )
-def test_a_file_whose_backslashes_may_be_data_is_refused(
-    name: str, data: str, options: list[tuple[str, str]], into: Into
-) -> None:
-    done = into.run(data, "-H", name=name)
-    assert done.code == 2
-    for option, value in options:
-        assert option in done.stderr
-        assert into.run(data, "-H", option, value, name=name).code == 0
-    path = data.split("\n")[1][2:]
-    assert into.sql("SELECT * FROM t") == f"1,'{path}'\n2,NULL\n"
+def test_a_file_whose_backslashes_may_be_data_is_refused(table, name, text, option):
+    t, path = table(), text.split("\n")[1][2:]
+    assert option[0] in [named[0] for named in t.refusal(text, "-H", file=name)]
+    assert t.load(text, "-H", *option, file=name) == [[1, path], [2, None]]
 
 
-def test_a_quoted_tsv_file_may_have_a_title(into: Into) -> None:
-    data = 'Report\n"id"\t"name"\n"1"\t"Anna"\n'
-    assert into.run(data, "-H", name="a.tsv").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'Anna'\n"
+def test_a_quoted_tsv_file_may_have_a_title(table):
+    assert table().load('Report\n"id"\t"name"\n"1"\t"Anna"\n', "-H", file="a.tsv") == [[1, "Anna"]]
 
 
-def test_the_first_sheet_with_values_is_imported(into: Into) -> None:
-    book = Workbook()  # with an empty sheet
-    sheet = book.create_sheet("data")
-    sheet.append(["id"])
-    sheet.append([7])
-    book.save(into.directory / "a.xlsx")
-    assert into.run((into.directory / "a.xlsx").read_bytes(), "-H", name="a.xlsx").code == 0
-    assert into.sql("SELECT * FROM t") == "7\n"
+def test_the_first_sheet_with_values_is_imported(table):
+    assert table().load(workbook(Sheet=[], data=[["id"], [7]]), "-H", file="a.xlsx") == [[7]]
 
 
-def test_numbers_of_rows_need_no_name(into: Into) -> None:
-    assert into.run(",name\n0,Anna\n1,Bob\n", "-H").code == 0
-    assert into.sql("SELECT * FROM t") == "0,'Anna'\n1,'Bob'\n"
+def test_numbers_of_rows_need_no_name(table):
+    assert table().load(",name\n0,Anna\n1,Bob\n", "-H") == [[0, "Anna"], [1, "Bob"]]
 
 
-def test_fields_between_blanks_are_not_one_field(into: Into) -> None:
-    data = '"id" "name"\n1 "Anna B"\n2 "Carl"\n'  # as R writes tables
-    done = into.run(data, "-H", name="a.txt")
-    assert (done.code, done.stderr) == (2, Facts("--delimiter space"))
-    assert into.run(data, "-H", "--delimiter", "space", name="a.txt").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'Anna B'\n2,'Carl'\n"
+def test_fields_between_blanks_are_not_one_field(table):
+    data, t = '"id" "name"\n1 "Anna B"\n2 "Carl"\n', table()  # as R writes tables
+    assert t.refusal(data, "-H", file="a.txt") == [["--delimiter", "space"]]
+    assert t.load(data, "-H", "--delimiter", "space", file="a.txt") == [[1, "Anna B"], [2, "Carl"]]
 
 
 @pytest.mark.parametrize("columns", ["", "(n TEXT)"])
-def test_an_integer_of_json_that_is_too_long_keeps_its_digits(columns: str, into: Into) -> None:
-    if columns:
-        into.sql(f"CREATE TABLE t {columns}")
-    assert into.run('[{"n": 12345678901234567890}]', name="a.json").code == 0
-    assert into.sql("SELECT * FROM t") == "'12345678901234567890'\n"
+def test_an_integer_of_json_that_is_too_long_keeps_its_digits(table, columns):
+    assert table(columns).load('[{"n": 12345678901234567890}]', file="a.json") == [["12345678901234567890"]]
 
 
 @pytest.mark.slow
-def test_records_under_a_key_are_imported(into: Into) -> None:
+def test_records_under_a_key_are_imported(table):
     answer = '{"count": 2, "data": {"results": [{"id": 1, "name": "Anna"},\n {"id": 2, "name": "Bob"}]}, "next": null}'
-    done = into.run(answer, name="a.json")
-    assert "the records under the JSON key 'data.results' are imported" in done.stderr
-    assert into.sql("SELECT * FROM t") == "1,'Anna'\n2,'Bob'\n"
-    assert "2 rows imported" in into.run(answer.replace("\n", ""), name="answer").stderr
-    done = into.run('{"a": [{"id": 1}], "b": [{"id": 2}]}', name="a.json")
+    t = table()
+    assert "the records under the JSON key 'data.results' are imported" in t.run(answer, file="a.json").stderr
+    assert t == [[1, "Anna"], [2, "Bob"]]
+    assert "2 rows imported" in t.run(answer.replace("\n", ""), file="answer").stderr
+    done = t.run('{"a": [{"id": 1}], "b": [{"id": 2}]}', file="a.json")
     assert (done.code, done.first) == (2, "error: the file has records under several JSON keys: 'a', 'b'")
     assert "--sheet a" in done.stderr
     big = 2**53 + 1
-    assert into.run(f'{{"a": [{{"id": 1}}], "b": [{{"id": {big}}}]}}', "--sheet", "b", name="a.json").code == 0
-    assert into.sql("SELECT max(id) FROM t") == f"{big}\n"
-    into.sql("DROP TABLE t")
-    assert "has no records" in into.run('{"results": []}', name="a.json").stderr
-    assert "a single record" in into.run('{"columns": ["id"], "rows": [[1], [2]]}', name="a.json").stderr
-    into.sql("DROP TABLE t; CREATE TABLE t (id INTEGER, tags TEXT)")
-    assert into.run('{"id": 1, "tags": [{"a": 1}]}', name="a.json").code == 0
-    assert into.sql("SELECT * FROM t") == "1,'[{\"a\":1}]'\n"
+    t.load(f'{{"a": [{{"id": 1}}], "b": [{{"id": {big}}}]}}', "--sheet", "b", file="a.json")
+    assert t.sql("SELECT max(id) FROM {t}") == [(big,)]
+    assert "has no records" in table().run('{"results": []}', file="a.json").stderr
+    assert "a single record" in table().run('{"columns": ["id"], "rows": [[1], [2]]}', file="a.json").stderr
+    assert table("(id INTEGER, tags TEXT)").load('{"id": 1, "tags": [{"a": 1}]}', file="a.json") == [[1, '[{"a":1}]']]
 
 
-def test_a_number_without_end_is_refused_in_plain_words(into: Into) -> None:
-    into.sql("CREATE TABLE t (a)")
+def test_a_record_under_a_key_has_its_own_line(table):
+    text = '{ "before" : [1,\n"items", {"a": null}] ,\n "n":1, "items" :\n [ {"id": 1},\n {"id": "x"} ] }'
+    assert table("(id INT)").rejected(text, file="a.json") == [5]
+
+
+def test_a_number_without_end_is_refused_in_plain_words(table):
     for name in ("a.json", "a.jsonl"):
-        done = into.run('{"a": 1' + "0" * 10_000 + "}\n{}", name=name)
-        assert done.code != 0
-        assert done.first == Facts("line 1", "64 bits")
+        done = table("(a)").run('{"a": 1' + "0" * 10_000 + "}\n{}", file=name)
+        assert (done.code != 0, done.first) == (True, Facts("line 1", "64 bits"))
 
 
 @pytest.mark.parametrize("name", ["a.json", "a.jsonl"])
-def test_numbers_inside_objects_and_arrays_keep_their_digits(name: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (id INTEGER PRIMARY KEY, real, inner)")
+def test_numbers_inside_objects_and_arrays_keep_their_digits(table, name):
+    t = table("(id INTEGER PRIMARY KEY, real, inner)")
     inner = '{"price":1.10,"é\\n":[0.12345678901234567890,1E400,-0,{"big":123456789012345678901234567890}],"v":"2.50"}'
     records = [f'{{"id": {place}, "real": 1.50, "inner": {inner}}}' for place in (1, 1, 2)]
     data = f"[{','.join(records)}]" if name == "a.json" else "\n".join(records)
-    assert into.run(data, "--reject", str(into.directory / "bad"), name=name).code == 1
-    assert into.sql("SELECT real, inner FROM t") == f"1.5,'{inner}'\n" * 2
-    rejected = json.loads((into.directory / "bad").read_text(), parse_float=str)["record"]
+    assert t.run(data, "--reject", "bad", file=name).code == 1
+    assert t == [[1, 1.5, inner], [2, 1.5, inner]]
+    rejected = json.loads(Path("bad").read_text(), parse_float=str)["record"]
     if name == "a.jsonl":
         rejected = json.loads(rejected, parse_float=str)
     assert rejected["inner"]["price"] == "1.10"
 
 
 @pytest.mark.slow
-def test_infinity_reads_back_however_it_is_written(into: Into) -> None:
+def test_infinity_reads_back_however_it_is_written(table):
     """The first releases exported it as Inf (csv) and inf (tsv), PostgreSQL writes Infinity, and we 1e999."""
-    into.sql("CREATE TABLE t (r REAL, s TEXT)")
     for name, mark in (("a.csv", ","), ("a.tsv", "\t")):
-        data = f"Inf{mark}Inf\n-inf{mark}x\nInfinity{mark}y\n1e999{mark}z\n"
-        assert into.run(data, name=name).code == 0
-        assert into.sql("SELECT typeof(r), r = 1e999, s FROM t LIMIT 2") == "'real',1,'Inf'\n'real',0,'x'\n"
-        assert into.sql("SELECT sum(r = 1e999), sum(r = -1e999) FROM t") == "3,1\n"
-        into.sql("DELETE FROM t")
+        t = table("(r REAL, s TEXT)").load(f"Inf{mark}Inf\n-inf{mark}x\nInfinity{mark}y\n1e999{mark}z\n", file=name)
+        assert t == [[inf, "Inf"], [-inf, "x"], [inf, "y"], [inf, "z"]]
 
 
 @pytest.mark.slow
-def test_a_spreadsheet_loses_no_row_and_keeps_durations(into: Into) -> None:
-    book = Workbook()
-    sheet = book.active
-    assert sheet is not None
-    sheet.append(["n", "took"])
-    for number in range(1, 60):
-        sheet.append([number, timedelta(hours=number, minutes=3)])
-    book.save(into.directory / "b.xlsx")
-    assert into.run((into.directory / "b.xlsx").read_bytes(), "-H", name="b.xlsx").code == 0
-    assert into.sql("SELECT count(*), sum(n) FROM t") == f"59,{sum(range(60))}\n"
-    assert into.sql("SELECT took FROM t WHERE n IN (2, 26, 59)") == "'02:03:00'\n'26:03:00'\n'59:03:00'\n"
+def test_a_spreadsheet_loses_no_row_and_keeps_durations(table):
+    data = as_xlsx([["n", "took"], *([number, timedelta(hours=number, minutes=3)] for number in range(1, 60))])
+    assert table().load(data, "-H", file="b.xlsx") == [[number, f"{number:02}:03:00"] for number in range(1, 60)]
 
 
-def test_a_hidden_sheet_is_not_the_first(into: Into) -> None:
-    book = Workbook()
-    assert book.active is not None
-    book.active.append(["shown"])
-    book.active.append(["yes"])
-    hidden = book.create_sheet("Lists", 0)
-    hidden.sheet_state = "hidden"
-    hidden.append(["no"])
-    book.save(into.directory / "b.xlsx")
-    done = into.run((into.directory / "b.xlsx").read_bytes(), "-H", name="b.xlsx")
-    assert "has 2 sheets, and only 'Sheet' is imported" in done.stderr
-    assert into.sql("SELECT shown FROM t") == "'yes'\n"
-
-
-def test_a_delimiter_may_have_blanks_behind_it(into: Into) -> None:
-    assert into.run('id\tname\n1\t "Anna"\n', "-H", "--delimiter", "\\t ").code == 0
-    assert into.sql("SELECT name FROM t") == "'Anna'\n"
+def test_a_delimiter_may_have_blanks_behind_it(table):
+    assert table().load('id\tname\n1\t "Anna"\n', "-H", "--delimiter", "\\t ") == [[1, "Anna"]]
 
 
 @pytest.mark.slow
-def test_what_is_to_be_skipped_counts_the_header_once(into: Into) -> None:
-    data = "a,b\n1,x\n2,y\n3\n4,z\n"
-    done = into.run(data)
-    assert done.stderr == Facts("hint: Correct line 4", "--skip 3", "line 4 instead, use `--skip 4`")
-    assert into.run(data, "--skip", "4").code == 0
-    assert into.sql("SELECT a FROM t") == "1\n2\n4\n"
+def test_what_is_to_be_skipped_counts_the_header_once(table):
+    data, t = "a,b\n1,x\n2,y\n3\n4,z\n", table()
+    assert t.run(data).stderr == Facts("hint: Correct line 4", "--skip 3", "line 4 instead, use `--skip 4`")
+    assert t.load(data, "--skip", "4") == [[1, "x"], [2, "y"], [4, "z"]]
 
 
-def test_an_empty_file_is_called_empty(into: Into) -> None:
-    done = into.run("")
-    assert (done.code, done.stderr) == (0, Facts("data.csv has no records", "nothing was imported"))
+def test_an_empty_file_is_called_empty(table):
+    done = table().run("")
+    assert (done.code, done.stderr) == (0, Facts("t.csv has no records", "nothing was imported"))
+    assert table("(a)").load("").load("a\n", "-H") == []
 
 
 @pytest.mark.slow
-def test_a_file_that_shrinks_is_an_error_with_the_count(
-    cluster: Sandbox, database: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_file_that_shrinks_is_an_error_with_the_count(cluster, database, tmp_path, monkeypatch):
     path = tmp_path / "rows.csv"
     path.write_text("".join(f"{number},{'x' * 90}\n" for number in range(30_000)))
     with Session(cluster.addresses, database, create=True) as session, ImportSource.open(str(path)) as source:
@@ -497,10 +378,7 @@ def spreadsheet(old: bytes = b"", new: bytes = b"", shown_as: str = "General") -
         book.active.append([value])
     book.active["A51"].number_format = shown_as
     book.save(file)
-    with zipfile.ZipFile(file) as archive:
-        parts = {name: archive.read(name) for name in archive.namelist()}
-    parts["xl/worksheets/sheet1.xml"] = parts["xl/worksheets/sheet1.xml"].replace(old, new)
-    return zipped(**{name: part.decode() for name, part in parts.items()})
+    return changed_zip(file.getvalue(), {old: new})
 
 
 @pytest.mark.parametrize(
@@ -517,55 +395,45 @@ def spreadsheet(old: bytes = b"", new: bytes = b"", shown_as: str = "General") -
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_damage_in_a_file_is_not_blamed_on_the_server(
-    data: bytes, name: str, options: tuple[str, ...], cause: str, into: Into
-) -> None:
-    done = into.run(data, "-H", *options, name=name)
-    assert done.code in (1, 2), done
-    assert cause in done.stderr
-    assert "unexpected" not in done.stderr
-    assert into.sql("SELECT name FROM sqlite_schema") == ""
+def test_damage_in_a_file_is_not_blamed_on_the_server(table, data, name, options, cause):
+    done = (t := table()).run(data, "-H", *options, file=name)
+    assert (done.code in (1, 2), cause in done.stderr, "unexpected" in done.stderr) == (True, True, False), done
+    assert t.is_database_empty
 
 
-def test_parts_of_a_spreadsheet_without_values_bring_no_warning(into: Into) -> None:
+def test_parts_of_a_spreadsheet_without_values_bring_no_warning(table):
     validation = b'<extLst><ext uri="{CCE6A557-97BC-4b89-ADB6-D9C93CAAB3DF}"/></extLst></worksheet>'
-    done = into.run(spreadsheet(b"</worksheet>", validation), "-H", name="a.xlsx")
-    assert done.code == 0, done
-    assert "Warning" not in done.stderr
+    done = table().run(spreadsheet(b"</worksheet>", validation), "-H", file="a.xlsx")
+    assert (done.code, "Warning" in done.stderr) == (0, False), done
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("count", "stdin"), [(2, True), (30_000, True), (30_000, False)])
-def test_records_under_a_key_are_found_in_a_pipe_and_in_a_long_line(count: int, stdin: bool, into: Into) -> None:
+@pytest.mark.parametrize(("count", "file"), [(2, "-"), (30_000, "-"), (30_000, "answer")])
+def test_records_under_a_key_are_found_in_a_pipe_and_in_a_long_line(table, count, file):
     answer = json.dumps({"count": count, "results": [{"id": number} for number in range(count)]})
-    assert into.run(f"{answer}\n", name="answer", stdin=stdin).code == 0
-    assert into.sql("SELECT count(id) FROM t") == f"{count}\n"
+    assert table().load(f"{answer}\n", file=file).sql("SELECT count(id) FROM {t}") == [(count,)]
 
 
-def test_an_empty_key_names_a_column_as_an_empty_header_does(into: Into) -> None:
-    assert into.run('[{"": 0, "a": 1}]', name="a.json").code == 0
-    assert into.sql('SELECT "?", a FROM t') == "0,1\n"
+def test_an_empty_key_names_a_column_as_an_empty_header_does(table):
+    t = table().load('[{"": 0, "a": 1}]', file="a.json")
+    assert (t, list(t.columns)) == ([[0, 1]], ["?", "a"])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("data", ["1;1,5\n2;2,5\n", "1\tDoe, Jane\n2\tRoe, Richard\n", "1|1,000\n2|2,500\n"])
-def test_commas_that_may_belong_to_values_are_not_taken_for_separators(data: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (a TEXT, b TEXT)")
-    done = into.run(data)
+def test_commas_that_may_belong_to_values_are_not_taken_for_separators(table, data):
+    done = (t := table("(a TEXT, b TEXT)")).run(data)
     assert (done.code, done.stderr) == (2, Facts("separated by commas or", "--delimiter"))
-    assert into.run("1,a;b\n2,c;d\n").code == 0
-    assert into.sql("SELECT * FROM t") == "'1','a;b'\n'2','c;d'\n"
+    assert t.load("1,a;b\n2,c;d\n") == [["1", "a;b"], ["2", "c;d"]]
 
 
-@pytest.mark.parametrize("table", ["Date;Text;Sum\n1.1.2024;Bread;-1,20\n", "Text|Sum\nBread|-1\nWages|5\n"])
-def test_a_title_may_be_longer_than_its_table(table: str, into: Into) -> None:
-    done = into.run(f"Bank\nAccount\nof Anna\nJanuary\n{table}", "-H")
+@pytest.mark.parametrize("lines", ["Date;Text;Sum\n1.1.2024;Bread;-1,20\n", "Text|Sum\nBread|-1\nWages|5\n"])
+def test_a_title_may_be_longer_than_its_table(table, lines):
+    done = (t := table()).run(f"Bank\nAccount\nof Anna\nJanuary\n{lines}", "-H")
     assert (done.code, done.stderr) == (0, Facts("the table begins in line 5"))
-    assert into.sql("SELECT Text FROM t LIMIT 1") == "'Bread'\n"
+    assert t.sql("SELECT Text FROM {t} LIMIT 1") == [("Bread",)]
 
 
 @pytest.mark.parametrize(("name", "beginning"), [("t.htm", "<TR>"), ("t.markdown", "| id |")])
-def test_export_knows_both_endings_of_a_format(name: str, beginning: str, into: Into) -> None:
-    into.sql("CREATE TABLE t (id); INSERT INTO t VALUES (1)")
-    assert into.export("t", "-o", str(into.directory / name)).code == 0
-    assert (into.directory / name).read_text().startswith(beginning)
+def test_export_knows_both_endings_of_a_format(table, name, beginning):
+    assert table("(id)", [[1]]).export(name).read_text().startswith(beginning)

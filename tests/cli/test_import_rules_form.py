@@ -3,10 +3,8 @@
 import bz2
 import csv
 import gzip
-import io
 import lzma
 import tracemalloc
-import zipfile
 from pathlib import Path
 
 import pytest
@@ -24,6 +22,7 @@ from tests.cli.import_tables import (
     chance,
     people,
     table,
+    zipped,
 )
 from tests.facts import Facts
 
@@ -37,11 +36,8 @@ ESCAPE_LIKE = [r"CORP\tom", r"a\nb", r"\\nas\backup", r"red\\tea"]  # each backs
 each_separator = pytest.mark.parametrize("separator", ",;\t|")
 
 
-def zipped(data):
-    file = io.BytesIO()
-    with zipfile.ZipFile(file, "w") as archive:
-        archive.writestr("inside", data)
-    return file.getvalue()
+def in_zip(data):
+    return zipped(inside=data)
 
 
 def two_columns(chance, values):
@@ -52,7 +48,7 @@ def two_columns(chance, values):
     ("ending", "write"), [("csv", as_csv), ("tsv", as_lines), ("json", as_json), ("jsonl", as_jsonl)]
 )
 def test_1_the_name_or_the_content_shows_format_packing_and_encoding(table, chance, ending, write):
-    packings = {"": bytes, ".gz": gzip.compress, ".bz2": bz2.compress, ".xz": lzma.compress, ".zip": zipped}
+    packings = {"": bytes, ".gz": gzip.compress, ".bz2": bz2.compress, ".xz": lzma.compress, ".zip": in_zip}
     encodings = chance.sample(["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"], 5)
     for (packed, pack), encoding in zip(packings.items(), encodings, strict=True):
         rows = people(chance)

@@ -1,10 +1,8 @@
 """Rules 7 to 16 of docs/reference/import.md: the types of new columns, and what the fields become."""
 
-import csv
 import io
 import json
 import os
-import zipfile
 from decimal import Decimal
 
 import pytest
@@ -17,10 +15,12 @@ from tests.cli.import_tables import (
     as_lines,
     as_xlsx,
     chance,
+    changed_zip,
     named_options,
     save,
     table,
 )
+from tests.facts import Facts
 
 __all__ = ["chance", "table"]
 
@@ -259,9 +259,32 @@ def test_13_an_empty_field_is_null_or_an_empty_text(table, chance):
         assert table(definition).load(as_csv(fields, separator), "--null", "NA", file=file) == rows
 
 
-def test_13_a_program_that_quotes_everything_leaves_gaps_among_numbers(table):
-    rows = [["a", 1], ["b", None]]
-    assert table().load(as_csv([["name", "n"], *rows], quoting=csv.QUOTE_ALL)) == rows
+@pytest.mark.parametrize(
+    ("file", "content", "values"),
+    [
+        ("a.tsv", "id\tn\n1\t9.5\n2\t\n3\t100.25\n", [9.5, None, 100.25]),
+        ("a.tsv", "n\tid\r\n9\t1\r\n\t2\r\n", [9, None]),
+        ("a.txt", "id\tn\n1\t9\n2\t\n", [9, None]),
+        ("a.csv", "id;n\n1;9\n2;\n", [9, None]),
+        ("a.csv", '"id","n"\n"1","9"\n"2",""\n', [9, None]),
+        ("a.csv", '"id"|"n"\n1|9\n2|""\n', [9, None]),
+        ("a.jsonl", '{"n":9}\n{"id":2}\n', [9, None]),
+        # Here, it is an empty text.
+        ("a.tsv", "id\tn\n1\tx\n2\t\n", ["x", ""]),
+        ("a.tsv", "id\tn\n1\t\n2\t\n", ["", ""]),
+        ("a.tsv", "id\tn\n1\t9\n2\t\n3\t\\N\n", ["9", "", None]),
+        ("a.csv", 'id,n\n1,9\n2,""\n', ["9", ""]),
+    ],
+)
+def test_13_a_blank_cell_among_numbers_is_null_unless_the_file_has_another_way(table, file, content, values):
+    stored = table().load(content, file=file).sql("SELECT n FROM {t}")
+    assert [repr(value) for (value,) in stored] == list(map(repr, values))
+
+
+@pytest.mark.parametrize("file", ["a.tsv", "a.tsv.gz", "a.csv"])
+def test_13_an_empty_text_among_digits_survives_our_own_export(table, file):
+    rows = [[1, "9"], [2, ""]]
+    assert table().load(table("(id, n TEXT)", rows).export(file, "-H")) == rows
 
 
 @pytest.mark.parametrize("format", ["csv", "tsv", "json"])
@@ -301,19 +324,17 @@ def test_16_the_first_visible_sheet_is_read_without_its_blank_rows(table, chance
                 sheet.append([])
     book.active = 1
     book.save(file)
-    assert table().load(file.getvalue(), file="t.xlsx") == rows
+    done = (t := table()).run(file.getvalue(), file="t.xlsx")
+    assert (done.code, done.stderr, t) == (0, Facts("has 3 sheets, and only 'Sheet1' is imported"), rows)
     assert table().load(file.getvalue(), "--sheet", "B", file="t.xlsx") == rows[:1]
 
 
 def with_result(result, is_calculated):
     """A workbook of openpyxl, whose formula gets the stored result that another program would have written."""
-    data, file = as_xlsx([["id", "double"], [2, "=A2*2"]]), io.BytesIO()
-    with zipfile.ZipFile(io.BytesIO(data)) as source, zipfile.ZipFile(file, "w") as target:
-        for name in source.namelist():
-            part = source.read(name).decode().replace("<v />", "<v></v>").replace("<v/>", "<v></v>")
-            part = part.replace("</f><v></v>", f"</f><v>{result}</v>")
-            target.writestr(name, part.replace('fullCalcOnLoad="1"', "") if is_calculated else part)
-    return file.getvalue()
+    changes = dict.fromkeys([b"</f><v />", b"</f><v/>", b"</f><v></v>"], f"</f><v>{result}</v>".encode())
+    if is_calculated:
+        changes[b'fullCalcOnLoad="1"'] = b""
+    return changed_zip(as_xlsx([["id", "double"], [2, "=A2*2"]]), changes)
 
 
 def test_16_a_formula_gives_its_result_if_it_was_calculated(table):

@@ -14,7 +14,9 @@ import pytest
 from dqshell.driver import Session
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.sqlite_file import SqliteFile
+from dqshell.wire import messages
 from tests.cli.program import command, surroundings, within
+from tests.driver.simulated import Fault
 from tests.facts import Facts
 
 pytestmark = pytest.mark.slow
@@ -174,3 +176,18 @@ def test_progress_never_passes_the_total(cluster, database, tmp_path, monkeypatc
     with SqliteFile(f"{tmp_path}/a.db", str) as source, Session(cluster.addresses, database, create=True) as session:
         assert restore.plan(session, source, force=False).carry_out(told.append) == 1
     assert [line for line in told if line.startswith("restoring")] == ["restoring t: 1 of 1 rows"]
+
+
+def test_an_empty_file_without_its_wal_does_not_empty_the_database(on_sim, sim, tmp_path) -> None:
+    sim.sqlite.execute("INSERT INTO t VALUES (1)")
+    make(file := f"{tmp_path}/copy.db", "PRAGMA journal_mode=WAL")
+    done = on_sim("restore", file, "db", "--force", "--yes")
+    assert (done.code, done.first, sim.rows) == (1, Facts("is empty", f"{file}-wal"), [1])
+
+
+def test_a_restore_is_not_committed_if_the_server_lacks_a_row(on_sim, sim, tmp_path) -> None:
+    sim.sqlite.execute("INSERT INTO t VALUES (1)")
+    make(file := f"{tmp_path}/copy.db", "CREATE TABLE books(a); INSERT INTO books VALUES (1), (2)")
+    sim.fail('INTO "books"', Fault(messages.encode(messages.Result(2, 2))))  # it answers as if it had stored them
+    done = on_sim("restore", file, "db", "--force", "--yes")
+    assert (done.code, done.stderr, sim.rows) == (1, Facts("table 'books' would have 0 rows", "has 2"), [1])

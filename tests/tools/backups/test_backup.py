@@ -25,6 +25,7 @@ from dqshell.errors.classes import Cancelled, EndangersServer, NotLeader, ReadCu
 from dqshell.errors.facts import ExitCode
 from dqshell.system import interrupts
 from dqshell.system.atomic_file import AtomicFile
+from dqshell.system.progress import ignore
 from dqshell.tools.backups.backup import back_up, verify
 from dqshell.tools.backups.dump import dump
 from dqshell.tools.recovery import soundness
@@ -45,24 +46,14 @@ def fill(cluster: Sandbox, database: str, rows: int = 100, blob: int = 100) -> N
         session.run(NUMBERS.format(rows) + f"INSERT INTO t SELECT n, randomblob({blob}) FROM c")
 
 
-def silence(text: str) -> None:
-    """What is said about the progress, to nobody."""
-
-
 def leader(cluster: Sandbox) -> Connection:
     return Search(cluster.addresses).run(10.0)
 
 
 def back_up_leader(cluster: Sandbox, database: str, path: Path) -> None:
+    target = Target(cluster.addresses, Network())
     with leader(cluster) as connection:
-        back_up(
-            connection,
-            database,
-            str(path),
-            role="leader",
-            progress=silence,
-            leader_of=Target(cluster.addresses, Network()),
-        )
+        back_up(connection, database, str(path), role="leader", progress=ignore, leader_of=target)
 
 
 def rows_of(path: Path) -> list[tuple[object, ...]]:
@@ -74,7 +65,7 @@ def test_the_name_of_a_database_leads_a_dump_to_no_other_place(cluster: Sandbox,
     name = "../../etc/x.db"
     fill(cluster, name, 1)
     with leader(cluster) as connection:
-        dump(connection, name, str(tmp_path), silence)
+        dump(connection, name, str(tmp_path), ignore)
     assert sorted(os.listdir(tmp_path)) == ["..%2F..%2Fetc%2Fx.db", "..%2F..%2Fetc%2Fx.db-wal"]
 
 
@@ -88,12 +79,12 @@ def test_a_database_in_which_nothing_was_created_is_no_backup(cluster: Sandbox, 
 
 def test_a_database_that_does_not_exist_leaves_nothing_behind(cluster: Sandbox, tmp_path: Path) -> None:
     with leader(cluster) as connection, pytest.raises(ProgrammingError) as caught:
-        dump(connection, "never-made", str(tmp_path), silence)
+        dump(connection, "never-made", str(tmp_path), ignore)
     assert caught.value.message == f"{connection.address} has no database 'never-made', or nothing in it"
     with pytest.raises(ProgrammingError):
         back_up_leader(cluster, "never-made", tmp_path / "copy.db")
     with leader(cluster) as connection, pytest.raises(EndangersServer):
-        dump(connection, "x" * 600, str(tmp_path), silence)
+        dump(connection, "x" * 600, str(tmp_path), ignore)
     assert os.listdir(tmp_path) == []
 
 
@@ -102,7 +93,7 @@ def test_a_dump_writes_over_nothing(taken: str, cluster: Sandbox, database: str,
     fill(cluster, database, 1)
     (tmp_path / (database + taken)).write_bytes(b"mine")
     with leader(cluster) as connection, pytest.raises(Refused, match="already exists"):
-        dump(connection, database, str(tmp_path), silence)
+        dump(connection, database, str(tmp_path), ignore)
     assert os.listdir(tmp_path) == [database + taken]
     assert (tmp_path / (database + taken)).read_bytes() == b"mine"
 
@@ -118,7 +109,7 @@ def test_a_copy_that_is_cut_off_leaves_nothing_behind(
     start = Wire.start  # the copy may use another connection, so all are cut
     monkeypatch.setattr(Wire, "start", lambda wire: (wire.arm(Cut("server", 400_000, way)), start(wire)))
     with through([address]), Network(1.0).connect(address) as connection, pytest.raises(ReadCutOff) as caught:
-        dump(connection, database, str(tmp_path), silence)
+        dump(connection, database, str(tmp_path), ignore)
     assert f"{caught.value.message} {caught.value.advice}" == Facts("incomplete", "was deleted")
     assert caught.value.node == address
     assert caught.value.exit_code is ExitCode.NOT_APPLIED
@@ -142,7 +133,7 @@ def test_a_backup_is_one_private_file_with_all_that_was_committed(
     assert list(manifest) == ["database", "node", "role", "time", "size", "sha256", "dqshell"]
     assert manifest["size"] == path.stat().st_size
     assert (manifest["database"], manifest["role"]) == (database, "leader")
-    assert verify(str(path), silence).sha256 == manifest["sha256"]
+    assert verify(str(path), ignore).sha256 == manifest["sha256"]
 
 
 @pytest.mark.slow
@@ -171,9 +162,9 @@ def test_a_copy_from_a_new_leader_has_what_the_old_one_committed_last(
                 pass
             if way == "backup":
                 copy = tmp_path / f"{number}.db"
-                back_up(connection, database, str(copy), role="leader", progress=silence)
+                back_up(connection, database, str(copy), role="leader", progress=ignore)
             else:
-                copy = Path(dump(connection, database, str(tmp_path / str(number)), silence)[0][0])
+                copy = Path(dump(connection, database, str(tmp_path / str(number)), ignore)[0][0])
         assert len(rows_of(copy)) == 1 + number
         cluster.start(killed)
 
@@ -223,17 +214,11 @@ def test_a_leader_that_is_cut_off_gives_no_backup_unless_it_is_named(
     with Network(1.0).connect(address) as connection:
         for other in {1, 2, 3} - {number}:
             cluster.pause(other)
+        copy = partial(back_up, connection, database, str(tmp_path / "copy.db"), progress=ignore)
         with pytest.raises(NotLeader, match=f"1 of 3 voters confirms that {address} is the leader"):
-            back_up(
-                connection,
-                database,
-                str(tmp_path / "copy.db"),
-                role="leader",
-                progress=silence,
-                leader_of=Target([address], Network(1.0), wait=0),
-            )
+            copy(role="leader", leader_of=Target([address], Network(1.0), wait=0))
         assert os.listdir(tmp_path) == []
-        back_up(connection, database, str(tmp_path / "copy.db"), role="voter", progress=silence)
+        copy(role="voter")
     assert len(rows_of(tmp_path / "copy.db")) == 100
 
 
@@ -303,7 +288,7 @@ def test_an_interrupt_leaves_one_of_two_files_never_alone(
     back_up_leader(cluster, database, tmp_path / "copy.db")
     assert interrupts.forget()
     with leader(cluster) as connection:
-        dump(connection, database, str(tmp_path), silence)
+        dump(connection, database, str(tmp_path), ignore)
     assert sorted(os.listdir(tmp_path)) == sorted(["copy.db", "copy.db.json", database, f"{database}-wal"])
 
 
@@ -313,7 +298,7 @@ def test_where_only_the_end_of_a_copy_has_no_room_its_file_is_named(
     fill(cluster, database)
     whole, path = tmp_path / "whole", tmp_path / "copy.db"
     with leader(cluster) as connection:
-        largest = max(size for _, size in dump(connection, database, str(whole), silence))
+        largest = max(size for _, size in dump(connection, database, str(whole), ignore))
     usual = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (largest - 1, usual[1]))
     try:
@@ -353,9 +338,9 @@ def test_a_copy_that_this_machine_cannot_check_is_kept(
     said: list[str] = []
     with monkeypatch.context() as patch, leader(cluster) as connection:
         patch.setattr(soundness, "skip_unknown", lack_memory)
-        back_up(connection, database, path, role="leader", progress=silence, notice=said.append)
+        back_up(connection, database, path, role="leader", progress=ignore, notice=said.append)
     assert " ".join(said) == Facts("was not checked", "out of memory", "backup --verify")
-    assert verify(path, silence).database == database
+    assert verify(path, ignore).database == database
 
 
 def test_a_backup_that_was_damaged_does_not_pass(cluster: Sandbox, database: str, tmp_path: Path) -> None:
@@ -365,23 +350,23 @@ def test_a_backup_that_was_damaged_does_not_pass(cluster: Sandbox, database: str
     content = path.read_bytes()
     path.write_bytes(content[:5000] + bytes([content[5000] ^ 1]) + content[5001:])
     with pytest.raises(Error, match=r"is not the original.* sha256"):
-        verify(str(path), silence)
+        verify(str(path), ignore)
     path.write_bytes(content[:-1])
     with pytest.raises(Error, match=r"is not the original.* size"):
-        verify(str(path), silence)
+        verify(str(path), ignore)
     # A manifest that fits a file which SQLite does not like: the damage was there before.
     path.write_bytes(content[:4096] + b"\xff" * 4096 + content[8192:])
     manifest = json.loads((tmp_path / "copy.db.json").read_text())
     manifest["sha256"] = hashlib.sha256(path.read_bytes()).hexdigest()
     (tmp_path / "copy.db.json").write_text(json.dumps(manifest))
     with pytest.raises(Error, match=r"integrity check|malformed"):
-        verify(str(path), silence)
+        verify(str(path), ignore)
     (tmp_path / "copy.db.json").write_text("[]")
     with pytest.raises(Error, match="is not the manifest"):
-        verify(str(path), silence)
+        verify(str(path), ignore)
     (tmp_path / "copy.db.json").unlink()
     with pytest.raises(Error, match="cannot read"):
-        verify(str(path), silence)
+        verify(str(path), ignore)
 
 
 @pytest.mark.parametrize(("copy", "second"), [("backup", "copy.db.json"), ("dump", "")])
@@ -403,5 +388,5 @@ def test_of_two_files_none_is_left_if_the_second_cannot_be_written(
             "dump": partial(dump, connection, database, str(tmp_path)),
         }
         with pytest.raises(Error, match="no space"):
-            make[copy](progress=silence)
+            make[copy](progress=ignore)
     assert os.listdir(tmp_path) == []

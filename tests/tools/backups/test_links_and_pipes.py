@@ -1,7 +1,11 @@
-"""A file is restored with all its rows, whether it comes by its name, through a link, or through a pipe."""
+"""A file is restored with all its rows, whether it comes by its name, through a link, or through a pipe.
+
+A file that is no whole backup gets a verdict, and a way on.
+"""
 
 from __future__ import annotations
 
+import gzip
 import shlex
 import sqlite3
 import subprocess
@@ -14,6 +18,7 @@ from tests.addresses import NOBODY
 from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT
+from tests.on_path import with_dqshell
 from tests.repl.terminal import Terminal
 from tests.tools.backups.awkward import everything_in
 from tests.tools.backups.test_every_backup import as_a_program, dqshell, node
@@ -22,6 +27,7 @@ from tests.tools.backups.test_restore import fetch, make
 __all__ = ["node"]
 
 FORCE = ("restore", "--force", "--yes")
+DUMP = b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(a);\nINSERT INTO t VALUES(7);\nCOMMIT;\n"
 
 
 def test_the_wal_is_found_through_links_or_its_absence_is_said(node):
@@ -107,3 +113,25 @@ def test_a_terminal_is_no_place_for_a_backup(tmp_path, words):
     with Terminal("-s", NOBODY, *words, home=tmp_path) as terminal:
         terminal.expect("'-' means standard")
         assert terminal.wait_for_end() == 2
+
+
+@pytest.mark.parametrize("pack", [bytes, gzip.compress])
+def test_verify_judges_a_file_without_a_manifest(tmp_path, pack):
+    path = make(tmp_path / "piped.db", "CREATE TABLE t AS SELECT zeroblob(50000)")
+    whole = path.read_bytes()
+    for length in len(whole), len(whole) - 1, 8192, 0:
+        path.write_bytes(pack(whole[:length]))
+        done = within("backup", "--verify", str(path))
+        assert (done.code, "itself is undamaged" in done.stderr) == (1, length == len(whole)), done
+
+
+@pytest.mark.parametrize("name", ["a dump.sql", "dump.sql.gz"])
+def test_the_command_for_an_sql_dump_loads_it(cluster, database, tmp_path, name):
+    pack = gzip.compress if name.endswith(".gz") else bytes
+    (tmp_path / name).write_bytes(pack(b"\xef\xbb\xbf-- made at night\n" + DUMP))
+    restore = "-s", ",".join(cluster.addresses), "restore"
+    assert within(*restore, "-", database, stdin=pack(DUMP)).stderr == Facts("SQL text", "pipe the text")
+    done = within(*restore, str(tmp_path / name), database)
+    assert (done.code, done.stderr) == (1, Facts("SQL text"))
+    subprocess.run(["sh", "-c", done.stderr.splitlines()[-1]], env=with_dqshell(tmp_path), check=True)
+    assert fetch(cluster, database, "SELECT a FROM t") == [(7,)]

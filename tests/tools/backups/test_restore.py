@@ -15,6 +15,7 @@ from dqshell.driver.sessions.exactly_once.token import TABLE
 from dqshell.errors import Busy, Error, Outcome, Refused, TransactionLost
 from dqshell.errors.classes import LeadershipLost
 from dqshell.errors.facts import ExitCode
+from dqshell.system.progress import ignore
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.backup import back_up
 from dqshell.tools.backups.dump import dump
@@ -134,22 +135,18 @@ def _all_progress_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("dqshell.system.progress._REPORT_INTERVAL_SECONDS", 0.0)
 
 
-def silence(text: str) -> None:
-    """What is said about the progress, to nobody."""
-
-
 def run(
     cluster: Sandbox,
     path: Path,
     database: str,
     *,
     force: bool = False,
-    progress: Callable[[str], object] = silence,
+    progress: Callable[[str], object] = ignore,
     exactly_once: bool = False,
 ) -> int:
     check_restorable(str(path))
     with (
-        SqliteFile(str(path), silence) as source,
+        SqliteFile(str(path), ignore) as source,
         Session(
             cluster.addresses, database, limits=Limits(wait=30.0), exactly_once=exactly_once, create=True
         ) as session,
@@ -167,7 +164,7 @@ def answers(path: Path) -> list[list[tuple[object, ...]]]:
 
 def fetch(cluster: Sandbox, database: str, sql: str) -> list[tuple[object, ...]]:
     with Session(cluster.addresses, database, create=True) as session:
-        return [row for page in session.run(sql).pages for row in page]
+        return session.run(sql).fetchall()
 
 
 def tables(cluster: Sandbox, database: str) -> list[str]:
@@ -186,7 +183,7 @@ def test_everything_comes_back(
     monkeypatch.setattr(restore, "MAX_ONE_TRANSACTION_BYTES", largest)
     run(cluster, original, database)
     with Search(cluster.addresses).run(10.0) as connection:
-        back_up(connection, database, str(tmp_path / "copy.db"), role="leader", progress=silence)
+        back_up(connection, database, str(tmp_path / "copy.db"), role="leader", progress=ignore)
     for query, found, expected in zip(QUERIES, answers(tmp_path / "copy.db"), answers(original), strict=True):
         assert found == expected, query
 
@@ -198,7 +195,7 @@ def test_a_dump_with_its_wal_can_be_restored_and_stays_as_it_is(
         session.run("CREATE TABLE t (a)")
         session.run("INSERT INTO t VALUES (1), (2)")
         with Search(cluster.addresses).run(10.0) as connection:
-            dump(connection, database, str(tmp_path), silence)
+            dump(connection, database, str(tmp_path), ignore)
     contents = [(tmp_path / (database + end)).read_bytes() for end in ("", "-wal")]
     run(cluster, tmp_path / database, f"{database}-again")
     assert fetch(cluster, f"{database}-again", "SELECT * FROM t") == [(1,), (2,)]
@@ -230,7 +227,7 @@ def test_a_file_that_cannot_be_restored_is_refused_before_the_cluster_is_asked(d
     else:
         path.unlink()
     with pytest.raises(Error) as caught:
-        SqliteFile(str(path), silence)
+        SqliteFile(str(path), ignore)
     assert caught.value.exit_code is ExitCode.FAILED
 
 
@@ -304,16 +301,8 @@ def test_a_commit_without_an_answer_is_unknown(fresh_cluster: ClusterFactory, da
 
 @pytest.mark.timing
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("largest", "fate"),
-    [
-        (restore.MAX_ONE_TRANSACTION_BYTES, survive),
-        (restore.MAX_ONE_TRANSACTION_BYTES, vanish),
-        (0, survive),
-        (0, vanish),
-    ],
-    ids=["applied", "not applied", "applied, in batches", "not applied, in batches"],
-)
+@pytest.mark.parametrize("largest", [restore.MAX_ONE_TRANSACTION_BYTES, 0], ids=["in one transaction", "in batches"])
+@pytest.mark.parametrize("fate", [survive, vanish], ids=["applied", "not applied"])
 def test_with_tokens_a_commit_without_an_answer_is_settled(
     fresh_cluster: ClusterFactory,
     database: str,
@@ -351,7 +340,7 @@ def test_the_table_of_tokens_is_neither_restored_nor_replaced(cluster: Sandbox, 
     with Session(cluster.addresses, database, exactly_once=True, create=True) as other:
         other.run("CREATE TABLE old (a)")
         with Search(cluster.addresses).run(10.0) as connection:
-            back_up(connection, database, str(tmp_path / "old.db"), role="leader", progress=silence)
+            back_up(connection, database, str(tmp_path / "old.db"), role="leader", progress=ignore)
         assert run(cluster, path, database, force=True) == 13
         other.run("INSERT INTO t VALUES (11, 'by the session that has its row still', 0)")
     assert run(cluster, tmp_path / "old.db", database, force=True, exactly_once=True) == 0
@@ -409,9 +398,8 @@ def test_of_two_at_once_one_is_refused(cluster: Sandbox, database: str, tmp_path
 def test_the_log_has_the_steps_of_restore_and_backup_and_no_value(
     cluster: Sandbox, database: str, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    source, servers = str(tmp_path / "source.db"), ",".join(cluster.addresses)
-    with closing(sqlite3.connect(source)) as connection:
-        connection.executescript("CREATE TABLE t(v); INSERT INTO t VALUES ('private-1'), ('private-2')")
+    source = str(make(tmp_path / "source.db", "CREATE TABLE t(v); INSERT INTO t VALUES ('private-1'), ('private-2')"))
+    servers = ",".join(cluster.addresses)
     with caplog.at_level("DEBUG", "dqshell.tools.backups"):
         assert within("restore", "-s", servers, "--yes", source, database).code == 0
         assert within("backup", "-s", servers, database, str(tmp_path / "backup.db")).code == 0

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
+from time import monotonic
+from unittest.mock import Mock
 
 import pytest
 
-from dqshell.driver import Connection, Session
+from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS
 from dqshell.driver.sessions.exactly_once.writes import ExactlyOnce
-from dqshell.errors import Busy
+from dqshell.errors import Busy, Interrupted, NoLeader
+from dqshell.errors.classes import Cancelled
 from dqshell.tools.import_export.importing.tokens import UsingTokens
+from tests.limits import AT_ONCE, LIMIT
 
 INSERT = "INSERT INTO t VALUES (1)"
 
@@ -89,3 +93,45 @@ def test_a_session_begins_even_if_the_table_goes_just_after_it_has_looked(load, 
     other.exactly_once = True
     other.run(INSERT)
     assert other.run("SELECT count(*) FROM t").fetchall() == [(2,)]
+
+
+def test_a_load_that_is_interrupted_leaves_no_row_among_the_tokens_of_others(cluster, database, other):
+    with Session(cluster.addresses, database, exactly_once=True, create=True) as session:
+        session.run(INSERT)
+        with suppress(Interrupted), UsingTokens(other):
+            other.run(INSERT)
+            other.reconnect("interrupted")
+            raise Interrupted("interrupted")
+        assert other.run(f"SELECT count(*) FROM {TABLE}").fetchall() == [(1,)]
+
+
+def test_the_table_goes_even_if_the_connection_has_gone(other):
+    with UsingTokens(other):
+        other.run(INSERT)
+        other._state.drop("interrupted")
+    assert other.run("SELECT name FROM sqlite_schema").fetchall() == [("t",)]
+
+
+def test_a_load_that_is_interrupted_does_not_wait_for_a_leader_to_clean_up(fresh_cluster):
+    cluster = fresh_cluster(1)
+    with Session(cluster.addresses, "db", limits=Limits(wait=LIMIT), create=True) as session:
+        with suppress(Interrupted), UsingTokens(session):
+            session.run("CREATE TABLE t (a)")
+            cluster.pause(1)
+            session._state.drop("interrupted")
+            begun = monotonic()
+            raise Interrupted("interrupted")
+        assert monotonic() - begun < AT_ONCE
+
+
+def test_no_leader_is_looked_for_again_only_to_clean_up(other):
+    with suppress(NoLeader), UsingTokens(other):
+        other._state.drop("lost")
+        raise NoLeader("no leader")
+    assert other.node is None
+
+
+def test_a_second_interrupt_does_not_hide_what_the_first_one_has_done(other, monkeypatch):
+    monkeypatch.setattr(other, "connect", Mock(side_effect=Cancelled("interrupted")))
+    with pytest.raises(Interrupted, match="so many rows"), UsingTokens(other):
+        raise Interrupted("so many rows were imported")
