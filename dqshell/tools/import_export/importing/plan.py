@@ -1,8 +1,7 @@
 """Hold the options of one `dqshell import`, and refuse those that contradict each other.
 
-The command builds an ImportPlan before the file is read, and run.py carries it out.
-
-The plan has the form of the file. That begins as what the user has said, and survey.py adds the rest.
+The command builds an ImportPlan before the file is read, and run.py carries it out. The plan includes the form of the
+file, which begins as what the user has said, and survey.py adds the rest.
 """
 
 from __future__ import annotations

@@ -4,8 +4,8 @@ The source is a file, standard input, or a command. ImportSource yields its raw 
 line. Only a regular file has a `path`, by which it can be read a second time, as spreadsheets and zip archives need. A
 source that ends too early is an error: a file that became shorter, or a command that failed.
 
-The first bytes of a file, its `head`, decide. A file packed with gzip, bzip2, xz or zip is unpacked. A known other
-kind, such as a PDF or an SQLite database, is refused with advice.
+The first bytes of a file, its `head`, show what it is. A file packed with gzip, bzip2, xz or zip is unpacked. A known
+other kind, such as a PDF or an SQLite database, is refused with advice.
 
 The text is decoded strictly (see system/decoding.py). A wrong encoding is a fault of the whole file and not of a
 record, so it is found before the import changes anything. Only a pipe cannot be checked in advance.

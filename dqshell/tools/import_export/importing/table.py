@@ -1,4 +1,7 @@
-"""Describe the table that an import writes to, and name the columns of a new one."""
+"""Find out what an import must know about its table, and name the columns of a new one.
+
+That includes the table's columns, its foreign keys, and whether an application keeps it in memory.
+"""
 
 from __future__ import annotations
 
