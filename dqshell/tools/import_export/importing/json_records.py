@@ -37,6 +37,7 @@ from .records import MAX_RECORD_BYTES, Readable, Record, Records, RecordsInLines
 _READ_BYTES = 1 << 18
 _BLANKS = " \t\r\n"
 _NEAR_END_CHARACTERS = 12  # characters before the end at which an incomplete value may look invalid
+_NO_PLACE = -1  # of a key that names no column
 _PLAIN_TYPES = {str, int, float, type(None)}
 _INEXACT = re.compile(r"[0-9][.eE]|-0")  # in numbers that Python may write in another way
 _encode = JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
@@ -292,9 +293,9 @@ class ObjectConverter:
             return [_as_value(item) for item in value]
         keys = list(value)
         if keys != self._keys:
-            if unknown := [key for key in keys if fold(key) not in self._places]:
-                raise DataError(f"there is no column {unknown[0]!r} to import into")
-            order = [self._places[fold(key)] for key in keys]
+            order = [self._places.get(fold(key), _NO_PLACE) for key in keys]
+            if _NO_PLACE in order:
+                raise DataError(f"there is no column {keys[order.index(_NO_PLACE)]!r} to import into")
             if len(set(order)) < len(order):
                 raise DataError("a column is named more than once")
             self._order, self._keys = order, keys
