@@ -1,8 +1,8 @@
 """Describe a cluster on one page, for a bug report or a ticket.
 
 `dqshell report` is run when something is broken, so each section stands alone: if no node answers, the data directory
-is still described. `Report._lines` lists the sections. The page must come quickly, so large databases and directories
-are not read in full. After five seconds, the remaining databases and directories are only named.
+is still described. `Report.sections` lists the sections. The page must come quickly, so large databases and
+directories are not read in full. After five seconds, the remaining databases and directories are only named.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import platform
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from time import gmtime, strftime
 
@@ -64,6 +64,26 @@ _ADDRESSES = re.compile(
 _PATHS = re.compile(r"(?<![\w/<])/[^\s|):]+")
 
 
+def page_of(sections: Mapping[str, Sequence[str]]) -> list[str]:
+    """The lines of the whole page."""
+    page = [f"# dqshell report, {strftime('%Y-%m-%d %H:%M:%S', gmtime())} UTC"]
+    for title, lines in sections.items():
+        page += ["", f"## {title}", "", *lines]
+    return page
+
+
+def _lines_or_reason(part: Callable[[], Lines]) -> Lines:
+    """A section that fails says why, so that the others are still made."""
+    try:
+        yield from part()
+    except Interrupted:
+        raise
+    except Error as error:
+        yield f"Not available: {_escaped(error.message)}"
+    except OSError as error:
+        yield f"Not available: {_escaped(reason_of(error))}"
+
+
 class Report:
     """A report on one cluster, in Markdown. No part contains a user's row, or a setting that could be secret."""
 
@@ -72,40 +92,26 @@ class Report:
         self._directory = directory
         self._deadline = Deadline(_TIME_LIMIT_SECONDS)
 
-    def page(self, anonymous: bool) -> list[str]:
-        """The lines of the page. If it is `anonymous`, it has no addresses, names of members, or paths."""
+    def sections(self, anonymous: bool) -> dict[str, list[str]]:
+        """The lines of each section, by its title. If `anonymous`, they have no addresses, member names, or paths."""
         if anonymous and self._directory:
             self._directory = os.path.abspath(self._directory)  # a relative path cannot be told from a word
-        lines = [without_keys(line) for line in self._lines()]
+        parts = {
+            "Versions": self._versions,
+            "Health": self._health,
+            "Nodes": self._nodes,
+            "Members, as each node lists them": self._members,
+            "Databases": self._databases,
+            "Last elections and changes of members": self._events,
+            "Data directory": self._data_directory,
+            "Settings": self._settings,
+        }
+        sections = {title: [without_keys(line) for line in _lines_or_reason(part)] for title, part in parts.items()}
         if not anonymous:
-            return lines
+            return sections
         hosts = self._hosts()
         directory = _escaped(self._directory.rstrip("/")) if self._directory else None
-        return [_anonymized(line, hosts, directory) for line in lines]
-
-    def _lines(self) -> Lines:
-        """The title and all sections. A section that fails says why, and the others are still made."""
-        yield f"# dqshell report, {strftime('%Y-%m-%d %H:%M:%S', gmtime())} UTC"
-        parts: Sequence[tuple[str, Callable[[], Lines]]] = (
-            ("Versions", self._versions),
-            ("Health", self._health),
-            ("Nodes", self._nodes),
-            ("Members, as each node lists them", self._members),
-            ("Databases", self._databases),
-            ("Last elections and changes of members", self._events),
-            ("Data directory", self._data_directory),
-            ("Settings", self._settings),
-        )
-        for title, part in parts:
-            yield from ("", f"## {title}", "")
-            try:
-                yield from part()
-            except Interrupted:
-                raise
-            except Error as error:
-                yield f"Not available: {_escaped(error.message)}"
-            except OSError as error:
-                yield f"Not available: {_escaped(reason_of(error))}"
+        return {title: [_anonymized(line, hosts, directory) for line in lines] for title, lines in sections.items()}
 
     def _hosts(self) -> list[str]:
         """The hosts of all known nodes, and the application's names for them, which are often those of machines."""

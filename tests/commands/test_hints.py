@@ -48,8 +48,7 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given
     ("monitoring.examination._tests_not_requested", "--prove"),  # only `health` shows these
     ("monitoring.examination._tests_not_requested", "--write"),
-    ("cluster.status.hints._about_several_clusters", "--directory"),  # of the `health` that its sentence names
-    ("cluster.maintenance.catch_up_check.not_checked", "--write"),  # likewise
+    ("cluster.maintenance.catch_up_check.not_checked", "--write"),  # of the `health` that its sentence names
     ("cluster.leadership.old_leader.Hindrance.refusal", "--unsafe"),  # they look at the options of the command
     ("cluster.leadership.old_leader.no_database", "--database"),
     ("cluster.membership.quorum_check.check_by_elections", "--strict"),  # only `drain --strict` plans that step

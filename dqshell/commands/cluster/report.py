@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from ...errors import Error, Refused
-from ...monitoring.report import Report
+from ...monitoring.report import Report, page_of
 from ...shell_command import CommandWriter, using
 from ..framework.call import Call
 from ..framework.options import show_options
@@ -50,12 +50,6 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> CommandResu
         pass  # the parts that need the cluster say why
     if anonymous:  # advice would repeat the names of the cluster and its files
         call.resources.enter_context(using(CommandWriter()))
-    page = Report(call, directory).page(anonymous)
-    sections: dict[str, list[str]] = {}
-    lines: list[str] = []
-    for line in filter(None, page):
-        if line.startswith("## "):
-            lines = sections[line.removeprefix("## ")] = []
-        else:
-            lines.append(line)
-    return CommandResult.table(("section", "lines"), sections.items(), page)
+    sections = Report(call, directory).sections(anonymous)
+    rows = [(title, [line for line in lines if line]) for title, lines in sections.items()]
+    return CommandResult.table(("section", "lines"), rows, page_of(sections))
