@@ -32,7 +32,7 @@ from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command
 from ..framework.result import CommandResult
-from .config import mistakes
+from .config_mistakes import mistakes
 
 OK, WARNING, BAD = "ok", "warning", "bad"
 
