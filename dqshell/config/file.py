@@ -34,11 +34,13 @@ else:
 # What is wrong, and its place. A place is a line number, or the full name of a key: ("clusters", "prod", "timeout").
 Problem = tuple[str, tuple[str, ...] | int]
 
-# Strings, comments, brackets and line ends in TOML. Up to two more quotes may precede those that end a long string.
+# Strings, comments, punctuation and line ends in TOML. Up to two more quotes may precede those that end a long string.
+# A string without an end matches, too, because a new search from each of its quotes would take quadratic time.
 _TOKEN = (
-    r'''"""(?:[^"\\]|\\(?s:.)|"(?!""))*"{3,5}|"(?:[^"\\\n]|\\.)*"|'''
-    r"""'''(?s:.*?)'{3,5}|'[^'\n]*'|#[^\n]*|[\[\]{}\n]"""
+    r'''"""(?:[^"\\]|\\(?s:.)|"(?!""))*"{0,5}|"(?:[^"\\\n]|\\.)*"?|'''
+    r"""'''(?s:.*?)(?:'{3,5}|\Z)|'[^'\n]*'?|#[^\n]*|[\[\]{}.,=\n]"""
 )
+_MAX_LEVELS = 16  # the parts of a key, and the brackets around a value; no setting needs more than a few
 _COMMAND_LINE = r"(?m)^\s*(?:\.(?![0-9])|\\)"  # a line that may be a dot-command, or one of psql's
 _SECTIONS = ("clusters", "shell", "queries")
 
@@ -91,6 +93,9 @@ class ConfigFile:
 
     def _parse(self) -> Iterator[Problem]:
         """Store all valid settings, and yield a problem for each other one."""
+        if too_deep := _too_deep(self._text):
+            yield too_deep
+            return
         try:
             document = tomllib.loads(self._text)
         except tomllib.TOMLDecodeError as error:
@@ -102,8 +107,8 @@ class ConfigFile:
                 line = self._text.count("\n") + 1
             yield problem[:1].lower() + problem[1:], line
             return
-        except (RecursionError, ValueError):
-            yield "a value is nested too deeply, or a number has too many digits", 1
+        except ValueError:
+            yield "a number has too many digits", 1
             return
         sections: dict[str, Mapping[str, object]] = {name: {} for name in _SECTIONS}
         for section, value in document.items():
@@ -146,6 +151,26 @@ def read(path: str) -> ConfigFile:
         file = ConfigFile(path, "")
         file.problems.append(("not UTF-8", error.object.count(b"\n", 0, error.start) + 1))
         return file
+
+
+def _too_deep(text: str) -> Problem | None:
+    """The first key or value with too many levels. tomllib would need minutes for it, or run out of stack."""
+    parts, depth = 1, 0
+    for token in re.finditer(_TOKEN, text):
+        if token[0] == ".":
+            parts += 1
+        elif token[0] in (",", "=", "\n"):
+            parts = 1
+        elif token[0] in ("[", "{"):
+            depth += 1
+        elif token[0] in ("]", "}"):
+            depth -= 1
+        if max(parts, depth) > _MAX_LEVELS:
+            line = text.count("\n", 0, token.start()) + 1
+            if parts > _MAX_LEVELS:
+                return f"a key has more than {_MAX_LEVELS} parts", line
+            return f"a value is nested more than {_MAX_LEVELS} levels deep", line
+    return None
 
 
 def lines(text: str) -> dict[tuple[str, ...], int]:
@@ -209,8 +234,8 @@ def _parse_table(
 
 def _unknown_name(kind: str, name: str, known: Mapping[str, object] | tuple[str, ...]) -> str:
     if close := similar(name, known):
-        return f"unknown {kind} {name!r}: did you mean {close[0]}?"
-    return f"unknown {kind} {name!r} (there are: {', '.join(known)})"
+        return f"unknown {kind} {_describe_value(name)}: did you mean {close[0]}?"
+    return f"unknown {kind} {_describe_value(name)} (there are: {', '.join(known)})"
 
 
 def _describe_value(value: object) -> str:
@@ -221,6 +246,8 @@ def _describe_value(value: object) -> str:
         return "a list"
     if isinstance(value, bool):
         return str(value).lower()  # as TOML writes it
+    if isinstance(value, int) and value.bit_length() > 128:  # Python refuses to write thousands of digits
+        return "a huge number"
     text = repr(value) if isinstance(value, str) else str(value)
     if len(text) > 40:
         return f"{text[:37]}..."

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import TypeGuard
@@ -56,7 +57,7 @@ class SettingType:
             return self._routes(value)
         if self is COMMANDS:
             return self._commands(value)
-        if self.of is float and type(value) is int:
+        if self.of is float and type(value) is int and abs(value) <= sys.float_info.max:
             value = float(value)
         if type(value) is self.of and isinstance(value, (str, int, float)) and self._allows(value):
             return value

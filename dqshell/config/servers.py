@@ -85,16 +85,7 @@ def _read_entries(path: str) -> list[dict[str, Any]]:
 
     An info.yaml is accepted, too. It has a single such mapping, for its own node, which becomes the only entry.
     """
-    import yaml  # slow to import
-
-    try:
-        entries = yaml.safe_load(small_files.read_configured(path, small_files.MAX_YAML_BYTES))
-    except (yaml.YAMLError, RecursionError) as error:
-        place = path
-        if (mark := getattr(error, "problem_mark", None)) is not None:
-            place += f", line {mark.line + 1}"
-        problem = getattr(error, "problem", None) or str(error).partition("\n")[0]
-        raise ConfigurationError(f"{place}: not YAML: {problem}") from None
+    entries = _read_yaml(path)
     if isinstance(entries, dict) and "Address" in entries and "ID" in entries:
         entries = [entries]
     if not (isinstance(entries, list) and entries and all(isinstance(entry, dict) for entry in entries)):
@@ -103,6 +94,29 @@ def _read_entries(path: str) -> list[dict[str, Any]]:
         if not isinstance(entry.get("Address"), str) or not entry["Address"]:
             raise ConfigurationError(f"{path}: node {number} has no Address")
     return [entry for entry in entries if not is_temporary(entry["Address"], entry.get("Role"))]
+
+
+def _read_yaml(path: str) -> Any:
+    """The content of a YAML file. Raises ConfigurationError."""
+    import yaml  # slow to import
+
+    class Loader(yaml.SafeLoader):
+        def flatten_mapping(self, node: yaml.MappingNode) -> None:
+            """Leave a merge key (<<) to be refused. With PyYAML 6.0, each line of those can double the work."""
+
+    data = small_files.read_configured(path, small_files.MAX_YAML_BYTES)
+    try:
+        return yaml.load(data, Loader)
+    except yaml.YAMLError as error:
+        place = path
+        if (mark := getattr(error, "problem_mark", None)) is not None:
+            place += f", line {mark.line + 1}"
+        problem = getattr(error, "problem", None) or str(error).partition("\n")[0]
+        raise ConfigurationError(f"{place}: not YAML: {problem}") from None
+    except RecursionError:
+        raise ConfigurationError(f"{path}: not YAML: it is nested too deeply") from None
+    except (ValueError, LookupError, AttributeError, OverflowError):  # PyYAML raises these, as for the date 2027-99-99
+        raise ConfigurationError(f"{path}: not YAML: a value does not fit its type") from None
 
 
 def read_dsn(text: str, origin: str) -> dict[str, Setting]:

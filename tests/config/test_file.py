@@ -154,3 +154,33 @@ def test_a_long_text_takes_no_longer_for_each_of_its_lines() -> None:
     [problem] = ConfigFile("f", text).messages()
     assert problem.startswith("f, line 50004: query 'x'")
     assert monotonic() - begun < AT_ONCE
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("a." * 99_999 + "a = 1", "a key has more than 16 parts"),
+        ("a." * 998 + "a = 1", "a key has more than 16 parts"),
+        ("[" + "'=' . " * 99_999 + "a]", "a key has more than 16 parts"),
+        ("a = " + "[" * 100_000, "a value is nested more than 16 levels deep"),
+        ("a = " + "{a.a.a.a.a.a = " * 200 + "1" + "}" * 200, "a value is nested more than 16 levels deep"),
+        ('a = "' + '\\"' * 100_000, "unterminated string"),
+        ("a" * 100_000 + " = 1", "unknown key 'aaa"),
+        ("wait = 0x" + "f" * 100_000, "wait: expected"),
+        ("database = 0x" + "f" * 100_000, "database: expected"),
+    ],
+    ids=lambda value: value[:20],
+)
+def test_a_contrived_file_is_refused_quickly_and_briefly(text: str, problem: str) -> None:
+    begun = monotonic()
+    [message] = ConfigFile("c.toml", f"[clusters.prod]\n{text}").messages()
+    assert monotonic() - begun < AT_ONCE
+    assert message.startswith(f"c.toml, line 2: {problem}")
+    assert len(message) < 500
+
+
+def test_dots_and_brackets_in_texts_and_comments_have_no_limit() -> None:
+    many = ".[{" * 100
+    text = f"# {many}\n[queries]\na = '{many}'\nb = \"{many}\"\nc = '''\n{many}'''\nd = \"\"\"\n{many}\"\"\"\n"
+    file = ConfigFile("c.toml", text)
+    assert (file.problems, file.queries) == ([], dict.fromkeys("abcd", many))

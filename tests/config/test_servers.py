@@ -108,6 +108,10 @@ def test_a_file_with_flaws_is_used_and_they_are_told(tmp_path: Path) -> None:
         (b"- Address: \x00\n", ": not YAML: "),
         (b"!!python/object/apply:os.system ['true']", ", line 1: not YAML: "),
         (b"[" * 600, ": not YAML: "),
+        (b"- " * 60_000, ": not YAML: it is nested too deeply"),
+        (b"- ID: 2027-99-99\n", ": not YAML: a value does not fit its type"),
+        (b"- ID: !!bool x\n", ": not YAML: a value does not fit its type"),
+        (b"- &a {Address: 'a.invalid:1'}\n- {<<: [*a, *a]}\n", ", line 2: not YAML: "),
     ],
     ids=lambda value: repr(value)[:30],
 )
