@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -95,15 +95,15 @@ def test_a_missing_key_gets_the_default_that_sqlite_gives_it(sql, load) -> None:
     assert sql("-f", "list", query).stdout.splitlines() == expected
 
 
-def test_the_escapes_in_excels_shared_texts_are_decoded_once(sql, load) -> None:
+def with_shared_texts(texts: Iterable[str], cells: Iterable[int]) -> bytes:
+    """A workbook as Excel writes it. Each row has one cell, with the number of one of the texts."""
     openpyxl = pytest.importorskip("openpyxl")
-    texts = {"_x005F_x0041_": "_x0041_", "_x005F_x005F_": "_x005F_", "ax005F_b": "ax005F_b", "_xD83D__xDE00_": "😀"}
     namespace = 'xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main"'
     kind = "application/vnd.openxmlformats-officedocument.spreadsheetml.sharedStrings+xml"
     openpyxl.Workbook().save("empty.xlsx")
     with ZipFile("empty.xlsx") as empty:
         parts = {name: empty.read(name).decode() for name in empty.namelist()}
-    rows = "".join(f'<row><c t="s"><v>{number}</v></c></row>' for number in range(len(texts)))
+    rows = "".join(f'<row><c t="s"><v>{number}</v></c></row>' for number in cells)
     parts["xl/worksheets/sheet1.xml"] = f"<worksheet {namespace}><sheetData>{rows}</sheetData></worksheet>"
     parts["xl/sharedStrings.xml"] = f"<sst {namespace}>{''.join(f'<si><t>{text}</t></si>' for text in texts)}</sst>"
     entry = f'<Override PartName="/xl/sharedStrings.xml" ContentType="{kind}"/></Types>'
@@ -111,5 +111,18 @@ def test_the_escapes_in_excels_shared_texts_are_decoded_once(sql, load) -> None:
     with ZipFile("excel.xlsx", "w") as book:
         for name, content in parts.items():
             book.writestr(name, content)
-    load("t.xlsx", Path("excel.xlsx").read_bytes(), "--columns", "a")
+    return Path("excel.xlsx").read_bytes()
+
+
+def test_the_escapes_in_excels_shared_texts_are_decoded_once(sql, load) -> None:
+    texts = {"_x005F_x0041_": "_x0041_", "_x005F_x005F_": "_x005F_", "ax005F_b": "ax005F_b", "_xD83D__xDE00_": "😀"}
+    load("t.xlsx", with_shared_texts(texts, range(len(texts))), "--columns", "a")
     assert sql("-f", "list", "SELECT a FROM t").stdout.splitlines() == list(texts.values())
+
+
+@pytest.mark.parametrize(("length", "cells"), [(5_000_000, 300), (32_767, 40_000)])
+def test_a_small_workbook_that_repeats_a_huge_text_is_refused_before_any_row(sql, load, length, cells) -> None:
+    sql("CREATE TABLE t (a)")
+    done = load("t.xlsx", with_shared_texts(["x" * length], [0] * cells), "--columns", "a")
+    assert (done.code, done.stderr) == (2, Facts("more than 1024 MiB of texts", "too much to import"))
+    assert sql("SELECT count(*) FROM t").stdout == "0\n"

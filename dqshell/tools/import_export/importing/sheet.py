@@ -55,6 +55,8 @@ _FORMULA = rb'<(?:\w+:)?c (?![^>]*t="str")(?:[^>]* )?r="(\w+)"[^>]*><(?:\w+:)?f(
 _NO_RESULT = re.compile(_FORMULA + rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v></[^>]*>)?</")
 # XlsxWriter, which pandas uses, gives each formula the result 0, and asks the reader to calculate the workbook.
 _NO_RESULT_OR_ZERO = re.compile(_FORMULA + rb"(?:<(?:\w+:)?v ?/>|<(?:\w+:)?v>0?</[^>]*>)?</")
+# A cell whose value is the number of a shared text.
+_SHARED_TEXT = re.compile(rb"""t=["']s["'][^<>]{0,200}>\s*<(?:\w+:)?v>\s*(\d+)""")
 _UNCALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
 _ESCAPE = re.compile("_x([0-9A-Fa-f]{4})_")  # of characters that XML cannot contain, and of texts that look like it
 
@@ -99,6 +101,8 @@ class SheetRecords(Records):
         sheet = _chosen_sheet(_open_workbook(source).worksheets, form.sheet, listener)
         with sheet._get_source() as part:
             _check_formulas(part, _NO_RESULT if is_calculated else _NO_RESULT_OR_ZERO)
+        with sheet._get_source() as part:
+            _check_shared_texts(part, sheet._shared_strings)
         sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
         first = form.skip_lines + 1
         for number, row in enumerate(sheet.iter_rows(min_row=first, values_only=True), first):
@@ -247,6 +251,21 @@ def _check_formulas(part: IO[bytes], no_result: re.Pattern[bytes]) -> None:
                 f"the formula in cell {match[1].decode()} has no result",
                 advice="Open the file in a spreadsheet program, so that the formula is calculated. Then save the "
                 "file, and import it again.",
+            )
+
+
+def _check_shared_texts(part: IO[bytes], texts: Sequence[str]) -> None:
+    """Raises InterfaceError if the sheet is too large with its texts. A workbook stores a repeated text only once."""
+    if not texts:
+        return
+    size = 0
+    for piece in _pieces(part):
+        size += sum(len(texts[int(number)]) for number in _SHARED_TEXT.findall(piece))
+        if size > _MAX_SHEET_BYTES:
+            raise InterfaceError(
+                f"the cells of the sheet have more than {_MAX_SHEET_BYTES >> 20} MiB of texts, which is too much to "
+                "import",
+                advice="Save it as csv.",
             )
 
 
