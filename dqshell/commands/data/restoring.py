@@ -113,11 +113,11 @@ def restore_tables(
 
 
 def _is_backup(source: SqliteFile, file: str) -> bool:
-    """Whether to treat the file as one of our backups: it has a manifest, comes through a pipe, or is compressed.
+    """Whether to treat the file as one of our backups: it has a manifest, or comes through a pipe.
 
     A pipe counts because `backup -` writes no manifest, and its output must still be restored as it was.
     """
-    return source.is_temporary or backup.has_manifest(file)
+    return source.origin == "-" or backup.has_manifest(file)
 
 
 def _announce(console: Console, plan: restore.Restore, replaced: str, dry_run: bool) -> None:

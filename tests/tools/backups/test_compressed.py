@@ -107,3 +107,13 @@ def test_unpacking_stops_before_the_disk_is_full(tmp_path, monkeypatch):
         ):
             pass
         assert (min(free) > 1 << 19, list(disk.iterdir())) == (True, [])
+
+
+@pytest.mark.parametrize("options", [[], ["--table", "t"]])
+@pytest.mark.parametrize(("source", "stored"), [("a.db.gz", "1"), ("-", "'true'")])
+def test_compression_does_not_make_a_file_a_backup(node, source, stored, options):
+    data = gzip.compress(make(Path("a.db"), TABLE).read_bytes())
+    Path("a.db.gz").write_bytes(data)
+    done = within("-s", node.addresses[0], *FORCE, source, "library", *options, stdin=data)
+    assert (done.code, "a server crashes when another client" in done.stderr) == (0, source == "-")
+    assert dqshell(node, "library", "SELECT quote(ok) FROM t").stdout == f"{stored}\n"
