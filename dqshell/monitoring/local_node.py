@@ -12,9 +12,8 @@ leader, so it has probably lost its data.
 
 from __future__ import annotations
 
-import errno
 import os
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from time import time
@@ -26,13 +25,12 @@ from ..cluster.status.node import Node, View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
 from ..cluster.status.probe import probe_nodes
 from ..cluster.status.restart_advice import advise_restart
-from ..data_directory.names import open_segments
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
 from ..shell_command import shell_command
 from ..system.atomic_file import explained
-from ..tools.recovery.data_owner import Owner, why_running
+from ..tools.recovery.data_owner import Owner
 from ..tools.recovery.disk import disk_faults, dropped_files, emptied_files
 from ..tools.recovery.local_directories import (
     directory_of_application,
@@ -45,7 +43,6 @@ from ..tools.recovery.local_directories import (
 from .context import CheckScope, CommandContext
 
 _MAX_JOIN_SECONDS = 60.0
-_MAX_READINGS = 3  # of a directory that changes meanwhile
 
 
 def add_local_faults(findings: HealthFindings, context: CommandContext, view: View, scope: CheckScope) -> None:
@@ -286,31 +283,6 @@ def _causes_in_directory(
     with find_data([directory]) as places, explained("read", directory, sudo=True):
         for place in places:
             if place.path:
-                read = partial(causes, place, view, application, installed_version, progress, ask)
-                found += _undisturbed(place.path, read)
+                found += causes(place, view, application, installed_version, progress, ask)
     progress("")
     return found
-
-
-def _undisturbed(directory: str, read: Callable[[], Iterable[Finding]]) -> list[Finding]:
-    """The findings of a reading during which the node has not started. Raises OSError.
-
-    A node that starts shortens, renames and deletes its open segments, which would look like damage. The files of a
-    node that runs already may change, because they are held open for the reading.
-    """
-    for _ in range(_MAX_READINGS):
-        before = _shape(directory)
-        is_running = bool(why_running(directory, ()))
-        found = list(read())
-        if _shape(directory) == before or (is_running and why_running(directory, ())):
-            return found
-    raise OSError(errno.EBUSY, "its files keep changing, as if the node were starting again and again", directory)
-
-
-def _shape(directory: str) -> tuple[int, dict[str, int]]:
-    """When a name in the directory has last changed, and the size of each open segment. Raises OSError."""
-    sizes = {}
-    for name in open_segments(os.listdir(directory)):
-        with suppress(OSError):  # it is gone by now, or the reading reports it
-            sizes[name] = os.path.getsize(os.path.join(directory, name))
-    return os.stat(directory).st_mtime_ns, sizes

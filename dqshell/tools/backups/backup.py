@@ -48,6 +48,7 @@ from .dump import CopyOptions, fetch, no_database
 
 if TYPE_CHECKING:
     from ...data_directory.description import DataDirectory
+    from ...data_directory.files import Folder
     from ..recovery.data_places import DataPlace
 
 _log = logging.getLogger(__name__)
@@ -276,24 +277,30 @@ def extract(
     """
     # These are imported here, because they are slow to import, and a backup from a node does not need them.
     from ...data_directory.directory import read_directory
-    from ..recovery.data_owner import owner_of, stable_files
+    from ..recovery.data_owner import owner_of
     from ..recovery.inspect import own_member
     from ..recovery.losses import lacks_of_a_backup
+    from ..recovery.steady_reading import steady_reading
 
     _log.debug("backing up %s from a data directory", database)
     begun = time()
     with new_backup(path) as (main, manifest_file):
         pages = _Extraction(database, main.file)
+
+        def read(files: Folder, _why_running: str) -> DataDirectory:
+            pages.restart()
+            return read_directory(files, pages)
+
         progress(f"reading {place.shown}")
         with explained("copy", place.shown):
             if isinstance(place.files, PackedFolder):
                 place.files.check_base(is_backup=True)  # an archive needs a snapshot after its last gap
-            with stable_files(place.files) as (files, why_running):
-                directory = read_directory(files, pages)
+            with steady_reading(place.files, read) as (directory, why_running):
+                directory.files = place.files  # those of a running node are closed after this block
             if isinstance(place.files, PackedFolder) and not directory.has_all_pages:
                 # By default, an archive shows only its newest snapshot. An older one, or the log, may be intact.
                 directory = read_directory(place.files.during(0, END_INDEX), pages)
-            directory.files = place.files  # those of `stable_files` are closed now
+                directory.files = place.files
             bad_snapshot = directory.snapshot.file if directory.snapshot and not directory.has_all_pages else ""
             if database not in pages.bytes and (bad_snapshot or directory.lost):
                 problem = (

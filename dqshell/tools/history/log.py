@@ -38,13 +38,14 @@ from ...errors import ConfigurationError, InterfaceError
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.interrupts import raise_if_interrupted
-from ..recovery.data_owner import owner_of, stable_files
+from ..recovery.data_owner import owner_of
 from ..recovery.data_places import DataPlace
 from ..recovery.file_times import plausible
 from ..recovery.losses import lacks_of_a_backup
 from ..recovery.packed import PackedFolder
 from ..recovery.parting import find_parting
 from ..recovery.spares import caveats_if_left_behind, may_be_left_behind
+from ..recovery.steady_reading import steady_reading
 from .outline import EntryEffect, read_effect, read_outline
 
 _COPY_SECONDS = 5.0  # files whose times are all this close together may have got them from being copied
@@ -379,8 +380,7 @@ def open_log(place: DataPlace, is_lazy: bool = False) -> Iterator[Log]:
     """
     with ExitStack() as stack:
         with explained("read", place.shown, sudo=True):
-            files, _ = stack.enter_context(stable_files(place.files))
-            log = Log(place, files, is_lazy)
+            log, _ = stack.enter_context(steady_reading(place.files, lambda files, _: Log(place, files, is_lazy)))
         yield log
 
 
@@ -417,8 +417,11 @@ def _rivals_of(newest: DataPlace, places: Sequence[DataPlace]) -> Iterator[str]:
 
 
 def _describe(place: DataPlace) -> DataDirectory:
-    with explained("read", place.shown, sudo=True), stable_files(place.files) as (files, _):
-        return read_directory(files)
+    with (
+        explained("read", place.shown, sudo=True),
+        steady_reading(place.files, lambda files, _: read_directory(files)) as (directory, _),
+    ):
+        return directory
 
 
 def caveats_about(place: DataPlace) -> list[str]:

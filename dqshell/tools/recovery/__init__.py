@@ -10,6 +10,7 @@ after a majority is lost. Both read the files through the package data_directory
 
     Inspecting
     inspect                                start here; causes does the same for a node that does not answer
+    steady_reading                         read a directory although its node runs, or starts meanwhile
     diagnosis, deleted_databases           what damage means for the node, and its remedy
     app_files, disk                        go-dqlite's own files, and the free space
     parting                                whether one cluster has become two

@@ -21,14 +21,14 @@ import errno
 import json
 import os
 import socket
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ... import applications
 from ...applications import PLAIN, Application
-from ...data_directory.files import Folder, HeldFolder
+from ...data_directory.files import Folder
 from ...data_directory.names import LOCK, open_segments
 from ...system import small_files
 from ...system.atomic_file import lock
@@ -168,20 +168,6 @@ def why_running(directory: str, addresses: Iterable[str]) -> str:
         if _bind_error(address) == errno.EADDRINUSE:
             return f"a program on this machine listens on {address}"
     return ""
-
-
-@contextmanager
-def stable_files(files: Folder) -> Iterator[tuple[Folder, str]]:
-    """Give access to files that do not change while they are read, even if their node runs. Raises OSError.
-
-    Also yields why the node seems to be running, or "".
-    """
-    reason = why_running(files.path, ()) if files.path else ""
-    if not reason:
-        yield files, ""
-        return
-    with closing(HeldFolder(files.path)) as held:
-        yield held, reason
 
 
 def _is_locked(path: str) -> bool:

@@ -14,11 +14,11 @@ logs have then "parted" (see parting.py), and each "side" has its own newest dir
 
 from __future__ import annotations
 
-import errno
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import dataclass, replace
+from functools import partial
 
 from ...applications import Application
 from ...cluster.status.quorum import majority
@@ -27,7 +27,7 @@ from ...data_directory.damage import DELETED, FileFinding
 from ...data_directory.description import DataDirectory, LogPosition, Snapshot
 from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
-from ...data_directory.names import LOCK, open_segments
+from ...data_directory.names import LOCK
 from ...data_directory.pages import SizeCollector
 from ...data_directory.start import PredictedStart
 from ...driver import SPARE
@@ -36,7 +36,7 @@ from ...shell_command import shell_command
 from ...system.progress import ReportProgress, ignore
 from ...wording import readable_size
 from .app_files import check_app_files, check_both_missing, unknown_files
-from .data_owner import Owner, application_of, owner_of, stable_files, why_running
+from .data_owner import Owner, application_of, owner_of, why_running
 from .data_places import DataPlace
 from .database_copies import DatabaseCopies
 from .deleted_databases import check_deletions
@@ -45,8 +45,7 @@ from .disk import space_needed
 from .packed import PackedFolder
 from .parting import Parting, describe_own_part, find_parting
 from .spares import why_left_behind
-
-_MAX_READINGS = 3  # of a directory that changes meanwhile
+from .steady_reading import steady_reading
 
 
 @dataclass
@@ -86,33 +85,18 @@ def inspect(
 ) -> Inspection:
     """Inspect a directory. `library`: returns the version of libdqlite on this machine, or "". `cluster`: the
     application that the user named. Raises OSError if the directory cannot be read.
-
-    A node that starts shortens, renames and deletes its open segments, which would look like damage. So a directory
-    that has changed is read again. The files of a node that runs already may change, because they are held open.
     """
-    if not place.path or isinstance(place.files, PackedFolder):  # no node starts in a tar file or an archive
-        return _inspect_once(place, library, progress, cluster)
-    for _ in range(_MAX_READINGS):
-        before = _shape(place.path)
-        inspection = _inspect_once(place, library, progress, cluster)
-        if inspection.running or _shape(place.path) == before:
-            return inspection
-    if inspection.damage:
-        raise OSError(errno.EBUSY, "its files keep changing, as if the node were starting again and again", place.path)
-    return inspection  # an older node has no lock, and so may run unnoticed
-
-
-def _shape(directory: str) -> tuple[int, dict[str, int]]:
-    """When a name in the directory has last changed, and the size of each open segment. Raises OSError."""
-    sizes = {}
-    for name in open_segments(os.listdir(directory)):
-        with suppress(OSError):  # it is gone by now, or the reading reports it
-            sizes[name] = os.path.getsize(os.path.join(directory, name))
-    return os.stat(directory).st_mtime_ns, sizes
+    with steady_reading(place.files, partial(_inspect_once, place, library, progress, cluster)) as (inspection, _):
+        return inspection
 
 
 def _inspect_once(
-    place: DataPlace, library: Callable[[], str], progress: ReportProgress, cluster: str | None
+    place: DataPlace,
+    library: Callable[[], str],
+    progress: ReportProgress,
+    cluster: str | None,
+    files: Folder,
+    reason: str,
 ) -> Inspection:
     """Read the directory once, and explain the findings. Raises OSError.
 
@@ -124,7 +108,7 @@ def _inspect_once(
     start fails because of that file. `place.path` is "" for a directory in a tar file.
     """
     owner = owner_of(place.files)
-    with stable_files(place.files) as (files, reason), closing(DatabaseCopies()) as copies:
+    with closing(DatabaseCopies()) as copies:
         # The databases of a running node are not copied for SQLite, because that could slow it.
         sizes: SizeCollector = copies
         if reason:
@@ -140,7 +124,7 @@ def _inspect_once(
         diagnostician = Diagnostician(directory, member, place.shown, application)
         damage = diagnostician.diagnose_all()
         start = diagnostician.start
-    directory.files = place.files  # those of `stable_files` are closed now
+    directory.files = place.files  # `files` may be closed after this reading
     damage += check_app_files(directory, member, place.shown, application)
     damage += _check_start(application, place.files)
     notes = [explain_note(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]

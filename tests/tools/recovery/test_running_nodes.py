@@ -24,7 +24,7 @@ from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import inspect
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, reserved_ports
-from tests.data_directory.build import Home, entries, flip
+from tests.data_directory.build import Database, Home, entries, flip
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.snapshots import launcher as with_snapshots
@@ -189,3 +189,34 @@ def test_our_own_reading_is_not_taken_for_a_node(tmp_path: Path) -> None:
     (tmp_path / "open-1").touch()
     with open(tmp_path / "open-1", "rb"):
         assert why_running(str(tmp_path), ()) == ""
+
+
+@pytest.mark.parametrize("is_renamed", [False, True])
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (["backup", "shop", "shop.copy"], "shop.copy"),
+        (["history", "shop"], "third"),
+        (["sql", "shop", "SELECT a FROM t"], "third"),
+    ],
+)
+def test_no_reader_loses_entries_to_a_starting_node(tmp_path: Path, monkeypatch, words, said, is_renamed) -> None:
+    monkeypatch.chdir(tmp_path)
+    shop, home = Database(tmp_path / "shop.db"), Home(tmp_path / "node")
+    statements = ["CREATE TABLE t (a)", "INSERT INTO t VALUES ('second')", "INSERT INTO t VALUES ('third')"]
+    closed = home.write(1, [shop.run(statement) for statement in statements])
+    size = closed.stat().st_size
+    opened = closed.rename(home.path / "open-1")
+    os.truncate(opened, 1 << 20)
+
+    def close_segment() -> None:
+        if opened.exists():
+            os.truncate(opened, size)
+            opened.rename(closed if is_renamed else opened)
+
+    while_reading(monkeypatch, close_segment)
+    done = within(*words, "--directory", str(home))
+    assert (closed if is_renamed else opened).stat().st_size == size
+    assert (done.code, done.stdout + done.stderr) == (0, Facts(said))
+    assert "damage" not in done.stdout + done.stderr
+    assert "warning" not in done.stderr
