@@ -132,8 +132,7 @@ class CertificateLink(NamedTuple):
     certificates: str  # a table with the columns id, fingerprint and certificate
 
 
-@dataclass(frozen=True)
-class TrustTable:
+class TrustTable(NamedTuple):
     """A table of the members and clients that the application trusts, with the columns id, type and name."""
 
     name: str

@@ -11,7 +11,6 @@ The methods override those of `Application`, which documents them. See Juju's so
 
 from __future__ import annotations
 
-import ipaddress
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence
@@ -161,6 +160,8 @@ class Juju(Application):
 
 
 def _is_loopback(address: str) -> bool:
+    import ipaddress  # slow to import
+
     host = address.rpartition(":")[0].strip("[]")
     try:
         return ipaddress.ip_address(host).is_loopback

@@ -2,16 +2,16 @@
 
 It lies beside dqlite's data directory: database/local.db beside database/global. Its table `raft_nodes` is this
 machine's copy of the list of members. lxd.py reads that table to find the servers, and rewrites it after a recovery.
+
+Every `health` imports this module, so the functions import the slow modules that only they need.
 """
 
 from __future__ import annotations
 
 import os
-import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Any
-from urllib.parse import quote
 
 from ..data_directory.files import Folder, neighbour
 
@@ -32,6 +32,8 @@ def opened(files: Folder) -> Iterator[str]:
     if files.path:
         yield path_of(files.path)
         return
+    import shutil
+
     from ..system.scratch_folder import scratch_folder
 
     with files.open(f"../{NAME}") as packed, scratch_folder() as folder:
@@ -55,6 +57,8 @@ def replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) -> 
 
 def keep_copy(path: str, suffix: str) -> None:
     """Copy the file to its name with `suffix` at the end. Raises OSError."""
+    import shutil
+
     if os.path.exists(_journal_of(path)):
         with _connect(path, "rw") as local:
             local.execute("SELECT count(*) FROM sqlite_master")  # rolls back what a killed application has left
@@ -71,6 +75,8 @@ def query(path: str, sql: str) -> list[Any]:
     except OSError as error:
         if "readonly database" not in str(error) or not os.path.exists(_journal_of(path)):
             raise
+    import shutil
+
     from ..system.scratch_folder import scratch_folder
 
     # The application was killed during a write. SQLite must roll that back before it can read, so it gets a copy.
@@ -89,6 +95,7 @@ def _journal_of(path: str) -> str:
 def _connect(path: str, mode: str) -> Iterator[sqlite3.Connection]:
     """Open an SQLite file that exists. Turns SQLite's errors into OSError."""
     import sqlite3
+    from urllib.parse import quote
 
     try:
         uri = f"file:{quote(os.fsencode(os.path.realpath(path)))}?mode={mode}"

@@ -15,15 +15,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
 from fnmatch import filter as matching
 from fnmatch import fnmatchcase
+from typing import NamedTuple
 
 EVERYTHING_BELOW = "/**"  # as the end of a pattern: all files in a folder, and in the folders below it
 
 
-@dataclass(frozen=True)
-class MemberFiles:
+class MemberFiles(NamedTuple):
     """The files of a member. All paths are relative to one directory, its root. Patterns are those of the shell."""
 
     data: str = ""  # dqlite's directory

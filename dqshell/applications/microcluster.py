@@ -20,7 +20,6 @@ import errno
 import json
 import os
 import re
-import shutil
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any, ClassVar
 
@@ -189,6 +188,8 @@ class Microcluster(Application):
         `recovery.kept` are the members that stay, of which the first is the one whose directory is recovered.
         `recovery.moved` are those with a new address. The old version of each path is kept with `suffix` added.
         """
+        import shutil  # slow to import
+
         if not recovery.moved:
             return []
         daemon, truststore, patch = (_state_file(recovery.directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
@@ -207,6 +208,8 @@ class Microcluster(Application):
         return [daemon, truststore, patch]
 
     def restore_files(self, directory: str, suffix: str) -> None:
+        import shutil  # slow to import
+
         daemon, truststore, patch = (_state_file(directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
         if os.path.exists(patch + suffix):  # the last copy that `correct_files` makes
             shutil.copyfile(daemon + suffix, daemon)

@@ -97,6 +97,7 @@ def test_health_loads_its_optional_tests_only_if_they_are_requested(cluster: San
     assert "dqshell.monitoring.examination" in modules
     assert not modules & {"dqshell.cluster.leadership", "dqshell.driver.sessions.run", "dqshell.data_directory.log"}
     assert "dqshell.driver.transport.certificate" not in modules
+    assert not modules & {"hashlib", "shutil"}  # they load OpenSSL, and the libraries for compression
 
 
 def test_the_first_prompt_waits_for_little(cluster: Sandbox, database: str, tmp_path: Path) -> None:

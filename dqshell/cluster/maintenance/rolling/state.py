@@ -160,8 +160,14 @@ def load(members: Sequence[Member]) -> RunState | None:
 
 
 def readable(members: Sequence[Member]) -> RunState | None:
-    """As `load`, but None if it cannot be read."""
-    return _read(_folder(members) / _FILE)
+    """The state of an unfinished run on this cluster, even if its members have changed; None if none can be read."""
+    base = Path(directories.state(), "rolling")
+    with suppress(OSError):
+        for name in directories.names(base):
+            state = _read(base / name / _FILE)
+            if state is not None and is_same_cluster(state.members, members):
+                return state
+    return None
 
 
 @contextmanager
@@ -240,14 +246,10 @@ def why_start_over(earlier: RunState, named: list[str], members: Sequence[Member
 
 
 def _folder(members: Sequence[Member]) -> Path:
-    """The folder of an unfinished run on this cluster, even if its members have changed; otherwise a new name."""
-    base = Path(directories.state(), "rolling")
-    with suppress(OSError):
-        for name in directories.names(base):
-            state = _read(base / name / _FILE)
-            if state is not None and is_same_cluster(state.members, members):
-                return base / name
-    return base / digest(_addresses(members))
+    """The folder of an unfinished run on this cluster; otherwise a new name."""
+    if state := readable(members):
+        return state.path.parent
+    return Path(directories.state(), "rolling", digest(_addresses(members)))
 
 
 def _read(path: Path) -> RunState | None:
