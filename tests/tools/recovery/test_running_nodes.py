@@ -14,11 +14,13 @@ from typing import BinaryIO
 
 import pytest
 
+from dqshell.data_directory.files import Folder
 from dqshell.data_directory.names import LOCK, closed_name
 from dqshell.data_directory.source import ByteSource
 from dqshell.driver import Connection, Session
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups.backup import extract
+from dqshell.tools.history.log import open_log
 from dqshell.tools.recovery.data_owner import why_running
 from dqshell.tools.recovery.data_places import DataPlace
 from dqshell.tools.recovery.inspect import inspect
@@ -220,3 +222,17 @@ def test_no_reader_loses_entries_to_a_starting_node(tmp_path: Path, monkeypatch,
     assert (done.code, done.stdout + done.stderr) == (0, Facts(said))
     assert "damage" not in done.stdout + done.stderr
     assert "warning" not in done.stderr
+
+
+def test_a_log_is_read_again_if_a_segment_is_renamed_before_its_time_is_noted(home: Path, monkeypatch) -> None:
+    modified = Folder.modified
+
+    def rename_first(files: Folder, name: str) -> float:
+        if name == "open-1":
+            os.truncate(home / name, len(entries(5, 7, 1)))
+            (home / name).rename(home / closed_name(5, 7))
+        return modified(files, name)
+
+    monkeypatch.setattr(Folder, "modified", rename_first)
+    with open_log(DataPlace(str(home), str(home))) as log:
+        assert (log.segments, log.last, log.damage) == ([closed_name(5, 7)], 7, [])
