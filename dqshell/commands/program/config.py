@@ -11,7 +11,6 @@ import click
 
 from ... import applications
 from ...config import settings
-from ...config.merged import Configuration
 from ...config.profiles import AccessDenied, NotInstalled, Profile
 from ...config.schema import CLUSTER, SHELL, Setting, SettingKey
 from ...driver.routing.from_settings import select
