@@ -118,7 +118,7 @@ class FittedTable(TableRenderer):
             texts = column
             if not "".join(column).isprintable():
                 texts = tuple(line for cell in column for line in lines(cell, 0, word_wrap=False))
-            width = min(max(map(self._width, texts)), self._wraps[place] or self._screen)
+            width = min(self._widest(texts), self._wraps[place] or self._screen)
             if width > abs(needed[place]):
                 needed[place] = -width if needed[place] < 0 else width
         self._needed = needed
@@ -167,7 +167,7 @@ class FittedTable(TableRenderer):
     def _must_break(self, rows: Sequence[Row]) -> bool:
         """Whether a cell needs several lines, because it is wider than its column, or has a control character."""
         return any(
-            not "".join(column).isprintable() or max(map(self._width, column)) > abs(width)
+            not "".join(column).isprintable() or self._widest(column) > abs(width)
             for width, column in zip(self._widths, zip(*rows, strict=True), strict=False)  # there may be no rows
         )
 

@@ -35,11 +35,14 @@ _SIGN = f"(?s){_FLAG}|.{_MODIFIERS}(?:{_JOINED_PICTURE}{_MODIFIERS})*"
 
 def lines(text: str, width: int, word_wrap: bool) -> list[str]:
     """All lines of a cell: at least one. A width of 0 sets no limit."""
+    width = width or _UNLIMITED_WIDTH_CHARACTERS
+    if len(text) < width and text.isprintable():
+        return [text]
     data = text.partition("\0")[0].encode("utf-8", "surrogateescape")
     result = []
     start = 0
     while start >= 0:
-        line, start = _line(data, start, width or _UNLIMITED_WIDTH_CHARACTERS, word_wrap)
+        line, start = _line(data, start, width, word_wrap)
         result.append(line)
     return result
 

@@ -6,7 +6,7 @@ r"""Write one row per line, with separators: list (also for `.mode tabs`), csv, 
     tsv    1<tab>Ada L.<tab>\N
 
 These show the row (1, "Ada L.", NULL). Each class overrides the hooks of `Renderer` (renderer.py), which convert a
-column of values at a time. `form` describes the same format to the optional C module, which writes it faster.
+column of values at a time.
 
 With the setting `lossless`, as in `export`, the file is meant to be read back. csv and tsv then quote or escape more,
 so that a reader which guesses the format from the content guesses right.
@@ -14,11 +14,10 @@ so that a reader which guesses the format from the content guesses right.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from .formulas import marked
-from .renderer import Form, Page, Renderer, Write
+from .renderer import Page, Renderer, Write
 from .settings import Settings
 from .values import MIN_ROUNDED_INTEGER, escaped
 
@@ -32,7 +31,6 @@ class List(Renderer):
     """
 
     is_reusable = True
-    _format = "list"  # the format's name in the C module; "" if that module cannot write it
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
@@ -58,30 +56,6 @@ class List(Renderer):
             super().rows(page[:1])
             page = page[1:]
         super().rows(page)
-
-    def form(self) -> Form | None:
-        """The format for the C module, or None if that cannot write it.
-
-        Its parts are, in this order:
-
-        - the format's name; with ' before it, the module leaves a page to Python if a text in it may be a formula
-        - `ends`: the text before each value of a row, and then the text after the last value
-        - the text between two rows, which is empty, because `ends` has the row separator
-        - the text for NULL
-        - `quoted`: the code of the separator for which csv must quote a text, or 0
-        - a function that writes a blob; None for a `lossless` file, where the module itself writes the hex digits
-        """
-        settings = self._settings
-        marks = settings.formulas == "text"
-        # Unless the output is lossless, a blob may be written as a text, and so need a mark.
-        has_options = settings.blobs or settings.big_integers_as_text or (marks and not settings.lossless)
-        if not self._format or settings.for_terminal or has_options:
-            return None
-        ends = (b"", *[_encoded(self._separator)] * (len(self._names) - 1), _encoded(self._row_separator))
-        quoted = ord(self._separator) if self._format == "csv" else 0
-        blob = None if settings.lossless else lambda blob: self._blobs([blob])[0]
-        name = f"'{self._format}" if marks else self._format
-        return name, ends, b"", _encoded(self._nulls([None])[0]), quoted, blob
 
     def _head(self) -> str:
         if not self._settings.headers:
@@ -116,7 +90,6 @@ class Csv(List):
     """csv as in sqlite3. Quotes empty cells, and cells that contain a blank, a quote, a control character, a non-ASCII
     character or the separator. NULL is never quoted, but the text \\N is, which means NULL to others."""
 
-    _format = "csv"
     _has_blob_literals = False
 
     def __init__(self, settings: Settings, write: Write) -> None:
@@ -126,13 +99,6 @@ class Csv(List):
             self._convert[int] = lambda column: self._quoted(self._integers(column))
             self._convert[float] = lambda column: self._quoted(self._reals(column))
 
-    def form(self) -> Form | None:
-        """The format for the C module; None if the separator is unusual, or every row needs the stricter quoting."""
-        separator = self._separator
-        if len(separator) != 1 or not separator.isascii() or separator in _IN_NUMBERS or self._has_one_column:
-            return None
-        return super().form()
-
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         texts = self._quoted(self._marked(column))
         if (self._is_first or self._has_one_column) and _may_mislead("".join(texts)):
@@ -140,19 +106,23 @@ class Csv(List):
         return texts
 
     def _quoted(self, column: Sequence[str]) -> Sequence[str]:
-        is_odd, separator = _HAS_ODD_CHARACTER, self._separator
-        together = "".join(column)
-        if all(column) and "\\N" not in column and separator not in together and not is_odd(together):
+        separator = self._separator
+        together = "\0".join(column)
+        # What remains of each cell without its plain characters. That is much faster than a search in each cell.
+        rests = _encoded(together).translate(None, _PLAIN).split(b"\0")
+        if len(rests) > len(column):  # a text ends at its first NUL
+            return self._quoted([cell.partition("\0")[0] for cell in column])
+        if all(column) and not any(rests) and separator not in together and "\\N" not in together:
             return column
+        if '"' in together:
+            column = together.replace('"', '""').split("\0")
         return [
-            '"' + cell.replace('"', '""') + '"'
-            if not cell or cell == "\\N" or separator in cell or is_odd(cell)
-            else cell
-            for cell in column
+            f'"{cell}"' if rest or not cell or separator in cell or cell == "\\N" else cell
+            for cell, rest in zip(column, rests, strict=True)
         ]
 
 
-_HAS_ODD_CHARACTER = re.compile("[^!#-&(-~]").search  # a blank, a quote, or what is not printable ASCII
+_PLAIN = bytes(code for code in range(0x21, 0x7F) if code not in b"\"'")  # printable ASCII, but no blank or quote
 _IN_NUMBERS = "0123456789abcdef+-.nul\\x"  # the characters that may occur in numbers and blobs
 
 
@@ -167,7 +137,6 @@ class Tcl(List):
     A text ends at its first NUL, as in list and csv. `_texts` cuts it, because `Renderer` would miss an escaped NUL.
     """
 
-    _format = ""
     _sanitizes = False  # the escapes leave no control character for a terminal
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
@@ -202,7 +171,6 @@ class Tsv(List):
     r"""tsv: always separated by tabs. In text, \t \n \r \\ replace characters that would break the line. NULL is \N,
     and a blob is \\x and its hex digits. PostgreSQL's COPY uses the same text format."""
 
-    _format = "tsv"
     _nul = ""  # a text is not cut at a NUL
     _null = "\\N"
     _has_blob_literals = False
@@ -219,9 +187,6 @@ class Tsv(List):
         A single column has no tabs, so only an escaped separator shows that the file is tsv.
         """
         return self._has_one_column and (self._is_first or not self._has_escaped_separator)
-
-    def form(self) -> Form | None:
-        return None if self._is_ambiguous else super().form()
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         column = escaped(self._marked(column), _TSV_ESCAPES)

@@ -7,7 +7,6 @@
 
 The output is always valid UTF-8, and no object has a key twice, because readers would keep only one of the values.
 The classes fill in the attributes and hooks that `Renderer` (renderer.py) explains.
-`form` describes the same format to the optional C module, which writes it faster.
 """
 
 from __future__ import annotations
@@ -16,9 +15,9 @@ import re
 from collections.abc import Sequence
 from json.encoder import encode_basestring as _string
 
-from .renderer import Form, Page, Renderer, Write
+from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .values import Value, json_escape, sanitize
+from .values import Value, is_utf_8, json_escape, sanitize
 
 Nested = Value | dict[str, Value] | tuple[Value, ...]
 
@@ -37,7 +36,6 @@ class Json(Renderer):
     _null = "null"
     keeps_nul = True
     _sanitizes = False
-    _format = "json"
     _first, _between, _last = "[", ",\n", "]\n"
     _end = "}"  # of a row
 
@@ -46,21 +44,9 @@ class Json(Renderer):
         self._convert[dict] = self._convert[tuple] = lambda column: list(map(self.nested, column))
 
     def _prepare(self) -> None:
-        self._keys = list(map(_string, _distinct(self._names)))
+        keys = list(map(_string, _distinct(self._names)))
         # The keys are the same in each row, so they become a template for the % operator.
-        self._row = "{" + ",".join([key.replace("%", "%%") + ":%s" for key in self._keys]) + self._end
-
-    def form(self) -> Form | None:
-        """The format for the C module, or None if that cannot write it.
-
-        Its parts are: the format's name, the text before each value and after the last one, the text between rows, that
-        for NULL, the separator of csv (0 here), and the function for blobs.
-        """
-        if self._settings.for_terminal or self._settings.big_integers_as_text:  # the compiled module does neither
-            return None
-        keys = [key.encode() + b":" for key in self._keys]
-        ends = (b"{" + keys[0], *[b"," + key for key in keys[1:]], self._end.encode())
-        return self._format, ends, self._between.encode(), b"null", 0, lambda blob: self._blobs([blob])[0]
+        self._row = "{" + ",".join([key.replace("%", "%%") + ":%s" for key in keys]) + self._end
 
     def finish(self) -> None:
         """End the result. If it has no rows, json is written as [] with the setting `always_json`, and jsonl is empty.
@@ -101,14 +87,13 @@ class JsonLines(Json):
     r"""jsonl: one object per line. A blob is written as hex digits; with `lossless`, \x comes before them."""
 
     _nul = ""  # no text is cut at a NUL, which is written as \u0000
-    _format = "jsonl"
     _first = _last = _between = ""
     _end = "}\n"
 
-    def _blob(self, blob: bytes) -> str:
+    def _blobs_as_texts(self, column: Sequence[bytes]) -> Sequence[str]:
         if self._settings.blobs or self._settings.lossless:
-            return super()._blob(blob)
-        return blob.hex()
+            return super()._blobs_as_texts(column)
+        return [blob.hex() for blob in column]
 
 
 def _distinct(names: Sequence[str]) -> list[str]:
@@ -132,8 +117,4 @@ def json_of(cell: dict[str, Value] | tuple[Value, ...]) -> str:
 
 def _without_surrogates(text: str) -> str:
     """Replace lone surrogates, which stand for invalid UTF-8, by U+FFFD."""
-    try:
-        text.encode()
-    except UnicodeEncodeError:
-        return re.sub("[\ud800-\udfff]", "\ufffd", text)
-    return text
+    return text if is_utf_8(text) else re.sub("[\ud800-\udfff]", "\ufffd", text)

@@ -10,7 +10,6 @@ tiny REAL becomes a product. Other packages use `expression` and `identifier` to
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from itertools import count
@@ -18,10 +17,9 @@ from math import isfinite, ulp
 
 from ..sqltext.quoting import quoted, text_literal
 from .delimited import List
-from .renderer import Form, Page, Renderer
-from .values import Value, blob_literal, real_text
+from .renderer import Page, Renderer
+from .values import Value, blob_literal, escaped, is_utf_8, real_text
 
-_SURROGATES = re.compile("[\ud800-\udfff]")  # invalid UTF-8
 _MAX_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000
 _MIN_PLAIN_REAL = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have
 _TINY_REAL_FACTOR = 2.0**-512
@@ -29,13 +27,8 @@ _LINE_BREAK_MARKS = (("\n", ("\\n", "\\012")), ("\r", ("\\r", "\\015")))
 
 
 class Quote(List):
-    """quote: a row is a line of SQL literals.
+    """quote: a row is a line of SQL literals."""
 
-    `Renderer` explains the hooks and most attributes. An empty `_format` says that the compiled module, which writes
-    simple formats faster, cannot write this one.
-    """
-
-    _format = ""
     _null = "NULL"
     keeps_nul = True  # only with `lossless`; otherwise a text ends at its first NUL, as in sqlite3
     _has_blob_literals = False
@@ -50,10 +43,10 @@ class Quote(List):
         together = "".join(column)
         is_literal = self.keeps_line_breaks or ("\n" not in together and "\r" not in together)
         literal = text_literal if is_literal else _text_on_one_line
-        if self._settings.lossless and ("\0" in together or _SURROGATES.search(together)):
+        if self._settings.lossless and ("\0" in together or not is_utf_8(together)):
             return [_exact_text(cell, literal) for cell in column]
-        if is_literal and "'" not in together:
-            return [f"'{cell}'" for cell in column]
+        if is_literal:
+            return [f"'{cell}'" for cell in escaped(column, [("'", "''")])]
         return list(map(literal, column))
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
@@ -71,23 +64,6 @@ class Insert(Quote):
         if self._settings.headers:
             columns = f"({','.join(map(identifier, self._names))})"
         self._start = f"INSERT INTO {identifier(self._settings.table)}{columns} VALUES("
-
-    def form(self) -> Form | None:
-        """The format for the compiled module; None on a terminal.
-
-        Its parts are the format's name, the text before each value and after the last one, the text between rows, the
-        text for NULL, a separator that only csv uses, and the function for values that the module cannot write.
-        """
-        if self._settings.for_terminal:
-            return None
-        ends = (self._start.encode("utf-8", "surrogateescape"), *[b","] * (len(self._names) - 1), self._end.encode())
-        return "insert", ends, b"", b"NULL", 0, self._cell
-
-    def _cell(self, value: str | float) -> str:
-        """Write a value for which the compiled module calls back."""
-        if isinstance(value, str):
-            return self._texts([value])[0]
-        return _real_expression(value)
 
     def _reals(self, column: Sequence[float]) -> Sequence[str]:
         return list(map(_real_expression, column))
@@ -119,7 +95,7 @@ def _real_literal(x: float) -> str:
     1e12 with at most three decimal places is never near it either, so it needs no test.
     """
     text = real_text(x)
-    if not isfinite(x) or (abs(x) < 1e12 and "." in text[-4:]):
+    if ("." in text[-4:] and -1e12 < x < 1e12) or not isfinite(x):
         return text
     # The middle between x and the next double is 0.5 ulp away, where an ulp is the distance between those doubles. The
     # digits are kept if they are clearly nearer to x than that middle is.
@@ -140,7 +116,7 @@ def _real_expression(x: float) -> str:
 
 def _exact_text(text: str, literal: Callable[[str], str]) -> str:
     """A text as an expression, because no literal can contain a NUL, and a script must be UTF-8."""
-    if _SURROGATES.search(text) or text.count("\0") > _MAX_NULS:
+    if not is_utf_8(text) or text.count("\0") > _MAX_NULS:
         return f"CAST({blob_literal(text.encode('utf-8', 'surrogateescape'))} AS TEXT)"
     return "||char(0)||".join(map(literal, text.split("\0")))
 

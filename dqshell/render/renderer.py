@@ -6,9 +6,6 @@ A result may be larger than the memory, so it is written while it arrives. A pag
     renderer.columns(["id", "name"])
     renderer.rows([(1, "Ada"), (2, "Grace")])    # for each page
     renderer.finish()
-
-For the simple formats, an optional C module (wire/_rows.c, "the compiled module") can make the text directly from the
-server's bytes. `form` tells it how, and the caller passes its text to `text` in place of calling `rows`.
 """
 
 from __future__ import annotations
@@ -21,8 +18,6 @@ from typing import Any, TypeAlias
 from .settings import MODES, Settings
 from .values import Value, blob_text, reals, safe_rows, sanitize, without_nul
 
-# Tells the compiled module of `wire` how to write rows; see the beginning of _rows.c.
-Form: TypeAlias = "tuple[str, tuple[bytes, ...], bytes, bytes, int, Callable[[Any], str] | None]"
 Page: TypeAlias = "Sequence[tuple[Value, ...]]"
 Write: TypeAlias = "Callable[[str], object]"
 Texts: TypeAlias = "Callable[[Sequence[Any]], Sequence[str]]"
@@ -91,10 +86,6 @@ class Renderer:
         self._names = tuple([name.partition("\0")[0] for name in names])
         self._prepare()
 
-    def form(self) -> Form | None:
-        """How the compiled module can write the same text, once the column names are known; None if it cannot."""
-        return None
-
     def rows(self, page: Page) -> None:
         """Add rows, each with one value per column."""
         if not page:
@@ -104,10 +95,6 @@ class Renderer:
         # A NUL is rare, so one search in the finished text is cheaper than one in each cell.
         if self._nul and self._nul in text and not (self._settings.lossless and self.keeps_nul):
             text = self._page(without_nul(page))
-        self.text(text)
-
-    def text(self, text: str) -> None:
-        """Add the finished text of some rows, which comes from `rows`, or from the compiled module."""
         if self._started:
             self._write(self._between + text)
         else:
@@ -175,10 +162,10 @@ class Renderer:
         return column
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
-        return self._texts([self._blob(blob) for blob in column])
+        return self._texts(self._blobs_as_texts(column))
 
-    def _blob(self, blob: bytes) -> str:
-        """A blob as a text, in the notation of `settings.blobs`.
+    def _blobs_as_texts(self, column: Sequence[bytes]) -> Sequence[str]:
+        """Blobs as texts, in the notation of `settings.blobs`.
 
         For a terminal and for lossless output, the default is the notation "exact": a backslash, an x, and hex digits.
         """
@@ -187,10 +174,10 @@ class Renderer:
         form = settings.blobs
         if not form and (needs_sanitizing or settings.lossless):
             form = "exact"
-        text = blob_text(blob, form)
-        if needs_sanitizing and not text.isprintable():
-            text = sanitize(text, keep="\n\t")
-        return text
+        texts = [blob_text(blob, form) for blob in column]
+        if needs_sanitizing:
+            return [sanitize(text, keep="\n\t") for text in texts]
+        return texts
 
     def _nulls(self, column: Sequence[None]) -> Sequence[str]:
         null = self._settings.nullvalue if self._null is None else self._null

@@ -30,7 +30,7 @@ from ..system import clock
 from .cell_lines import lines
 from .renderer import Page, Renderer, Write
 from .settings import Settings
-from .values import are_numbers, is_narrow, markdown_cell
+from .values import are_numbers, is_narrow, markdown_cells
 
 Row = Sequence[str]
 
@@ -153,9 +153,12 @@ class ColumnRenderer(Renderer):
         """The column widths needed for all rows so far, including these; negative for right-aligned columns."""
         return [
             # The sign of a width is its alignment, and must survive.
-            max(abs(width), *map(self._width, column)) * (-1 if width < 0 else 1)
+            max(abs(width), self._widest(column)) * (-1 if width < 0 else 1)
             for width, column in zip(self._widths, zip(*rows, strict=True), strict=True)
         ]
+
+    def _widest(self, column: Sequence[str]) -> int:
+        return max(map(len if is_narrow("".join(column)) else self._width, column))
 
     def _lay_out(self) -> None:
         """End the sampling: fix the widths, and make the template for a line."""
@@ -188,7 +191,8 @@ class ColumnRenderer(Renderer):
     def _must_break(self, rows: Sequence[Row]) -> bool:
         """Whether a cell may need several lines. Usually none does, so the cheapest tests come first."""
         whole_rows = list(map("".join, rows))
-        if _CONTROLS.search("".join(whole_rows)):
+        together = "".join(whole_rows)
+        if not together.isprintable() and _CONTROLS.search(together):
             return True
         narrowest = min([wrap for wrap in self._wraps if wrap], default=0)
         if not narrowest or max(map(len, whole_rows), default=0) < narrowest:
@@ -298,10 +302,10 @@ class MarkdownRenderer(TableRenderer):
     def _prepare(self) -> None:
         super()._prepare()
         self._wraps = [0] * len(self._names)
-        self._heading = list(map(markdown_cell, self._names))
+        self._heading = list(markdown_cells(self._names))
 
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        return list(map(markdown_cell, super()._texts(column)))
+        return markdown_cells(super()._texts(column))
 
     def _nulls(self, column: Sequence[None]) -> Sequence[str]:
-        return list(map(markdown_cell, super()._nulls(column)))
+        return markdown_cells(super()._nulls(column))

@@ -60,12 +60,21 @@ def blob_text(blob: bytes, form: str = "") -> str:
         return blob.hex()
     if form == "base64":
         return b2a_base64(blob, newline=False).decode()
-    if not form and b"\0" not in blob and not blob.startswith(b"\\x"):
+    if not form and 0 not in blob and not blob.startswith(b"\\x"):
         try:
             return blob.decode()
         except UnicodeDecodeError:
             pass
     return "\\x" + blob.hex()  # as in PostgreSQL
+
+
+def is_utf_8(text: str) -> bool:
+    """Whether the text has no lone surrogates, which stand for invalid UTF-8."""
+    try:
+        text.encode()
+    except UnicodeEncodeError:
+        return False
+    return True
 
 
 def without_nul(page: Iterable[Sequence[Value]]) -> list[tuple[Value, ...]]:
@@ -87,19 +96,29 @@ def markdown_cell(text: str) -> str:
     return re.sub(_MARKDOWN, _escape_for_markdown, text)
 
 
-# Group 1 is a sign to escape. The rest matches line ends and control characters.
+def markdown_cells(column: Sequence[str]) -> Sequence[str]:
+    """Return `markdown_cell` of each text. Few need an escape, so all are searched together first."""
+    if re.search(_MARKDOWN, " ".join(column)):
+        return list(map(markdown_cell, column))
+    return column
+
+
+# The pattern begins with all characters that may need an escape, because `re` then skips the others quickly. It goes
+# on to look back at which one it has found.
 _MARKDOWN = r"""(?x)
-    ( [|\[*`~$]
-    | \\(?![^\W_])                  # before a letter or a digit, a backslash escapes nothing
-    | (?<![^\W_])_ | _(?![^\W_])    # nor does an underscore within a word mean anything
-    | <(?=\S) | &(?=\#?\w+;)
-    | :(?=//) | (?<=[Ww]{3})\.      # GitHub makes links of bare addresses
-    ) | \r\n? | [\x00-\x1f]"""
+    [|\[*`~$\\_<&:.\x00-\x1f]
+    (?: (?<=[|\[*`~$])
+      | (?<=\\)(?![^\W_])                       # before a letter or a digit, a backslash escapes nothing
+      | (?<=_)(?: (?<![^\W_]_) | (?![^\W_]) )   # nor does an underscore within a word mean anything
+      | (?<=<)(?=\S) | (?<=&)(?=\#?\w+;)
+      | (?<=:)(?=//) | (?<=[Ww]{3}\.)           # GitHub makes links of bare addresses
+      | (?<=\r)\n | (?<=[\x00-\x1f])
+    )"""
 
 
 def _escape_for_markdown(match: re.Match[str]) -> str:
     text = match.group()
-    if match[1]:
+    if text.isprintable():
         return f"\\{text}"
     if text[0] in "\r\n":
         return "<br>"
@@ -173,7 +192,7 @@ def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool, shown: int |
 
 def is_narrow(text: str) -> bool:
     """Whether each character takes one cell of the screen. That is certain below U+0300, where combining ones begin."""
-    return text.isascii() or max(text) < "\u0300"
+    return text.isascii() or not re.search("[^\0-\u02ff]", text)
 
 
 def cell_width(text: str) -> int:

@@ -341,8 +341,8 @@ class Executor:
 
     # Results.
 
-    def _show(self, statement: Statement, result: Result, was_sent_ahead: bool) -> int | None:
-        """Show a result. Returns the number of rows, if they were counted.
+    def _show(self, statement: Statement, result: Result, was_sent_ahead: bool) -> int:
+        """Show a result. Returns the number of rows.
 
         The console raises SeenEnough if the reader wants no more rows, as after leaving the pager.
         """
@@ -379,11 +379,10 @@ class Executor:
             self._console.line(line)
         return len(rows)
 
-    def _write_pages(self, statement: Statement, result: Result, renderer: Renderer) -> int | None:
+    def _write_pages(self, statement: Statement, result: Result, renderer: Renderer) -> int:
         relabel = None if self._position.reads_script else self._application.labels(statement)
-        pages = map(relabel, result.pages) if relabel else result.pages_made_by(renderer.form)
+        pages = map(relabel, result.pages) if relabel else result.pages
         count = 0
-        is_counted = True
         progress = None
         if self._console.shows_progress and not self._console.on_terminal:
             from ..output.progress import FileProgress  # a script does without it
@@ -391,19 +390,15 @@ class Executor:
             progress = FileProgress.of_results(self._console)
         try:
             for page in pages:
-                if isinstance(page, str):  # the compiled module has made text of the rows, without counting them
-                    renderer.text(page)
-                    is_counted = False
-                else:
-                    renderer.rows(page)
-                    count += len(page)
+                renderer.rows(page)
+                count += len(page)
                 self._console.shown()
                 if progress is not None:
                     progress.update()
         finally:
             if progress is not None:
                 progress.finish()
-        return count if is_counted else None
+        return count
 
     def _skip_rest(self, result: Result) -> None:
         """Read and discard the rest of a result, if the connection has a transaction or temporary objects.

@@ -150,6 +150,15 @@ class FrameReader:
         self._at = stop = start + length
         return Frame(kind, schema, bytes(memoryview(buffer)[start:stop]))
 
+    @property
+    def has_rows(self) -> bool:
+        """Whether the next frame is a ROWS response that has arrived completely."""
+        available = len(self._buffer) - self._at
+        if available < 8:
+            return False
+        words, kind, _ = _decode_header(self._buffer, self._at)
+        return bool(kind == ROWS and available >= 8 + words * 8)
+
     def put_back(self, frame: Frame) -> None:
         """Undo the last `next_frame`, which returned this frame. Nothing may have been fed since."""
         if isinstance(frame, FilesStart):

@@ -7,57 +7,23 @@ src/tuple.c). A word has 8 bytes. `SELECT 7 AS id, 'Ada' AS name` is answered wi
 
     2   "id"   "name"   0x31 (INTEGER is 1, TEXT is 3)   7   "Ada"   DONE
 
-The rows of one response are called a page. driver/node/connection.py receives the responses, and returns a `Rows`.
-
-If the compiled module `_rows` was built, it decodes the rows, or turns them into text directly without creating objects
-(see Form). The code here is the reference, and reports what is wrong with a malformed row.
+A page has the rows of one response, or of a few that arrived together. driver/node/connection.py receives the
+responses, and returns a `Rows`. row_values.py decodes the rows themselves.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from functools import cache
-from typing import Any
 
 from ..errors.classes import LocalProtocolError, RemoteProtocolError
-from .values import BOOLEAN, ISO8601, UNIXTIME, Value, decode_text, decode_values
+from .row_values import Headers, decode_rows
+from .values import Value, decode_text
 
 Row = tuple[Value, ...]
 Page = list[Row]
 
-# Tells the compiled module how to write rows as text. Its parts are the name of the format, the bytes around the cells,
-# between rows and for a NULL, the separator of CSV, and a function for special values. See the beginning of _rows.c.
-Form = tuple[str, tuple[bytes, ...], bytes, bytes, int, Callable[[Any], str] | None]
-
-
-@cache
-def compiled() -> Any:
-    """The module `_rows`, or None if it was not built. Short results do not load it."""
-    try:
-        from . import _rows  # type: ignore[attr-defined]
-    except ImportError:
-        return None
-    return _rows
-
-
 DONE = b"\xff" * 8
 PART = b"\xee" * 8
-
-_CONVERTED = frozenset((UNIXTIME, ISO8601, BOOLEAN))
-_MAX_CACHED_HEADERS = 1000
-
-
-def header_width(count: int) -> int:
-    """The size of a row's header in bytes."""
-    return (count + 15) // 16 * 8
-
-
-def header_types(header: bytes, count: int) -> list[int]:
-    """The types in a header."""
-    codes: list[int] = []
-    for byte in header:
-        codes += byte & 15, byte >> 4
-    return codes[:count]
 
 
 def decode_columns(body: bytes, end: int) -> tuple[list[str], int]:
@@ -75,11 +41,8 @@ def decode_columns(body: bytes, end: int) -> tuple[list[str], int]:
 
 def decode_row(body: bytes, at: int, end: int, count: int) -> tuple[Row, int]:
     """The row of `count` columns at offset `at`, and the offset after it. Raises RemoteProtocolError."""
-    start = at + header_width(count)
-    if start == at:
-        raise RemoteProtocolError("a row without columns")
-    row, at = decode_values(body, start, end, header_types(body[at:start], count))
-    return tuple(row), at
+    (row,), at = decode_rows(body, at, at + 8, end, Headers(count))
+    return row, at
 
 
 class RowDecoder:
@@ -91,33 +54,29 @@ class RowDecoder:
     the names may differ: if the table was altered after the statement was prepared, SQLite prepares it again on the
     first step, after the names in the first response were written.
 
-    `form` is a function that `Rows.made_by` sets. It is called once, before the next response is decoded. If it returns
-    a Form, the compiled module turns the further rows into text.
-
-    `is_converted` says that the server has sent a value of the first response as a time or a boolean. A server does
-    that if the column is declared with such a type, and even for a NULL.
+    `is_converted` says that the server has sent a value as a time or a boolean. A server does that
+    if the column is declared with such a type, and even for a NULL.
     """
 
     def __init__(self) -> None:
         self.columns: list[str] = []
-        self._width = 0  # the size of a row's header in bytes
+        self.decoded_bytes = 0  # the size of all responses so far
         self._prefix = b""  # everything before the rows of the first response
-        self._types: dict[bytes, list[int]] = {}  # a cache of the decoded types for each header of a row
-        self.is_converted = False
-        self.begin()
+        self._headers = Headers(0)
+        self._has_begun = False
+
+    @property
+    def is_converted(self) -> bool:
+        return self._headers.has_converted
 
     def begin(self) -> None:
         """Another result set follows."""
-        if self.is_converted:
-            self._types.clear()  # `_plainly` sets `is_converted` only for headers that are not cached
-        self.is_converted = False
-        self.form: Callable[[], Form | None] | None = None  # is called once; `_form` keeps its result
-        self._form: Form | None = None
+        if self.is_converted:  # a header that is known would not set this again
+            self._headers = Headers(len(self.columns))
         self._has_begun = False
 
-    def decode(self, body: bytes) -> tuple[Page | str, bool]:
-        """Decode the body of a ROWS response. Returns its rows, or their text if there is a `form`, and whether they
-        are the last.
+    def decode(self, body: bytes) -> tuple[Page, bool]:
+        """Decode the body of a ROWS response. Returns its rows, and whether they are the last.
 
         Raises RemoteProtocolError for a malformed body, and LocalProtocolError if the query can never succeed.
 
@@ -127,15 +86,12 @@ class RowDecoder:
         Integers become int, floats float, texts str, blobs bytes, and NULL None. A Unix time or a boolean is the int
         that was sent, an ISO 8601 time its text.
         """
+        self.decoded_bytes += len(body)
         end = len(body) - 8
         done = body.endswith(DONE)
         try:
             if end < 8 or len(body) % 8 or not (done or body.endswith(PART)):
                 raise RemoteProtocolError("there is no end marker")
-            # The first response is always decoded in Python, which also sets `is_converted`.
-            module = compiled() if self._has_begun and self.columns else None
-            if module is not None and self.form is not None:
-                self._form, self.form = self.form(), None
             at = self._first_row(body, end)
             if at == end:
                 if not done:
@@ -146,11 +102,8 @@ class RowDecoder:
                         "reads any whole table.",
                     )
                 return [], True
-            made: Page | str | None = None  # the compiled module returns None for rows that it leaves to Python
-            if module is not None:
-                count = len(self.columns)
-                made = module.write(body, at, count, self._form) if self._form else module.decode(body, at, count)
-            return self._plainly(body, at, end) if made is None else made, done
+            rows, _ = decode_rows(body, at, end, end, self._headers)
+            return rows, done
         except RemoteProtocolError as error:
             raise RemoteProtocolError(f"malformed Rows: {error}") from None
 
@@ -162,35 +115,14 @@ class RowDecoder:
         columns, at = decode_columns(body, end)
         if not has_begun:
             self.columns = columns
-            self._width = header_width(len(columns))
             self._prefix = body[:at]
-            self._types.clear()
+            self._headers = Headers(len(columns))
         elif len(columns) != len(self.columns):
             raise RemoteProtocolError(
                 f"{len(columns)} columns after {len(self.columns)} "
                 "(was the table altered after the statement was prepared?)"
             )
         return at
-
-    def _plainly(self, body: bytes, at: int, end: int) -> Page:
-        """Decode the rows from `at` to `end` in Python, without the compiled module."""
-        rows: Page = []
-        width, known = self._width, self._types
-        while at < end:
-            header = body[at : at + width]
-            types = known.get(header)
-            if types is None:
-                if not header:
-                    raise RemoteProtocolError("a row without columns")
-                if len(known) >= _MAX_CACHED_HEADERS:
-                    known.clear()
-                types = known[header] = header_types(header, len(self.columns))
-                self.is_converted = self.is_converted or not _CONVERTED.isdisjoint(types)
-            row, at = decode_values(body, at + width, end, types)
-            rows.append(tuple(row))
-        if at > end:
-            raise RemoteProtocolError("a value reaches into the end marker")
-        return rows
 
 
 class Rows:
@@ -200,14 +132,14 @@ class Rows:
     `close` discards the rest together with the connection, because there is no other way to stop the server.
     """
 
-    __slots__ = ("_close", "_decoder", "_first", "_more", "columns", "complete", "is_converted")
+    __slots__ = ("_close", "_first", "_more", "columns", "complete", "is_converted")
 
     def __init__(
         self,
         decoder: RowDecoder,
-        first: Page | str,
+        first: Page,
         complete: bool,
-        more: Callable[[], tuple[Page | str, bool]],
+        more: Callable[[], tuple[Page, bool]],
         close: Callable[[], None],
     ) -> None:
         """`first` is the first page. `more` returns the next page, and whether it is the last. `close` ends the
@@ -215,21 +147,19 @@ class Rows:
         self.columns: list[str] = decoder.columns.copy()
         self.complete = complete
         self.is_converted = decoder.is_converted
-        self._decoder = decoder
         self._first = first
         self._more = more
         self._close = close
 
     def __iter__(self) -> Iterator[Page]:
-        page: Any  # the first page is always a list of rows, never text
         page, self._first = self._first, []
         if self.complete:
             return iter((page,) if page else ())
         return self._pages(page)
 
-    def _pages(self, page: Any) -> Iterator[Page]:
+    def _pages(self, page: Page) -> Iterator[Page]:
         while True:
-            if page != []:
+            if page:
                 yield page
             if self.complete:
                 return
@@ -238,10 +168,6 @@ class Rows:
     def fetchall(self) -> Page:
         """All rows as one list."""
         return [row for page in self for row in page]
-
-    def made_by(self, form: Callable[[], Form | None]) -> None:
-        """Let the compiled module turn further pages into text, if it is available and `form` returns a Form."""
-        self._decoder.form = form
 
     def close(self) -> None:
         if not self.complete:
@@ -259,7 +185,7 @@ def join_rows(result: Rows, width: int) -> None:
     values: list[Value] = []  # of a row whose other parts are still to come
     read_page = result._more
 
-    def joined(page: Page | str) -> Page:
+    def joined(page: Page) -> Page:
         rows = []
         for part in page:
             values.extend(part)
@@ -273,4 +199,3 @@ def join_rows(result: Rows, width: int) -> None:
         return joined(page), complete
 
     result._first, result._more = joined(result._first), more
-    result._decoder = RowDecoder()  # so that `made_by` cannot turn the parts into text

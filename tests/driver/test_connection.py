@@ -108,11 +108,11 @@ def test_whoever_changes_the_names_of_columns_does_so_in_this_result_only(connec
 
 
 def test_rows_come_page_by_page(connection: Connection) -> None:
-    rows = connection.query(NUMBERS.format(20_000) + " SELECT i, 'row ' || i FROM n")
+    rows = connection.query(NUMBERS.format(100_000) + " SELECT i, 'row ' || i FROM n")
     before, pages, after = rows.complete, list(rows), rows.complete
     assert (before, after) == (False, True)
     assert len(pages) > 50
-    assert [row for page in pages for row in page] == [(i, f"row {i}") for i in range(1, 20_001)]
+    assert [row for page in pages for row in page] == [(i, f"row {i}") for i in range(1, 100_001)]
     assert list(rows) == []
     rows.close()  # which does no harm after the end
     assert connection.is_valid()
@@ -489,6 +489,26 @@ LEADS = Server(7, "peer")
 
 def rows_frame(body: bytes) -> bytes:
     return struct.pack("<IBBxx", len(body) // 8, 7, 0) + body
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_responses_that_have_arrived_are_one_page_up_to_a_failure(peer: Peer, is_stored: bool) -> None:
+    peer.says(*[rows_frame(ROWS + PART)] * 4, Failure(1, "integer overflow"))
+    pages = iter(peer.connection.query("SELECT x FROM t"))
+    if is_stored:
+        peer.connection.read_on()
+    assert (next(pages), next(pages)) == ([(7,)], [(7,)] * 3)
+    with pytest.raises(ProgrammingError, match="integer overflow"):
+        next(pages)
+
+
+def test_a_page_does_not_wait_for_the_rest_of_a_response(peer: Peer) -> None:
+    last = rows_frame(ROWS + DONE)
+    peer.says(*[rows_frame(ROWS + PART)] * 2, last[:-1])
+    pages = iter(peer.connection.query("SELECT x FROM t"))
+    assert (next(pages), next(pages)) == ([(7,)], [(7,)])
+    peer.says(last[-1:])
+    assert list(pages) == [[(7,)]]
 
 
 def test_the_handshake_travels_with_the_first_request_only(peer: Peer) -> None:

@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from struct import pack
 from typing import TYPE_CHECKING
 
@@ -9,30 +10,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
-from dqshell.wire import rows as module
+from dqshell.wire import row_values
 from dqshell.wire.rows import RowDecoder
-from dqshell.wire.values import BOOLEAN, ISO8601, UNIXTIME
+from dqshell.wire.values import BOOLEAN, FLOAT, INTEGER, ISO8601, UNIXTIME
 from tests.wire import naive
 from tests.wire.strategies import I64, TEXT, VALUE
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Sequence
 
     from dqshell.wire.values import Value
 
     Row = tuple[Value, ...]
 
 BODIES = 3
-
-
-@pytest.fixture(scope="module", params=["compiled", "plain"], autouse=True)
-def _both_ways(request: pytest.FixtureRequest) -> Iterator[None]:
-    if request.param == "compiled" and module.compiled() is None:
-        pytest.skip("the compiled module was not built")
-    with pytest.MonkeyPatch.context() as patch:
-        if request.param == "plain":
-            patch.setattr(module, "compiled", lambda: None)
-        yield
 
 
 # Columns of one type now and then have another, or are NULL: that makes headers repeat.
@@ -50,17 +41,11 @@ def result_sets(draw: st.DrawFn) -> tuple[list[str], list[list[Row]]]:
     return names, bodies
 
 
-def decoded(decoder: RowDecoder, body: bytes) -> tuple[list[Row], bool]:
-    rows, done = decoder.decode(body)
-    assert not isinstance(rows, str)
-    return rows, done
-
-
 def decode_all(bodies: Sequence[bytes]) -> list[Row]:
     decoder = RowDecoder()
     rows: list[Row] = []
     for body in bodies:
-        more, done = decoded(decoder, body)
+        more, done = decoder.decode(body)
         rows += more
         assert done is body.endswith(naive.DONE)
     return rows
@@ -131,7 +116,7 @@ def test_a_null_in_a_text_column_stays_null() -> None:
 
 def test_types_are_those_of_sqlite() -> None:
     row = (True, 1.0, "1", b"1", None, -0.0, math.inf)
-    ((integer, real, *rest),), _ = decoded(RowDecoder(), naive.encode(list("abcdefg"), [row]))
+    ((integer, real, *rest),), _ = RowDecoder().decode(naive.encode(list("abcdefg"), [row]))
     assert (type(integer), type(real)) == (int, float)
     assert rest == ["1", b"1", None, -0.0, math.inf]
     assert isinstance(rest[3], float)
@@ -139,7 +124,7 @@ def test_types_are_those_of_sqlite() -> None:
 
 
 def test_a_nan_is_a_float() -> None:
-    (((value,),), _) = decoded(RowDecoder(), naive.encode(["n"], [(math.nan,)]))
+    (((value,),), _) = RowDecoder().decode(naive.encode(["n"], [(math.nan,)]))
     assert isinstance(value, float)
     assert math.isnan(value)
 
@@ -239,6 +224,7 @@ MALFORMED = {
     + naive.DONE,
     "a blob without a length": naive.encode(["a"], [], b"") + pack("<Q", 4) + naive.DONE,
     "a blob beyond the end": naive.encode(["a"], [], b"") + pack("<QQ", 4, 9) + b"x" * 8 + naive.DONE,
+    "a NULL that is cut off": naive.encode(["a", "b"], [], b"") + pack("<Qq", 0x51, 1) + naive.DONE,
     "a huge blob": naive.encode(["a"], [], b"") + pack("<QQ", 4, 2**64 - 1) + b"x" * 8 + naive.DONE,
     "a huge blob, then a text": naive.encode(["a", "b"], [], b"")
     + pack("<QQ", 0x34, 2**64 - 9)
@@ -262,3 +248,25 @@ def test_any_garbage_gives_rows_or_an_error(body: bytes) -> None:
         return
     assert done
     assert len(rows) <= len(body)
+
+
+@given(page=st.lists(st.tuples(I64, TEXT, st.binary(max_size=9)), min_size=1), data=st.data())
+def test_a_damaged_response_is_refused_or_read_as_the_naive_decoder_does(page: list[Row], data: st.DataObject) -> None:
+    body = bytearray(naive.encode(["a", "b", "c"], page, naive.PART))
+    for _ in range(data.draw(st.integers(1, 3))):
+        body[data.draw(st.integers(32, len(body) - 1))] = data.draw(st.integers(0, 255))
+    try:
+        rows, _ = RowDecoder().decode(bytes(body))
+    except RemoteProtocolError:
+        return
+    assert repr(rows) == repr(naive.decode(bytes(body)))  # a NaN is not equal to itself
+
+
+@pytest.mark.skipif(sys.byteorder == "big", reason="the other tests run that code here")
+def test_a_big_endian_machine_reverses_the_bytes_of_numbers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With its code, this little-endian machine reads numbers as if they were big-endian."""
+    body = naive.encode(["a", "b"], [], b"") + pack(">Qqd", 0x21, -7, 0.1)
+    headers = row_values.Headers(2)
+    headers.known[0x21] = [INTEGER, FLOAT]
+    monkeypatch.setattr("sys.byteorder", "big")
+    assert row_values.decode_rows(body, 24, 48, 48, headers) == ([(-7, 0.1)], 48)

@@ -27,7 +27,7 @@ from ...sandbox.local import Sandbox
 from ...sandbox.node import WITHOUT_VERSION, NodeError, library_version
 from ...shell_command import shell_command
 from ...system import directories
-from ...wire.rows import compiled
+from ...wire import row_values
 from ..framework.call import Call
 from ..framework.options import connection_options, format_option
 from ..framework.parsing import Command
@@ -166,8 +166,8 @@ def _check_sandbox(call: Call) -> CheckResult:
 
 
 def _check_compiled(call: Call) -> CheckResult:
-    """Whether the module that writes long results was built (see packages/hatch_build.py)."""
-    if compiled() is not None:
+    """Whether the module that decodes long results is compiled (see packages/hatch_build.py)."""
+    if row_values.__file__.endswith(".so"):
         return CheckResult(OK, "compiled")
     return CheckResult(OK, "slower than they could be: the compiled module is not installed")
 

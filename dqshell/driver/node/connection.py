@@ -54,6 +54,8 @@ from .wide_rows import long_syntax_error, room_for
 
 _log = logging.getLogger(__name__)
 
+_JOINED_PAGE_BYTES = 1 << 15  # larger pages of a result would take more memory, and save no more time
+
 # This query ends at once, and its result is too small to be cut off. So it need not be awaited before a close.
 SCHEMA_VERSION = "PRAGMA schema_version"
 
@@ -251,7 +253,7 @@ class Connection(Requests, ABC):
                 page, complete = decoder.decode(frame.body) if frame.type == messages.Rows.type else ([], False)
             except (LocalProtocolError, RemoteProtocolError):
                 page, complete = [], False
-            if not complete or decoder.is_converted or isinstance(page, str):
+            if not complete or decoder.is_converted:
                 if frame is not None:
                     reader.put_back(frame)
                 return
@@ -357,9 +359,27 @@ class Connection(Requests, ABC):
         self._decoder.begin()
         self.query_sql, self.is_streaming = sql, False
         page, complete = self._page(sql, reply_timeout)
-        return Rows(self._decoder, page, complete, partial(self._page, sql, reply_timeout), self.close)
+        return Rows(self._decoder, page, complete, partial(self._joined_pages, sql, reply_timeout), self.close)
 
-    def _page(self, sql: str, reply_timeout: Patience | None) -> tuple[Page | str, bool]:
+    def _joined_pages(self, sql: str, reply_timeout: Patience | None) -> tuple[Page, bool]:
+        """Like `_page`, but it adds further pages that have arrived already, because a caller has work for each page.
+
+        It stops before a failure, so that the caller first gets the rows that came before it.
+        """
+        limit = self._decoder.decoded_bytes + _JOINED_PAGE_BYTES
+        page, complete = self._page(sql, reply_timeout)
+        while not complete and self._decoder.decoded_bytes < limit and self._has_rows_at_hand:
+            more, complete = self._page(sql, reply_timeout)
+            page += more
+        return page, complete
+
+    @property
+    def _has_rows_at_hand(self) -> bool:
+        if self._spool is not None and self._spool.frames:
+            return self._spool.has_rows
+        return self._reader.has_rows
+
+    def _page(self, sql: str, reply_timeout: Patience | None) -> tuple[Page, bool]:
         """The next page of a result, and whether it is the last."""
         if self.closed:
             raise ConnectionLost("the connection was closed before the result was complete", node=self.address)

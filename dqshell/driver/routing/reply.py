@@ -15,12 +15,12 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...errors.classes import NoAnswer, TimedOut
 from ...errors.facts import Contact, Effect
 from ...system import clock
-from ...wire.rows import Form, Page, Rows
+from ...wire.rows import Page
 from ...wire.values import Value
 from ..node.connection import Connection
 from ..quirks.releases import CRASHES_ON_LATE_READERS
@@ -162,22 +162,11 @@ class Result:
     last_insert_id: int | None = None
     data_version: DataVersion | None = None  # from just before the query, if Session.run was asked for it
     _close: Callable[[], None] | None = None
-    _rows: Rows | None = None
 
     @classmethod
     def of_value(cls, node: str | None, column: str, value: Value) -> Result:
         """A result of one value, for a PRAGMA that we answer ourselves."""
         return cls(node, [column], iter([[(value,)]]))
-
-    def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
-        """Like `pages`, but pages after the first may be text that is already in the output format.
-
-        That happens only while `form` returns a Form, which describes this format (see `wire.rows`).
-        """
-        if self._rows is not None:
-            self._rows.made_by(form)
-        pages: Iterator[Any] = self.pages
-        return pages
 
     def fetchall(self) -> Page:
         """All rows as one list. Raises Error if the result is incomplete."""

@@ -312,7 +312,6 @@ class Run:
         rows = self._sender.unread_rows
         if rows is not None:
             result.pages = self._keeper.between(self._pages(rows, connection, params))
-            result._rows = rows
             result._close = partial(self._give_up, rows)
         return result
 

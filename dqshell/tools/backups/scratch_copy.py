@@ -6,18 +6,15 @@ know the difference:
 
     with scratch_copy(node, "shop", progress, options) as copy:
         result = copy.run("SELECT * FROM books")
-
-"The compiled module" is dqshell's optional C extension for rows (see wire/rows.py). Without it, Python does the work.
 """
 
 from __future__ import annotations
 
 import marshal
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from io import FileIO
-from itertools import islice
 from typing import Any
 
 from ...data_directory.damage import Damaged
@@ -29,7 +26,7 @@ from ...errors import Error
 from ...system.atomic_file import scratch_file, scratch_space
 from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress
-from ...wire.rows import Form, Page, compiled
+from ...wire.rows import Page
 from ..recovery.page_file import PageFile, scratch_database
 from ..recovery.unknown_schema import THIS_SQLITE, skip_unknown
 from .dump import CopyOptions, fetch
@@ -101,57 +98,15 @@ class CopyReader:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self._module = compiled()
-        # The compiled module tells a text from a blob by the type bytearray, and cuts it off at a NUL by itself.
-        connection.text_factory = bytearray if self._module else _as_a_server_sends_it
+        connection.text_factory = _as_a_server_sends_it
 
     def run(self, sql: str, params: Any = ()) -> Result:
         with _reading():
             cursor = self._connection.execute(sql, params)
-        if self._module:
-            result: Result = _CompiledResult(cursor, self._module)
-        else:
-            result = Result(None)
-            result.pages = _pages(cursor)
+        result = Result(None)
+        result.pages = _pages(cursor)
         result.columns = [name for name, *_ in cursor.description or ()]
         return result
-
-
-class _CompiledResult(Result):
-    """A result whose rows go through the compiled module, which understands only the format that servers send.
-
-    So the module first encodes some rows of the cursor as the "body" of a server's answer. It then decodes that body
-    into a `Page`, which here is a list of rows, or writes it straight as text in an output format.
-    """
-
-    def __init__(self, cursor: sqlite3.Cursor, module: Any) -> None:
-        super().__init__(None)
-        self._cursor = cursor
-        self._module = module
-        self._width = len(cursor.description or ())
-        self.pages = map(self._decode, iter(self._next_body, None))
-
-    def pages_made_by(self, form: Callable[[], Form | None]) -> Iterator[Page | str]:
-        """Yield the result in parts: the first as rows, and each later one as finished text if possible.
-
-        `form` returns the output format for the compiled module, or None if the module cannot write that format. A part
-        that the module does not write is yielded as rows, too.
-        """
-        yield from islice(self.pages, 1)  # the first row of an output file has rules of its own
-        while body := self._next_body():
-            shape = form()
-            text = self._module.write(body, 0, self._width, shape) if shape else None
-            yield self._decode(body) if text is None else text
-
-    def _next_body(self) -> bytes | None:
-        raise_if_interrupted()
-        with _reading():
-            body: bytes | None = self._module.encode(self._cursor, _RESULT_PAGE_BYTES)
-        return body
-
-    def _decode(self, body: bytes) -> Page:
-        page: Page = self._module.decode(body, 0, self._width)
-        return page
 
 
 def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
@@ -160,7 +115,7 @@ def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
     with _reading():
         for row in cursor:
             page.append(row)
-            size += len(marshal.dumps(row))  # the quickest way to measure values of any type
+            size += len(marshal.dumps(row, 2))  # the quickest way to measure any values; later versions are slower
             if size >= _RESULT_PAGE_BYTES or len(page) == _RESULT_PAGE_ROWS:
                 raise_if_interrupted()
                 yield page

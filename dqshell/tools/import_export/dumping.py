@@ -268,7 +268,7 @@ class SqlDump:
         return _Rows(name, columns, bool(rowid), sql)
 
     def _write_rows(self, rows: _Rows, whole: WholeTexts, write: Write) -> None:
-        """Write the rows of one query as INSERT statements. A page that is a `str` is formatted already."""
+        """Write the rows of one query as INSERT statements."""
         settings = Settings("insert")
         settings.table = rows.table
         settings.lossless = True
@@ -279,11 +279,8 @@ class SqlDump:
         result = whole.run()
         try:
             renderer.columns(rows.columns)
-            for page in whole.pages(result, renderer.form):
-                if isinstance(page, str):
-                    renderer.text(page)
-                else:
-                    renderer.rows(page)
+            for page in whole.pages(result):
+                renderer.rows(page)
         finally:
             result.close()
         renderer.finish()

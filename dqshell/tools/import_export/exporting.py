@@ -24,6 +24,7 @@ from ...output.output_file import is_regular_file, kind_of, packer
 from ...output.progress import FileProgress, with_progress
 from ...render.renderer import Page, Write, open_renderer
 from ...render.settings import Settings
+from ...render.values import is_utf_8
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
@@ -111,10 +112,7 @@ class TableExport:
 
 
 def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:
-    """Run the query, write its rows, and `tell` the user what the format cannot keep. Raises Error.
-
-    A page is a list of rows, or finished text if the optional compiled module has rendered it in the renderer's `form`.
-    """
+    """Run the query, write its rows, and `tell` the user what the format cannot keep. Raises Error."""
     settings.lossless = True
     renderer = open_renderer(settings, write)
     if not renderer.keeps_nul:
@@ -124,11 +122,8 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
     columns = whole.names or result.columns or []
     try:
         renderer.columns(columns)
-        for page in whole.pages(result, renderer.form):
+        for page in whole.pages(result):
             raise_if_interrupted()
-            if isinstance(page, str):
-                renderer.text(page)
-                continue  # a page that the compiled module has rendered is all UTF-8
             not_utf_8.update(columns[place] for place in _not_utf_8(page))
             if not_utf_8 and settings.mode in ("json", "jsonl"):
                 raise Error(
@@ -150,17 +145,13 @@ def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Calla
 
 def _not_utf_8(page: Page) -> list[int]:
     """The positions of the columns that have texts which are not UTF-8."""
-    if _is_utf_8(page):
+    if _has_only_utf_8(page):
         return []
-    return [place for place, column in enumerate(zip(*page, strict=True)) if not _is_utf_8([column])]
+    return [place for place, column in enumerate(zip(*page, strict=True)) if not _has_only_utf_8([column])]
 
 
-def _is_utf_8(page: Page) -> bool:
-    try:
-        "".join([cell for row in page for cell in row if isinstance(cell, str)]).encode()
-    except UnicodeEncodeError:
-        return False
-    return True
+def _has_only_utf_8(page: Page) -> bool:
+    return is_utf_8("".join([cell for row in page for cell in row if type(cell) is str]))
 
 
 def export_to_file(

@@ -9,9 +9,9 @@ The search reads all rows anyway, so it also looks for other values that the cal
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from enum import IntEnum
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ...driver import Result, Session
 from ...driver.quirks.releases import RUNS_ALONE, needs_cleanup
@@ -125,13 +125,10 @@ class WholeTexts:
             values[place] = _TEXT_AS_HEX.format(values[place])
         return self._reader.run(self._query.select(", ".join(f"{value} AS _" for value in values)))
 
-    def pages(self, result: Result, form: Callable[[], Any]) -> Iterator[list[tuple[Value, ...]] | str]:
-        """Return the pages of the result, each as a list of rows.
-
-        If no column has a NUL, a page may instead be text that is ready for output, in the format that `form` returns.
-        """
+    def pages(self, result: Result) -> Iterator[list[tuple[Value, ...]]]:
+        """Return the pages of the result, with whole texts."""
         if not self.cut:
-            return result.pages_made_by(form)
+            return result.pages
         return (list(map(self._with_whole_texts, page)) for page in result.pages)
 
     def _with_whole_texts(self, row: tuple[Value, ...]) -> tuple[Value, ...]:

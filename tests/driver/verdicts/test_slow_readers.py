@@ -90,6 +90,7 @@ def test_a_full_disk_costs_no_row_and_one_warning_for_each_result(sim, session, 
         raise OSError(errno.ENOSPC, "No space left on device")
 
     monkeypatch.setattr(Backlog, "append", full)
+    monkeypatch.setattr("dqshell.driver.node.spool._BATCH_BYTES", 1)  # so that this small result needs the file
     for count in 1, 2:
         result = session.run(MANY_ROWS)
         threads.run_for(0.3)

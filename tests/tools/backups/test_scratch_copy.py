@@ -15,7 +15,6 @@ from dqshell.tools.backups.dump import CopyOptions
 from dqshell.tools.backups.scratch_copy import CopyReader, UnreadableCopy, scratch_copy
 from dqshell.tools.import_export.exporting import _write_rows
 from dqshell.tools.import_export.nul_texts import WholeTexts
-from dqshell.wire.rows import compiled
 
 ROWS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 1100) SELECT i, randomblob({}) FROM s"
 
@@ -47,10 +46,9 @@ def exported(database: sqlite3.Connection, mode: str, names: list[str]) -> tuple
     return "".join(pieces), told
 
 
-@pytest.mark.skipif(not compiled(), reason="the compiled module was not built")
 @pytest.mark.parametrize("width", [1, 2, 17])
 @pytest.mark.parametrize("last", ["1", "'a' || char(0) || 'b'", "CAST(x'ff' AS TEXT)"])
-def test_the_compiled_module_exports_what_python_does(monkeypatch, width, last) -> None:
+def test_an_export_from_the_copy_does_not_depend_on_its_pages(monkeypatch, width, last) -> None:
     monkeypatch.setattr("dqshell.tools.backups.scratch_copy._RESULT_PAGE_BYTES", 300)
     chance, names = random.Random(width), [f"c{number}" for number in range(width)]
     modes = ("csv", "tsv", "json", "jsonl", "insert", "list", "html")
@@ -58,10 +56,10 @@ def test_the_compiled_module_exports_what_python_does(monkeypatch, width, last) 
         database.execute(f"CREATE TABLE t({','.join(names)})")
         for row in [*(chance.choices(VALUES, k=width) for _ in range(150)), [last] * width]:
             database.execute(f"INSERT INTO t VALUES ({','.join(row)})")
-        quick = [exported(database, mode, names) for mode in modes]
-        monkeypatch.setattr("dqshell.tools.backups.scratch_copy.compiled", lambda: None)
-        assert quick == [exported(database, mode, names) for mode in modes]
-    assert quick[modes.index("insert")][0].count("INSERT INTO") == 151
+        paged = [exported(database, mode, names) for mode in modes]
+        monkeypatch.setattr("dqshell.tools.backups.scratch_copy._RESULT_PAGE_BYTES", 1)
+        assert paged == [exported(database, mode, names) for mode in modes]
+    assert paged[modes.index("insert")][0].count("INSERT INTO") == 151
 
 
 def test_a_failure_after_some_rows_is_not_taken_for_their_end() -> None:
