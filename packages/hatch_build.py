@@ -1,9 +1,12 @@
 """Adds to a package what is not among the sources: the commit of the clone, and the optional compiled module.
 
-That is dqshell/wire/_rows.c, for every Python from 3.10 on (abi3).
+That is dqshell/wire/row_values.py, compiled by mypyc. Only the version of Python that has built it imports it. Any
+other takes the source, which is in the package, too. An editable installation never gets the module, because it would
+hide changes of the source.
 
-Without a compiler or Python's headers the package is complete all the same, and slower with long results. `dqshell
-doctor` tells which it is. DQSHELL_COMPILE=no leaves the module out; DQSHELL_COMPILE=yes makes a failure an error.
+Without a compiler, Python's headers or mypy the package is complete all the same, and slower with long results.
+`dqshell doctor` tells which it is. DQSHELL_COMPILE=no leaves the module out; DQSHELL_COMPILE=yes makes a failure an
+error.
 """
 
 from __future__ import annotations
@@ -11,7 +14,9 @@ from __future__ import annotations
 import os
 import runpy
 import shlex
+import shutil
 import subprocess
+import sys
 import sysconfig
 import tempfile
 from pathlib import Path
@@ -19,15 +24,21 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-SOURCE = "dqshell/wire/_rows.c"
-MODULE = "dqshell/wire/_rows.abi3.so"
+SOURCE = "dqshell/wire/row_values.py"
 
 
 class Additions(BuildHookInterface):  # type: ignore[type-arg]  # not generic in Debian 12
+    def dependencies(self) -> list[str]:
+        """What pip and its like fetch for the build. They need not fetch mypyc if it could not work."""
+        if self.target_name == "wheel" and os.environ.get("DQSHELL_COMPILE") != "no" and _has_compiler():
+            return ["mypy", "setuptools"]
+        return []
+
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._scratch = tempfile.TemporaryDirectory()
-        if version != "editable":  # that runs in the clone, and asks git each time
-            self._add_commit(build_data)
+        if version == "editable":  # that runs in the clone, and asks git each time
+            return
+        self._add_commit(build_data)
         if self.target_name == "wheel":
             self._add_compiled_module(build_data)
 
@@ -45,35 +56,43 @@ class Additions(BuildHookInterface):  # type: ignore[type-arg]  # not generic in
 
     def _add_compiled_module(self, build_data: dict[str, Any]) -> None:
         choice = os.environ.get("DQSHELL_COMPILE", "")
-        module = Path(self.root, MODULE)
-        module.unlink(missing_ok=True)
         if choice == "no":
             return
-        flags = [flag for name in ("CPPFLAGS", "CFLAGS", "LDFLAGS") for flag in shlex.split(os.environ.get(name, ""))]
-        error = compile_to(module, Path(self.root, SOURCE), *flags)
-        if not error:
-            platform = sysconfig.get_platform().replace("-", "_").replace(".", "_")
-            build_data["pure_python"] = False
-            build_data["tag"] = f"cp310-abi3-{platform}"
-            build_data["artifacts"].append(MODULE)
-        elif choice == "yes":
-            raise RuntimeError(error)
+        folder = Path(self._scratch.name)
+        try:
+            files = compile_copy(Path(self.root), folder)
+        except RuntimeError:
+            if choice == "yes":
+                raise
+            return
+        platform = sysconfig.get_platform().replace("-", "_").replace(".", "_")
+        build_data["pure_python"] = False
+        build_data["tag"] = f"py3-none-{platform}"
+        for file in files:
+            build_data["force_include"][str(file)] = str(file.relative_to(folder))
 
 
-def compile_to(module: Path, source: Path, *flags: str) -> str:
-    """Compile the module; "" if that worked, and else what the compiler said."""
-    compiler = shlex.split(os.environ.get("CC", "cc"))
-    include = f"-I{sysconfig.get_path('include')}"
-    try:
-        done = subprocess.run(
-            [*compiler, "-std=c11", "-O2", "-shared", "-fPIC", *flags, include, str(source), "-o", str(module)],
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-    except OSError as error:
-        return f"{compiler[0]}: {error.strerror}"
+def _has_compiler() -> bool:
+    compiler = shlex.split(os.environ.get("CC") or "cc")[0]
+    return bool(shutil.which(compiler)) and Path(sysconfig.get_path("include"), "Python.h").exists()
+
+
+def compile_copy(root: Path, folder: Path) -> list[Path]:
+    """Copy the package from `root` into `folder`, and compile the module there. Returns the new files.
+
+    Raises RuntimeError with what mypyc has said.
+    """
+    shutil.copytree(root / "dqshell", folder / "dqshell", ignore=shutil.ignore_patterns("__pycache__", "*.so"))
+    # The name of the folder must not get into the module, so that each build gives the same bytes.
+    flags = f"{os.environ.get('CPPFLAGS', '')} {shlex.quote(f'-ffile-prefix-map={folder}=.')}"
+    done = subprocess.run(
+        [sys.executable, "-m", "mypyc", "--follow-imports=silent", SOURCE],
+        cwd=folder,
+        env={**os.environ, "CC": os.environ.get("CC") or "cc", "CPPFLAGS": flags},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     if done.returncode:
-        module.unlink(missing_ok=True)
-        return done.stderr or f"{compiler[0]} ended with {done.returncode}"
-    return ""
+        raise RuntimeError(f"mypyc cannot compile {SOURCE}:\n{done.stdout}{done.stderr}")
+    return sorted(folder.glob("dqshell/**/*.so"))

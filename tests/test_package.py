@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import sys
+import sysconfig
 import tarfile
 import zipfile
 from pathlib import Path
@@ -19,7 +20,7 @@ from tests.cli.program import command, surroundings
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parent.parent
-WHEEL = f"dqshell-{__version__}-cp310-abi3-linux_{platform.machine()}.whl"
+WHEEL = f"dqshell-{__version__}-py3-none-linux_{platform.machine()}.whl"
 ARCHIVE = f"dqshell-{__version__}.tar.gz"
 SHARED = {
     "bash-completion/completions/dqshell",
@@ -62,7 +63,27 @@ def test_the_wheel_holds_completions_and_manual_pages_and_no_tests(built: Path) 
     others = {name for name in names if not name.startswith(("dqshell/", f"dqshell-{__version__}."))}
     assert others == set()
     assert {path.relative_to(ROOT).as_posix() for path in (ROOT / "dqshell").rglob("*.py")} <= names
-    assert "dqshell/wire/_rows.abi3.so" in names
+    assert f"dqshell/wire/row_values{sysconfig.get_config_var('EXT_SUFFIX')}" in names
+
+
+def test_the_compiled_module_passes_the_tests_of_its_source(built: Path, tmp_path: Path) -> None:
+    installed = copy_source(tmp_path / "source")
+    shutil.unpack_archive(built / WHEEL, installed, "zip")
+    variables = surroundings(PYTHONPATH=str(installed))
+    which = "from dqshell.wire import row_values; print(row_values.__file__, end='')"
+    assert subprocess.check_output([sys.executable, "-c", which], cwd=installed, env=variables).endswith(b".so")
+    tests = [sys.executable, "-m", "pytest", "-q", "tests/wire/test_rows.py", "tests/wire/test_messages.py"]
+    done = subprocess.run(tests, cwd=installed, env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_an_editable_installation_has_no_compiled_module_that_could_hide_a_change(tmp_path: Path) -> None:
+    source = copy_source(tmp_path / "source")
+    code = "from hatchling.build import build_editable; build_editable('dist')"
+    subprocess.run([sys.executable, "-c", code], cwd=source, env=surroundings(DQSHELL_COMPILE="yes"), check=True)
+    [wheel] = source.glob("dist/*.whl")
+    assert not [name for name in zipfile.ZipFile(wheel).namelist() if name.endswith(".so")]
+    assert not list(source.rglob("*.so"))
 
 
 def test_without_a_compiler_the_wheel_is_pure(tmp_path: Path) -> None:

@@ -48,7 +48,7 @@ def dependencies() -> dict[str, Distribution]:
 
 def copy_sources(target: Path) -> None:
     """The modules and man pages of dqshell, its dependencies, and the licences of these."""
-    ignored = shutil.ignore_patterns("__pycache__", "*.typed", "*.pyi", "*.c", "*.so")
+    ignored = shutil.ignore_patterns("__pycache__", "*.typed", "*.pyi", "*.so")
     shutil.copytree(ROOT / "dqshell", target / "dqshell", ignore=ignored)
     shutil.copytree(ROOT / "completions", target / "dqshell" / "completions")
     (target / "man").mkdir()

@@ -94,9 +94,19 @@ def test_lintian_finds_no_error(package: str) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+def test_the_compiled_module_does_not_tie_the_package_to_one_python(package: str) -> None:
+    depends = subprocess.check_output(["dpkg-deb", "--field", package, "Depends"], text=True)
+    assert "python3:any (>= 3.10~)" in depends
+    assert "<<" not in depends
+
+
 def test_the_program_runs_with_the_compiled_module(root: Root) -> None:
     assert __version__ in root.run("dqshell", "--version")
-    root.run("python3", "-c", "import dqshell.wire._rows")
+    loaded = root.run("python3", "-c", "from dqshell.wire import row_values; print(row_values.__file__)")
+    own_python = "import sysconfig; print(sysconfig.get_config_var('EXT_SUFFIX'))"
+    built_for = subprocess.check_output(["/usr/bin/python3", "-c", own_python], text=True).strip()
+    has_same_python = root.run("python3", "-c", own_python).strip() == built_for
+    assert loaded.strip().endswith(built_for if has_same_python else ".py")
 
 
 @pytest.mark.skipif(not commit(), reason="this is not a clone")
