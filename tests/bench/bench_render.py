@@ -1,87 +1,51 @@
-"""How many rows a second each format renders, beside csv.writer:  python -m tests.bench.bench_render [ROWS]"""
+"""The CPU time of each format and of `.dump`, beside the sqlite3 program on a file with the same rows.
+
+Run it by `./dev bench render [ROWS]`. It compares whole processes, in turn. dqshell has its compiled module.
+"""
 
 from __future__ import annotations
 
-import csv
-import random
+import shutil
 import sys
-from time import perf_counter
-from typing import TYPE_CHECKING
+import tempfile
 
-from dqshell.render.renderer import open_renderer
-from dqshell.render.settings import Settings
-from tests.render.oracle import MODES
+from tests.bench import big
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+RUNS = 3
 
-    from dqshell.render.values import Value
-
-    Row = tuple[Value, ...]
-
-PAGE = 70  # rows in a frame of 4 KiB
+MODES = ("ascii", "box", "column", "csv", "html", "insert", "json", "line", "list", "markdown", "quote", "table", "tcl")
+# For each of our own formats, the nearest one of sqlite3.
+NEAREST = {"jsonl": "json", "tsv": "tabs", "vertical": "line"}
 
 
-class _Sink:
-    """Counts characters, as a file would take them."""
-
-    def __init__(self) -> None:
-        self.size = 0
-
-    def write(self, text: str) -> int:
-        self.size += len(text)
-        return len(text)
-
-
-def _tables(count: int) -> dict[str, list[Row]]:
-    chance = random.Random(1)
-    return {
-        "integer, text, price, NULL": [
-            (number, f"name-of-row-{number:09d}", chance.randrange(10**7) / 100, None) for number in range(count)
-        ],
-        "integer, text, 17-digit real, NULL": [
-            (number, f"name-of-row-{number:09d}", chance.random() * 1000, None) for number in range(count)
-        ],
-        "integer, words, price, NULL/blob/integer in turn": [
-            (number, f"Some words {number:09d}", number / 4, (None, b"12345678", number)[number % 3])
-            for number in range(count)
-        ],
-    }
-
-
-def _render(mode: str) -> Callable[[Sequence[Row]], int]:
-    def run(rows: Sequence[Row]) -> int:
-        sink = _Sink()
-        renderer = open_renderer(Settings(mode), sink.write)
-        renderer.columns([f"c{number}" for number in range(len(rows[0]))])
-        for start in range(0, len(rows), PAGE):
-            renderer.rows(rows[start : start + PAGE])
-        renderer.finish()
-        return sink.size
-
-    return run
-
-
-def _csv_writer(rows: Sequence[Row]) -> int:
-    sink = _Sink()
-    writer = csv.writer(sink)
-    for start in range(0, len(rows), PAGE):
-        writer.writerows(rows[start : start + PAGE])
-    return sink.size
+def measure(rows: int, shape: str, program: list[str]) -> None:
+    with big.big_table(rows, shape) as address, tempfile.TemporaryDirectory() as folder:
+        dqshell = [*program, "-q", "-s", address]
+        sqlite3 = ["sqlite3", "-batch", "-init", "/dev/null", f"{folder}/copy.db"]
+        big.Run([*dqshell, "backup", big.DATABASE, f"{folder}/copy.db"])
+        tasks = {
+            mode: (["-f", mode, big.SELECT], [f".mode {NEAREST.get(mode, mode)}", big.SELECT])
+            for mode in (*MODES, *NEAREST)
+        }
+        tasks[".dump"] = [".dump"], [".dump"]
+        ratios = {}
+        for task, (our_words, their_words) in tasks.items():
+            commands = {"ours": [*dqshell, big.DATABASE, *our_words], "theirs": [*sqlite3, *their_words]}
+            ours, theirs = big.in_turn(RUNS, commands).values()
+            ratios[task] = big.ratio([run.cpu for run in ours], [run.cpu for run in theirs])
+            print(f"  {shape}, {task:9} {big.cpu_compared(ours, theirs, 'sqlite3')}", flush=True)
+    del ratios[".dump"]  # it also fetches a copy of the database, and has a limit of its own
+    slowest = max(ratios, key=ratios.__getitem__)
+    print(f"the slowest of {shape} rows is {slowest}, ratio {ratios[slowest]:.2f}")
 
 
 def main() -> None:
-    count = int(sys.argv[1]) if len(sys.argv) > 1 else 100_000
-    for name, rows in _tables(count).items():
-        print(f"{count:,} rows of {name}, in pages of {PAGE}")
-        runs = {"csv.writer (Python's)": _csv_writer} | {mode: _render(mode) for mode in MODES}
-        for label, run in runs.items():
-            best = float("inf")
-            for _ in range(3):
-                began = perf_counter()
-                size = run(rows)
-                best = min(best, perf_counter() - began)
-            print(f"  {label:22} {count / best:>11,.0f} rows/s {size / best / 1e6:>8.0f} MB/s")
+    if shutil.which("sqlite3") is None:
+        sys.exit("the sqlite3 program is missing: apt-get install sqlite3")
+    rows = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
+    with big.compiled_program() as program:
+        for shape in ("narrow", "wide"):
+            measure(rows, shape, program)
 
 
 if __name__ == "__main__":

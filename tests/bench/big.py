@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import runpy
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
@@ -25,24 +27,58 @@ GO_SHELL = "dqlite"
 
 _CHUNK = 50_000
 
-# Text of 21 characters; every 13th REAL has 16 or 17 digits; NULL, blob and integer in turn.
-_FILL = """
-    WITH RECURSIVE n(i) AS (SELECT {} UNION ALL SELECT i + 1 FROM n WHERE i + 1 < {})
-    INSERT INTO big SELECT i, printf('name-%016d', i), i * 0.37,
-        CASE i % 3 WHEN 0 THEN NULL WHEN 1 THEN CAST(printf('blob%04d', i % 10000) AS BLOB) ELSE i END FROM n
-"""
+# For each shape of the table `big`: its columns, and the values of the row number i.
+SHAPES = {
+    # Text of 21 characters; every 13th REAL has 16 or 17 digits; NULL, blob and integer in turn.
+    "mixed": (
+        "id INTEGER PRIMARY KEY, name TEXT, value REAL, other",
+        """i, printf('name-%016d', i), i * 0.37,
+        CASE i % 3 WHEN 0 THEN NULL WHEN 1 THEN CAST(printf('blob%04d', i % 10000) AS BLOB) ELSE i END""",
+    ),
+    "narrow": (
+        "id INTEGER PRIMARY KEY, name TEXT, n INTEGER, price REAL",
+        "i, 'name' || i, i % 1000, i % 10000 / 100.0",
+    ),
+    # Accents, quotes, long floats, dates and NULLs.
+    "wide": (
+        "id INTEGER PRIMARY KEY, name TEXT, note TEXT, price REAL, ratio REAL, created DATETIME, n INTEGER, email TEXT",
+        """i, CASE i % 4 WHEN 0 THEN 'Zoë Muñoz' WHEN 1 THEN 'O''Brien' WHEN 2 THEN 'Ada' ELSE 'Łukasz' END || i,
+        CASE i % 5 WHEN 0 THEN NULL WHEN 1 THEN 'said "yes", twice' ELSE 'an ordinary note, number ' || i END,
+        i % 10000 / 100.0, i / 7.0, datetime(1700000000 + i * 61, 'unixepoch'), CASE WHEN i % 7 THEN i * 31 END,
+        'user_' || i || '@example.com'""",
+    ),
+}
+
+_FILL = (
+    "WITH RECURSIVE n(i) AS (SELECT {} UNION ALL SELECT i + 1 FROM n WHERE i + 1 < {}) INSERT INTO big SELECT {} FROM n"
+)
 
 
 @contextmanager
-def big_table(rows: int) -> Iterator[str]:
+def big_table(rows: int, shape: str = "mixed") -> Iterator[str]:
     """The address of a node whose database `demo` has a table `big` of so many rows."""
+    columns, values = SHAPES[shape]
     with Sandbox.private(1, latency_ms=100) as sandbox:
         address = sandbox.addresses[0]
         with Session([address], DATABASE, create=True) as session:
-            session.run("CREATE TABLE big(id INTEGER PRIMARY KEY, name TEXT, value REAL, other)")
+            session.run(f"CREATE TABLE big({columns})")
             for start in range(0, rows, _CHUNK):
-                session.run(_FILL.format(start, min(start + _CHUNK, rows)))
+                session.run(_FILL.format(start, min(start + _CHUNK, rows), values))
         yield address
+
+
+@contextmanager
+def compiled_program() -> Iterator[list[str]]:
+    """The command that runs dqshell as a package has it, with the compiled module. PROGRAM runs the source alone."""
+    with tempfile.TemporaryDirectory() as folder:
+        apart(_compile, folder)
+        yield ["env", f"PYTHONPATH={folder}", PROGRAM]
+
+
+def _compile(folder: str) -> None:
+    root = Path(__file__).parents[2]
+    runpy.run_path(str(root / "packages/hatch_build.py"))["compile_copy"](root, Path(folder))
+    subprocess.run([sys.executable, "-m", "compileall", "-q", f"{folder}/dqshell"], check=True)
 
 
 class Run:

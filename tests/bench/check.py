@@ -17,6 +17,7 @@ _INSERTS = ("autocommit", "transaction", "session")
 _KINE_TABLES = ("backlog", "objects")
 _LOADS = ("restore", "import")
 _RESTORES = ("wide", "narrow", "many", "index")
+_SHAPES = ("narrow", "wide")
 
 # For each benchmark: what a line of its output begins with, the text before the figure, and the least or the most.
 # The comments name the baseline, and the reason for the limit. A "ceiling" is what the program reaches today, with room
@@ -50,11 +51,20 @@ GOALS = {
     ],
     # A bare client that sends each INSERT alone. The limit fails if they no longer travel together.
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
-    # A client that only receives the rows. Formatting must keep up with the node. Our start does not count, because its
-    # share depends on the node's speed, and it has a limit of its own.
-    "csv": [("without its start", "ratio", "<=", 1 * NOISE)],
-    # Python's sqlite3 and csv. A script of one's own must not be faster.
-    "export": [(f"{table},", "ratio", "<=", 1) for table in ("big", "short")],
+    # go-dqlite's shell, in elapsed time; and MiB. These are ceilings. The aims are 0.75 with the compiled module, 1.0
+    # without it, and 25 MiB.
+    "csv": [
+        *[(f"{shape}, compiled", "ratio", "<=", 1.1 * NOISE) for shape in _SHAPES],
+        *[(f"{shape}, source", "ratio", "<=", 1.3 * NOISE) for shape in _SHAPES],
+        *[(f"memory of {shape}, {how}", ":", "<=", 29) for shape in _SHAPES for how in ("compiled", "source")],
+    ],
+    # The sqlite3 program, in the same mode. The limit for `.dump` is a ceiling.
+    "render": [
+        *[(f"the slowest of {shape}", "ratio", "<=", 4) for shape in _SHAPES],
+        *[(f"  {shape}, .dump", "ratio", "<=", 4.4 * NOISE) for shape in _SHAPES],
+    ],
+    # Python's sqlite3 and csv. This is a ceiling for fetching the copy, and for checking that every value survives.
+    "export": [(f"{table},", "ratio", "<=", 2 * NOISE) for table in ("big", "short")],
     # A plain import of the same file. Looking for each row may add half.
     "on_conflict": [(f"{table},", "ratio", "<=", 1.5) for table in ("one key", "two keys")] * 6,
     "round_trips": [
