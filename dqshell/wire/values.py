@@ -11,13 +11,12 @@ The parameters (7, "Ada") of a request take three words, which `encode_params` m
     07 00 00 00 00 00 00 00    7
     41 64 61 00 00 00 00 00    "Ada"
 
-`decode_values` reads the values of a row for rows.py. `Encoded.joined` is a shortcut for bulk inserts, which encodes
-many fields of a text file without making an object for each.
+`decode_values` reads the values of a row for rows.py.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from struct import Struct
 from struct import error as struct_error
 from typing import TypeAlias
@@ -40,26 +39,24 @@ MAX_PARAMS = 255
 Servers do not notice an overflow. For more parameters, see `ManyParams`.
 """
 
-_NONE = type(None)
+_HAS_NUL = "the text has a NUL character, which dqlite cannot receive in text"
 _NULL = bytes(8)
 _PADDING = [bytes(8 - excess) for excess in range(8)]  # the NUL and the padding of a text, by its length modulo 8
-_TEXT_PADDING = [padding.decode() for padding in _PADDING]
+_encode_float = Struct("<d").pack
+_encode_integer = Struct("<q").pack
 _decode_float = Struct("<d").unpack_from
 _decode_integer = Struct("<q").unpack_from
 
 
 def encode_text(value: str) -> bytes:
     """Encode a text with NUL and padding. Raises LocalProtocolError if it contains a NUL or cannot be UTF-8."""
-    try:
-        data = value.encode()
-    except UnicodeEncodeError:
-        data = _encode_surrogates(value)
-    if 0 in data:
-        raise LocalProtocolError("the text has a NUL character, which dqlite cannot receive in text")
+    data = value.encode() if value.isascii() else _encode_unicode(value)
+    if "\0" in value:
+        raise LocalProtocolError(_HAS_NUL)
     return data + _PADDING[len(data) & 7]
 
 
-def _encode_surrogates(value: str) -> bytes:
+def _encode_unicode(value: str) -> bytes:
     try:
         return value.encode("utf-8", "surrogateescape")
     except UnicodeEncodeError:
@@ -91,16 +88,6 @@ def decode_blob(body: bytes, offset: int, end: int) -> tuple[bytes, int]:
 
 # The parameters of a statement.
 
-_CODES: dict[type, int] = {int: INTEGER, bool: INTEGER, float: FLOAT, str: TEXT, bytes: BLOB, _NONE: NULL}
-_ENCODERS: dict[type, Callable[..., bytes]] = {
-    int: Struct("<q").pack,
-    bool: Struct("<q").pack,
-    float: Struct("<d").pack,
-    str: encode_text,
-    bytes: encode_blob,
-    _NONE: lambda _: _NULL,
-}
-
 
 def encode_params(params: Params) -> bytes:
     """Encode the parameters of a statement: their number, a byte for the type of each, padding, and the values.
@@ -120,61 +107,37 @@ def encode_params(params: Params) -> bytes:
 
 def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
     """`count_size` is the number of bytes in which the parameters are counted: 1 in schema 0, and 4 in schema 1."""
-    # Texts alone, as in an import, can be encoded faster. The quickest test for that case is to try to join them.
+    codes: list[int] = []
+    cells: list[bytes] = []
     try:
-        joined = "".join(params) if not params or isinstance(params[0], str) else None  # type: ignore[arg-type]
-    except TypeError:
-        joined = None
-    try:
-        if joined is not None:
-            codes = bytes((TEXT,)) * len(params)
-            cells = [_encode_texts(params, joined)]  # type: ignore[arg-type]
-        else:
-            codes = bytes([_CODES[type(value)] for value in params])
-            cells = [_ENCODERS[type(value)](value) for value in params]
-    except (KeyError, LocalProtocolError, struct_error):
-        raise _encoding_error(params) from None
-    return b"".join((_header(codes, count_size), *cells))
-
-
-def _header(codes: bytes, count_size: int = 1) -> bytes:
-    return b"".join((len(codes).to_bytes(count_size, "little"), codes, bytes(-(count_size + len(codes)) % 8)))
-
-
-def _encode_texts(values: Sequence[str], joined: str) -> bytes:
-    """Like `encode_text` for each value, but fast for many ordinary texts. `joined` is `"".join(values)`."""
-    if "\0" in joined:  # `encode_text` raises the error for a NUL
-        return b"".join(map(encode_text, values))
-    if joined.isascii():  # then the length of each text is its number of bytes
-        parts = [""] * (2 * len(values))
-        parts[::2] = values
-        parts[1::2] = [_TEXT_PADDING[len(value) & 7] for value in values]
-        return "".join(parts).encode()
-    texts = _encode_surrogates("\0".join(values)).split(b"\0")
-    encoded = [b""] * (2 * len(texts))
-    encoded[::2] = texts
-    encoded[1::2] = [_PADDING[len(data) & 7] for data in texts]
-    return b"".join(encoded)
-
-
-def _encoding_error(params: Sequence[Value]) -> LocalProtocolError:
-    """The error for the first parameter that cannot be encoded. The quick ways to encode do not tell which it is."""
-    for number, value in enumerate(params, 1):
-        if type(value) not in _ENCODERS:
-            return LocalProtocolError(
-                f"parameter {number}: an object of type {type(value).__name__} is not an SQL value"
-            )
-        try:
-            _ENCODERS[type(value)](value)
-        except LocalProtocolError as error:
-            return LocalProtocolError(f"parameter {number}: {error}")
-        except struct_error:
-            return LocalProtocolError(f"parameter {number}: SQLite cannot store an integer of more than 64 bits")
-    raise AssertionError("nothing is wrong with them")
-
-
-HOLE = b"\x7f" * 7  # keeps the place of a REAL among joined texts: with its NUL, it fills one word
-_TO_NULS = bytes.maketrans(b" \xff", b"\0 ")  # for `_encode_joined`: padding to NULs, and 0xff back to spaces
+        for value in params:
+            if isinstance(value, str):  # as in encode_text, without the time for a call
+                data = value.encode() if value.isascii() else _encode_unicode(value)
+                if "\0" in value:
+                    raise LocalProtocolError(_HAS_NUL)
+                cells.append(data + _PADDING[len(data) & 7])
+                codes.append(TEXT)
+            elif value is None:
+                cells.append(_NULL)
+                codes.append(NULL)
+            elif type(value) is float:
+                cells.append(_encode_float(value))
+                codes.append(FLOAT)
+            elif type(value) is int or type(value) is bool:
+                cells.append(_encode_integer(value))
+                codes.append(INTEGER)
+            elif type(value) is bytes:
+                cells.append(encode_blob(value))
+                codes.append(BLOB)
+            else:
+                raise LocalProtocolError(f"an object of type {type(value).__name__} is not an SQL value")
+    except LocalProtocolError as error:
+        raise LocalProtocolError(f"parameter {len(codes) + 1}: {error}") from None
+    except struct_error:
+        problem = "SQLite cannot store an integer of more than 64 bits"
+        raise LocalProtocolError(f"parameter {len(codes) + 1}: {problem}") from None
+    count = len(codes).to_bytes(count_size, "little")
+    return b"".join((count, bytes(codes), bytes(-(count_size + len(codes)) % 8), *cells))
 
 
 class Encoded:
@@ -183,25 +146,6 @@ class Encoded:
     def __init__(self, params: Sequence[Value]) -> None:
         self.data = encode_params(params)
         self._count = len(params)
-
-    @classmethod
-    def joined(cls, data: bytes, separator: bytes, codes: bytes, reals: Sequence[float] = ()) -> Encoded | None:
-        """Encode texts joined by a one-byte separator, much faster than one by one. Returns None if that is impossible.
-
-        `codes` has the type code of each value. In `data`, an empty text stands for a NULL, and HOLE for a REAL. The
-        values of the REALs are in `reals`, in their order.
-        """
-        if not 0 < len(codes) <= MAX_PARAMS:
-            return None
-        encoded = _encode_joined(data, separator)
-        if encoded is not None and reals:
-            encoded = _with_reals(encoded, reals)
-        if encoded is None:
-            return None
-        self = cls.__new__(cls)  # without __init__, which encodes values one by one
-        self.data = _header(codes) + encoded
-        self._count = len(codes)
-        return self
 
     def __len__(self) -> int:
         return self._count
@@ -213,33 +157,6 @@ class ManyParams(Encoded):
     def __init__(self, params: Sequence[Value]) -> None:
         self.data = _encode_params(params, 4)
         self._count = len(params)
-
-
-def _encode_joined(data: bytes, separator: bytes) -> bytes | None:
-    """Encode texts that are joined by separators. Returns None if they contain a byte that this method cannot keep.
-
-    Each separator is turned into a tab, which `expandtabs` replaces by 1 to 8 spaces, up to the next multiple of 8.
-    These spaces are turned into NULs, which is exactly the end and the padding that a text needs.
-    """
-    # A text must not contain a NUL. A line end would make `expandtabs` count from 0 again. And 0xff is needed below,
-    # where it stands in for the spaces of the texts, so that those are not turned into NULs.
-    if any(byte in data for byte in (b"\0", b"\n", b"\r", b"\xff")):
-        return None
-    if separator != b"\t" and b"\t" in data:
-        return None
-    to_tabs = bytes.maketrans(b" " + separator, b"\xff\t")
-    return (data.translate(to_tabs) + b"\t").expandtabs(8).translate(_TO_NULS)
-
-
-def _with_reals(texts: bytes, reals: Sequence[float]) -> bytes | None:
-    """Replace each HOLE in the encoded texts by the next REAL. Returns None if other bytes look like holes."""
-    between = texts.split(HOLE + b"\0")
-    if len(between) != len(reals) + 1:
-        return None
-    parts = [b""] * (2 * len(reals) + 1)
-    parts[::2] = between
-    parts[1::2] = map(_ENCODERS[float], reals)
-    return b"".join(parts)
 
 
 def decode_params(body: bytes, offset: int, end: int, count_size: int = 1) -> tuple[tuple[Value, ...], int]:

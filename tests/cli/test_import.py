@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.driver import Connection, Session
+from dqshell.driver.quirks.releases import COUNTS_IN_A_BYTE
 from dqshell.errors import Error, Interrupted, NoLeader
 from dqshell.errors.facts import Partial
 from dqshell.system import interrupts
@@ -375,3 +376,21 @@ def test_a_word_that_may_stand_for_null_is_named_if_it_makes_numbers_text(table)
     assert table().run(data, "-H").stderr == Facts("'price'", "n/a", "--null")
     assert "--null" not in t.run(data, "-H", "--null", "n/a").stderr
     assert t == [[1, 9.99], [2, None], [3, 120.5]]
+
+
+@pytest.mark.parametrize(
+    ("setup", "is_quick"),
+    [
+        ("CREATE TABLE t (a, b)", True),
+        ("CREATE TABLE t (a PRIMARY KEY, b REFERENCES t)", False),
+        ("CREATE TABLE t (a, b); CREATE TRIGGER slow AFTER INSERT ON t BEGIN SELECT count(*) FROM t; END", False),
+    ],
+)
+def test_a_statement_is_large_only_if_its_rows_are_quick_and_the_server_counts_them(
+    cluster: Sandbox, database: str, setup: str, is_quick: bool
+) -> None:
+    with Session(cluster.addresses, database, create=True) as session:
+        for statement in setup.split("; ", 1):
+            session.run(statement)
+        is_large = is_quick and not session.kind.may(COUNTS_IN_A_BYTE)
+        assert TargetTable(session, "t").rows_in_statement(2) == (500 if is_large else 127)

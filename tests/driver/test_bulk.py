@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.driver import Connection, Session
-from dqshell.driver.bulk.batch import RejectedRow, most_rows
+from dqshell.driver.bulk.batch import RejectedRow, most_rows, most_short_rows
 from dqshell.driver.bulk.insert import MAX_CAREFUL_BATCH_ROWS, Bulk
 from dqshell.driver.bulk.pack import Pack
 from dqshell.errors import (
@@ -55,6 +55,27 @@ def test_every_type_arrives_in_any_number_of_rows(session: Session) -> None:
 
 def pack(values: Sequence[Value], width: int, first: int = 0) -> Pack:
     return Pack(values, width, lambda place: first + place)
+
+
+def test_a_pack_of_more_than_255_values_arrives_on_any_server(session: Session) -> None:
+    rows = [(number, (None, number / 7, "é'", b"\0")[number % 4]) for number in range(most_short_rows(2))]
+    large = pack([value for row in rows for value in row], 2)
+    large.compact()
+    bulk = Bulk(session, "t", width=2)
+    bulk.extend(large)
+    bulk.flush()
+    assert content(session) == rows
+
+
+def test_a_pack_that_is_larger_than_a_batch_is_divided(session: Session) -> None:
+    bulk = Bulk(session, "t", width=2, rows=30)
+    with pytest.raises(IntegrityError):
+        bulk.extend(pack([value for number in [*range(60), *range(40)] for value in (number, "x")], 2))
+    assert bulk.stopped_at is not None
+    assert (bulk.applied, bulk.stopped_at.origin) == (60, 60)
+    bulk = Bulk(session, "t", width=2, rows=30)
+    bulk.extend(pack([value for number in range(100, 200) for value in (number, "x")], 2))
+    assert (bulk.settled, bulk.pending) == (75, 25)
 
 
 def test_rows_may_come_one_by_one_and_in_packs(session: Session) -> None:

@@ -30,18 +30,11 @@ def test_many_texts_are_encoded_as_each_is(texts: list[str | None]) -> None:
     assert values.encode_params(texts) == head + bytes(-len(head) % 8) + cells
 
 
-@given(
-    texts=st.lists(st.one_of(TEXT, st.text("ab é\t\r\n€", max_size=20)), min_size=1, max_size=20),
-    separator=st.sampled_from([",", "\t", " ", "|", "\x1f"]),
-)
-def test_joined_texts_are_encoded_as_they_are_apart(texts: list[str], separator: str) -> None:
-    texts = [text.replace(separator, "") for text in texts]
-    data = separator.join(texts).encode("utf-8", "surrogateescape")
-    encoded = values.Encoded.joined(data, separator.encode(), bytes((values.TEXT,)) * len(texts))
-    unusual = set("\t\r\n\udcff") - {separator}
-    assert (encoded is None) == (not unusual.isdisjoint("".join(texts)))
-    assert encoded is None or encoded.data == values.encode_params(texts)
-    assert values.Encoded.joined(data, separator.encode(), bytes((values.TEXT,)) * 256) is None
+@given(some=st.lists(st.one_of(VALUE, st.text("ab é\t\r\n€", max_size=20)), min_size=1, max_size=20))
+def test_more_than_255_parameters_come_back_as_they_were(some: list[Value]) -> None:
+    params = (some * 300)[:300]
+    data = values.ManyParams(params).data
+    assert values.decode_params(data, 0, len(data), count_size=4) == (tuple(params), len(data))
 
 
 @pytest.mark.parametrize("bad", ["nul\0", "\ud800", "é\ud800", "é\0"])

@@ -45,10 +45,18 @@ _ROW_ERRORS = (ProgrammingError, IntegrityError, DataError, LocalProtocolError)
 
 _SAVEPOINT = "dqshell_row"
 
+_MAX_SHORT_VALUES = 2000  # in one statement; more of them would save next to no time
+_MAX_KEPT_STATEMENTS = 64  # a pipe may deliver its rows in packs of any size
+
 
 def most_rows(width: int) -> int:
-    """How many rows of `width` values fit into one statement."""
+    """How many rows of `width` values fit into one statement on any server."""
     return max(MAX_PARAMS // width, 1)
+
+
+def most_short_rows(width: int) -> int:
+    """The same for a server that takes more than MAX_PARAMS, if the rows are short and quick to insert."""
+    return max(min(_MAX_SHORT_VALUES // width, MAX_CAREFUL_BATCH_ROWS), 1)
 
 
 @dataclass(eq=False)
@@ -73,7 +81,7 @@ class BadRow(Exception):
 
 
 class InsertStatement(BulkWork):
-    """The INSERT statement for any number of rows, up to `most`.
+    """The INSERT statement for any number of rows. Every server takes `most` of them.
 
     `around` is the SQL before and after the rows, and `width` the number of values in a row. `meanwhile` does some of
     the caller's work while the server is busy. `defaults` has, by position, the SQL that replaces the value DEFAULT.
@@ -90,6 +98,7 @@ class InsertStatement(BulkWork):
         # The numbers of rows that occur when a full statement is halved again and again, rounded down and up: for 51
         # rows, these are 51, 25, 26, 12, 13 and so on. Statements of these sizes recur, so they are worth preparing.
         self._usual = {rows for half in range(8) for rows in (self.most >> half, -(-self.most >> half))}
+        self._usual.add(most_short_rows(width))
         self._before, self._behind = around
         self._defaults = defaults
         self.is_bad = False  # over a quarter of the last pack was bad, so the next one is tried row by row
@@ -120,6 +129,8 @@ class InsertStatement(BulkWork):
         self.changed = 0
         for count, same_size in groupby(packs, lambda pack: pack.count):
             if count not in self._statements:
+                if len(self._statements) == _MAX_KEPT_STATEMENTS:
+                    self._statements.clear()
                 self._statements[count] = Statement(self.sql(count))
             self._to_send = deque(same_size)
             self.requests = len(self._to_send)  # tells the session how many requests this work takes

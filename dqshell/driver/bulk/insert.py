@@ -4,9 +4,9 @@ One request and one commit for each row would make `import`, `restore` and `exec
 into packs, which are the rows of one INSERT, and packs into batches, each of which is one transaction. With 5 short
 columns, a pack has 51 rows, and a batch 10,000.
 
-Rows are bound to a prepared INSERT, as many as 255 parameters allow. A batch is sent only when it is complete, so other
-writers wait no longer than necessary. It is kept until its COMMIT is confirmed. If the leadership moves before that,
-the batch is sent again to the next leader.
+Rows are bound to a prepared INSERT, as many as 255 parameters allow, unless the caller brings larger packs. A batch is
+sent only when it is complete, so other writers wait no longer than necessary. It is kept until its COMMIT is confirmed.
+If the leadership moves before that, the batch is sent again to the next leader.
 
 If a row violates a constraint, the batch is rolled back, and sent again in small transactions. These are "careful":
 each INSERT has a savepoint, so that a bad row is left out, and only noted in `batch.bad` (see batch.py). In a
@@ -165,6 +165,11 @@ class Bulk:
 
     def extend(self, pack: Pack) -> None:
         """Add a pack of rows, at most as many as fit into one statement. Raises as `add` does."""
+        if pack.count > self.most_rows:
+            middle = pack.count // 2
+            self.extend(pack.part(0, middle))
+            self.extend(pack.part(middle, pack.count - middle))
+            return
         if self.pending + pack.count > self.most_rows:
             self.flush()
         self._pack()
@@ -215,7 +220,7 @@ class Bulk:
                 self._settle(packs[len(packs) // 2 :])
                 return
             # Finding the bad rows takes long, so do it in small transactions that let other writers in.
-            few = max(MAX_CAREFUL_BATCH_ROWS // self._insert.most, 1)  # packs for each transaction, of `most` rows each
+            few = max(MAX_CAREFUL_BATCH_ROWS // max(pack.count for pack in packs), 1)  # packs for each transaction
             for begin in range(0, len(packs), few):
                 self._commit(packs[begin : begin + few], careful=True)
 

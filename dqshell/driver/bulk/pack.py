@@ -4,7 +4,6 @@ A request costs a server much more than a row, so loads send many rows at once. 
 known to be applied, because a group must be sent again after a failover, or in parts to find a bad row.
 
     Pack        the rows of one INSERT, as a flat list: (1, 'a') and (2, 'b') are [1, 'a', 2, 'b'], with the width 2
-    JoinedPack  the same as bytes from a file, b"1,a,2,b", which `import` encodes without a Python value for each field
     OneRequest  several whole statements of a script
 
 A "place" is a position, counted from 0: that of a row in its pack for `row` and `origin`, and otherwise that of a
@@ -21,7 +20,7 @@ from itertools import chain
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.statement import Statement
 from ...sqltext.target import StatementTarget
-from ...wire.values import FLOAT, HOLE, MAX_PARAMS, NULL, TEXT, Encoded, ManyParams, Value
+from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Value, decode_params
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from ..sessions.binding import BulkWork
@@ -30,19 +29,41 @@ Origin = Callable[[int], object]
 
 
 class Pack:
-    """The rows for one INSERT, with `width` values each, stored one after another."""
+    """The rows for one INSERT, with `width` values each, stored one after another.
 
-    def __init__(self, values: Sequence[Value], width: int, origin: Origin) -> None:
+    `bytes_in_file` is the size of the text from which they were read, or 0 if that is unknown.
+    """
+
+    def __init__(self, values: Sequence[Value], width: int, origin: Origin, bytes_in_file: int = 0) -> None:
+        self.bytes_in_file = bytes_in_file
         self.values = values
         self.width = width
         self.count = len(values) // width  # of rows
         self.origin = origin  # returns where a row came from, by its position
         self.lookalikes: dict[int, Sequence[Value]] = {}  # for a Merge: second values of some columns, by their places
         self._encoded: Encoded | None = None
+        self._compact_size = 0  # set by `compact`
+
+    @cached_property
+    def values(self) -> Sequence[Value]:
+        """The values after `compact`. They are needed again only in rare cases, such as the search for a bad row."""
+        encoded = self.encode()
+        count_size = 4 if isinstance(encoded, ManyParams) else 1
+        return decode_params(encoded.data, 0, len(encoded.data), count_size)[0]
+
+    def compact(self) -> None:
+        """Keep the values only in their encoded form, which takes much less memory. Raises LocalProtocolError."""
+        self.encode()
+        self._compact_size = self.bytes_in_file or size_of(self.values)
+        del self.values
 
     @property
     def size(self) -> int:
         """The approximate size in bytes."""
+        if self._compact_size:
+            return self._compact_size
+        if self.bytes_in_file:
+            return max(self.bytes_in_file, 8 * len(self.values))  # short values take more memory than text
         if self._encoded is None:
             return size_of(self.values)
         return len(self._encoded.data)
@@ -82,66 +103,8 @@ class Pack:
     def encode(self) -> Encoded:
         """The values encoded as parameters; computed once. Raises LocalProtocolError."""
         if self._encoded is None:
-            self._encoded = self._encode()
+            self._encoded = ManyParams(self.values) if len(self.values) > MAX_PARAMS else Encoded(self.values)
         return self._encoded
-
-    def _encode(self) -> Encoded:
-        return ManyParams(self.values) if len(self.values) > MAX_PARAMS else Encoded(self.values)
-
-
-class JoinedPack(Pack):
-    """Rows of text fields exactly as in a file, with one-byte separators. Invalid UTF-8 becomes lone surrogates."""
-
-    def __init__(
-        self, data: bytes, separator: bytes, width: int, count: int, origin: Origin, has_nulls: bool = False
-    ) -> None:
-        self.data = data
-        self.separator = separator
-        self.has_nulls = has_nulls  # whether an empty field is NULL
-        self.reals: dict[int, Sequence[float]] = {}  # the numbers of the REAL columns, by position
-        self.width = width
-        self.count = count
-        self.origin = origin
-        self.lookalikes = {}
-        self._encoded = None
-
-    @property
-    def size(self) -> int:
-        return len(self.data)
-
-    @cached_property
-    def values(self) -> Sequence[Value]:  # type: ignore[override]
-        values: list[Value] = list(self.data.decode("utf-8", "surrogateescape").split(self.separator.decode()))
-        if self.has_nulls:
-            values = [value or None for value in values]
-        for place, column in self.reals.items():
-            values[place :: self.width] = column
-        return values
-
-    def _encode(self) -> Encoded:
-        """Encode the fields without making a Python value of each. If `Encoded.joined` cannot, use the usual way.
-
-        `codes` has the type of each value. The field of a REAL column is replaced with the placeholder HOLE, which
-        `Encoded.joined` fills with the next number of `reals`.
-        """
-        data, codes = self.data, bytearray((TEXT,)) * (self.width * self.count)
-        reals: Sequence[float] = ()
-        if self.has_nulls or self.reals:
-            fields = data.split(self.separator)
-            if self.has_nulls:
-                codes = bytearray([TEXT if field else NULL for field in fields])
-            if self.reals:
-                # A text with this byte could be taken for the placeholder of a number.
-                if HOLE[:1] in data:
-                    return super()._encode()
-                for place in self.reals:
-                    fields[place :: self.width] = (HOLE,) * self.count
-                    codes[place :: self.width] = bytes((FLOAT,)) * self.count
-                data = self.separator.join(fields)
-                columns = [self.reals[place] for place in sorted(self.reals)]
-                # The placeholders are filled row by row.
-                reals = columns[0] if len(columns) == 1 else list(chain.from_iterable(zip(*columns, strict=True)))
-        return Encoded.joined(data, self.separator, bytes(codes), reals) or super()._encode()
 
 
 _SAVEPOINT = "dqshell_together"

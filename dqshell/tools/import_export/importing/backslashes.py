@@ -21,7 +21,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import repeat
 
-from ....driver.bulk.pack import JoinedPack, Pack
+from ....driver.bulk.pack import Pack
 from ....errors import DataError, InterfaceError
 from .delimited import DelimitedRecords, Separators
 from .plan import FileForm
@@ -258,7 +258,7 @@ class EscapedRecords(RecordsInLines):
         fields: list[str | None] = text.split(column)  # type: ignore[assignment]
         if "\\" not in text:
             return fields
-        return [field and self._value(field) for field in fields]
+        return [self._value(field) if field and "\\" in field else field for field in fields]
 
     def _value(self, field: str) -> str | None:
         if "\\" not in field:
@@ -270,9 +270,9 @@ class EscapedRecords(RecordsInLines):
     def take(self, most: int, width: int) -> Pack | None:
         """Split up to `most` lines at once, each into `width` fields. A Pack has the rows for one INSERT.
 
-        If no line has an escape, the result is a JoinedPack, which keeps the lines as bytes. Returns None, and takes
-        nothing, if a line needs special treatment: it is blank or the end mark, has an escaped separator or line end,
-        has another number of fields, or has an invalid escape. The caller then reads the lines one by one.
+        Returns None, and takes nothing, if a line needs special treatment: it is blank or the end mark, has an escaped
+        separator or line end, has another number of fields, or has an invalid escape. The caller then reads the lines
+        one by one.
         """
         lines = self._lines.peek(most)
         joined = self._column.join(lines)
@@ -289,7 +289,7 @@ class EscapedRecords(RecordsInLines):
         if list(map(bytes.count, lines, repeat(self._column))).count(width - 1) < len(lines):
             return None
         try:
-            fields = self._split(text_of(joined)) if b"\\" in joined else None
+            fields = self._split(text_of(joined))
         except DataError:  # reading one by one finds the bad record
             return None
         first = self._lines.skip(len(lines))
@@ -297,9 +297,7 @@ class EscapedRecords(RecordsInLines):
         def record(place: int) -> Record:
             return first + place, text_of(lines[place])
 
-        if fields is not None:
-            return Pack(fields, width, record)
-        return JoinedPack(joined, self._column, width, len(lines), record)
+        return Pack(fields, width, record, len(joined))
 
 
 def _unescape(escape: re.Match[str]) -> str:

@@ -19,11 +19,12 @@ import re
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cache
+from io import BytesIO
 from itertools import chain, islice, repeat
-from operator import add
 from typing import Any
 
-from ....driver.bulk.pack import JoinedPack, Pack
+from ....driver.bulk.pack import Pack
 from ....errors import DataError, InterfaceError
 from . import records
 from .records import Readable, RecordsInLines, text_of
@@ -89,6 +90,8 @@ class DelimitedRecords(RecordsInLines):
         self._well_quoted = re.compile(f"{field}(?:{column}{field})*").fullmatch
         self._blanks_behind_quotes = re.compile(rf"((?:^|{column}){blanks}{quote}{rest})(?: +(?={column}|\Z))?").sub
         self._opening_quotes = re.compile(f"{blanks}(?:({quote}){rest})?[^{column}]*{column}").findall  # of each field
+        before = f"{column}\r " if separators.has_blanks else f"{column}\r"
+        self._may_have_empty_quotes = re.compile(f"{quote}{quote}(?<![^{before}]..)(?!{quote})").search
         csv.field_size_limit(records.MAX_RECORD_BYTES)
         self._fields = self._split() if self._is_ascii else csv.reader(self._texts(), **separators.options)
 
@@ -159,10 +162,9 @@ class DelimitedRecords(RecordsInLines):
 
     def _with_nulls(self, fields: list[Field], text: str) -> list[Field]:
         """Replace empty fields by None, unless they are quoted. `text` has the fields as they are in the file."""
-        quote = self._separators.quote
         if not (self.has_nulls and "" in fields):
             return fields
-        if not quote or quote * 2 not in text:
+        if not (self._quote and self._may_have_empty_quotes(text)):
             return [field or None for field in fields]
         quotes = self._opening_quotes(text + self._separators.column)
         return [field or ("" if opening else None) for field, opening in zip(fields, quotes, strict=True)]
@@ -170,8 +172,7 @@ class DelimitedRecords(RecordsInLines):
     def take(self, most: int, width: int) -> Pack | None:
         """Split up to `most` lines at once. Returns None if one of them is not an ordinary record of `width` fields.
 
-        Nothing is consumed then, and the caller reads the records one by one. The function `record` makes the record at
-        a position in the pack, if one is needed later.
+        Nothing is consumed then, and the caller reads the records one by one.
         """
         lines = self._lines.peek(most)
         joined = self._column.join(lines)
@@ -189,15 +190,9 @@ class DelimitedRecords(RecordsInLines):
             return None
         if width == 1 and not self.keeps_empty and not all(map(bytes.strip, lines)):  # a blank line must be skipped
             return None
-        # An empty field shows as two separators in a row, also at either end once one is added there.
-        has_nulls = self.has_nulls and self._column * 2 in b"".join((self._column, joined, self._column))
-        first = self._lines.skip(len(lines))
-
-        def record(place: int) -> Record:
-            text = text_of(lines[place])
-            return first + place, self._with_nulls(list(text.split(self._separators.column)), text)
-
-        return JoinedPack(joined, self._column, width, len(lines), record, has_nulls)
+        text = text_of(joined)
+        fields: list[Field] = text.split(self._separators.column)  # type: ignore[assignment]
+        return self._pack(self._with_nulls(fields, text), width, len(lines))
 
     def _has_exceptions(self, lines: list[bytes], joined: bytes, width: int) -> bool:
         blank = self._column * (width - 1)
@@ -206,7 +201,7 @@ class DelimitedRecords(RecordsInLines):
 
     def _take_quoted(self, most: int, width: int) -> Pack | None:
         """Do what `take` does, for lines with quotes, where a record may span several of them."""
-        texts = map(add, map(text_of, self._lines.rest()), repeat("\n"))
+        texts = (line.decode("utf-8", "surrogateescape") + "\n" for line in self._lines.rest())
         reader = csv.reader(texts, strict=True, **self._separators.options)
         try:
             rows = list(islice(reader, most))
@@ -214,19 +209,24 @@ class DelimitedRecords(RecordsInLines):
             return None
         if set(map(len, rows)) != {width} or (self.skips_separators and [""] * width in rows):
             return None
-        fields: list[Field] = list(chain.from_iterable(rows))
-        if self.has_nulls and "" in fields:
-            fields = self._with_nulls(fields, text_of(self._column.join(self._lines.peek(reader.line_num))))
-        first = self._lines.skip(reader.line_num)
-        spans_lines = reader.line_num > len(rows)
+        joined = self._column.join(self._lines.peek(reader.line_num))
+        fields = self._with_nulls(list(chain.from_iterable(rows)), text_of(joined))
+        return self._pack(fields, width, reader.line_num)
 
-        def record(place: int) -> Record:
-            begin = place * width
-            # Only now is the line worked out: each line end inside an earlier field has moved the record down.
-            line = first + place + ("".join(filter(None, fields[:begin])).count("\n") if spans_lines else 0)
-            return line, fields[begin : begin + width]
+    def _pack(self, fields: list[Field], width: int, lines: int) -> Pack:
+        """Consume the `lines` that have these fields. If a record is needed later, they are read again, one by one."""
+        # An empty line goes first, or a byte order mark at the beginning of a field would be dropped.
+        text = self._separators.row.encode().join([b"", *self._lines.peek(lines), b""])
+        before = self._lines.skip(lines) - 2
 
-        return Pack(fields, width, record)
+        @cache
+        def read_again() -> list[Record]:
+            again = DelimitedRecords(BytesIO(text), self._separators)
+            again.has_nulls, again.keeps_empty = self.has_nulls, True
+            again.skip_lines(1)
+            return [(before + line, found) for line, found in again]
+
+        return Pack(fields, width, lambda place: read_again()[place], len(text))
 
 
 def _reason_of(error: csv.Error | MemoryError) -> str:

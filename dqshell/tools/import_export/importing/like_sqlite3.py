@@ -17,7 +17,6 @@ from typing import Any
 
 from ....driver import Session
 from ....driver.bulk.batch import RejectedRow
-from ....driver.bulk.pack import JoinedPack
 from ....driver.quirks.typed_values import needs_fitting
 from ....errors import DataError, Error, InterfaceError, Interrupted
 from ....errors.classes import Cancelled, interrupted_behind
@@ -32,7 +31,7 @@ from ..formula_marks import unmarked
 from .delimited import ASCII, CSV, DelimitedRecords, Field, Separators
 from .loading import AnyError, FileLoader
 from .plan import FileForm
-from .records import Readable, Record, Records
+from .records import Readable, Record, Records, as_lines
 from .rows import RowMaker
 from .source import ImportSource
 from .survey import JSON_RECORDS
@@ -249,8 +248,7 @@ class _TextRowMaker(RowMaker):
                 self._warn(line, f"{problem} - {'extras ignored' if fields[width:] else 'filling the rest with NULL'}")
         return [*fields, *[None] * width][:width]
 
-    def _needs_conversion(self, joined: JoinedPack) -> bool:
-        return b"\0" in joined.data or super()._needs_conversion(joined)
-
     def _values(self, fields: Sequence[Any]) -> Sequence[Value]:
-        return super()._values([field and field.partition("\0")[0] for field in fields])
+        if "\0" in as_lines(fields):
+            fields = [field and field.partition("\0")[0] for field in fields]
+        return super()._values(fields)

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Any, NoReturn, TypeVar
 
@@ -27,7 +26,6 @@ from ....driver.bulk.pack import Pack
 from ....driver.bulk.self_references import SelfReference
 from ....driver.sessions.large_loads import LoadStopped
 from ....errors import DataError, Error, IntegrityError, Outcome
-from ....errors.classes import LocalProtocolError
 from ....errors.facts import ExitCode, Partial
 from ....manual import man_command
 from ....output.console import Console
@@ -72,7 +70,7 @@ class FileLoader:
         self._table = table
         self.skipped = skipped  # records before the first row: left out, or used as names of columns
         self.read = 0  # records so far
-        self.last_line = 0  # the line of the last of them
+        self._last: Chunk | None = None  # with the last of them
         self.bulk: Bulk | None = None
         self.missing_options: Sequence[str] = ()  # what a resumed import needs in addition, apart from --skip
         self.updates = False  # whether a record that is not new changes its row
@@ -118,7 +116,9 @@ class FileLoader:
         table = self._table
         sizes = BatchSizes(table, batch, self.updates)
         batch = batch or MAX_BATCH_ROWS
-        chunks = ReadAhead(rows.take, most_rows(rows.width), batch, source)
+        # With --on-conflict, a trigger does the work for each row, so the statements stay small.
+        chunk_size = most_rows(rows.width) if bulk_options.get("merge") else table.rows_in_statement(rows.width)
+        chunks = ReadAhead(rows.take, chunk_size, batch, source)
         self._references = table.self_references(rows.names)
         bulk_options |= {"references": self._references, "has_orphan": partial(has_orphan, table, rows.names)}
         bulk = Bulk(table.session, table.sql, rows=batch, reject=self._reject, meanwhile=chunks.read_on, **bulk_options)
@@ -136,7 +136,7 @@ class FileLoader:
                     else:
                         self.read += chunk.count
                         bulk.extend(chunk.pack)
-                    self.last_line = chunk.record(chunk.count - 1)[0]
+                    self._last = chunk
                     self.settle()
                     progress.update(chunk.end, self.read - self.skipped)
                 self._has_read_all = True
@@ -212,6 +212,11 @@ class FileLoader:
         while self._reject and self._waiting and self._waiting[0][0] <= self.bulk.settled + self.bulk.doubtful:
             self._reject(self._waiting[0][1])
             self._waiting.popleft()  # only after the report, so that an interrupt cannot lose it
+
+    @property
+    def last_line(self) -> int:
+        """The line in which the last record so far begins, or 0."""
+        return self._last.record(self._last.count - 1)[0] if self._last else 0
 
     @property
     def imported(self) -> int:
@@ -305,7 +310,7 @@ def _may_span_lines(record: Record) -> bool:
 class ReadAhead:
     """Yields all records in chunks, and can read some in advance while the servers work.
 
-    A chunk has `chunk_size` records, unless they are large, or it is the last one of a batch.
+    A chunk has `chunk_size` records, unless they are large or unusual, or it is the last one of a batch.
     """
 
     def __init__(self, take: Take, chunk_size: int, batch: int, source: ImportSource) -> None:
@@ -353,9 +358,6 @@ class ReadAhead:
             self._source.is_ahead = False
         if chunk is None:
             return False
-        if chunk.pack is not None:
-            with suppress(LocalProtocolError):  # it is raised again when the pack is sent
-                chunk.pack.encode()
         self._waiting.append(chunk)
         self._ahead += chunk.count
         return True

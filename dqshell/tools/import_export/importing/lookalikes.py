@@ -14,17 +14,19 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from ....driver.bulk.pack import JoinedPack, Pack
+from ....driver.bulk.pack import Pack
 from ....render.values import MIN_ROUNDED_INTEGER, real_text
 from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
 from ....wire.values import Value
 from ..column_kinds import converts_nothing, is_for_numbers
 from .plan import FileForm
+from .records import as_lines
 
 _HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch
 _NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
+_LINES_OF_NUMBERS = re.compile(r"\n(?:-?[0-9]+(?:\.[0-9]+)?\n)*").fullmatch
 _LINE_LIKE_A_NUMBER = re.compile(r"\n[-+ ]*[0-9.]+(?:\n|[eE ][-+]?[0-9]* *\n)").search
 
 
@@ -49,27 +51,25 @@ class Lookalikes:
         self._untyped = {place for place, kind in enumerate(kinds) if converts_nothing(kind)}
         self._numeric = {place for place, kind in enumerate(kinds) if is_for_numbers(kind)} - self._untyped
 
-    def may_be_in(self, pack: JoinedPack, texts: Sequence[str]) -> bool:
-        """A quick test whether a pack may have lookalikes, for rows that need no conversion and have no blobs.
-
-        `texts` are the fields of the pack. The answer is always yes if the pack has NULLs, and the file writes NULL
-        like an empty text.
-        """
-        if pack.has_nulls and self._form.is_like_list:
-            return True
-        for place in self._untyped:
-            lines = "\n".join(texts[place :: self._width])  # one search is much faster than one for each field
-            if _LINE_LIKE_A_NUMBER(f"\n{lines}\n"):
-                return True
-        return False
-
     def add_to(self, pack: Pack, fields: Sequence[Value]) -> None:
         """Give a pack the lookalikes of the fields from which its values were made."""
         for place in range(self._width):
-            pairs = zip(fields[place :: self._width], pack.values[place :: self._width], strict=True)
-            column = [self._lookalike(field, value, place) for field, value in pairs]
+            written, values = fields[place :: self._width], pack.values[place :: self._width]
+            if not self._may_be_in(written, values, place):
+                continue
+            column = [self._lookalike(field, value, place) for field, value in zip(written, values, strict=True)]
             if column.count(None) < pack.count:
                 pack.lookalikes[place] = column
+
+    def _may_be_in(self, fields: Sequence[Value], values: Sequence[Value], place: int) -> bool:
+        """A quick test whether the fields of one column, which have become these values, may have lookalikes."""
+        if not self._form.has_only_texts or (self._form.is_like_list and None in fields):
+            return True
+        lines = as_lines(fields)
+        if fields != values:
+            are_numbers = place in self._numeric and _LINES_OF_NUMBERS(lines) is not None
+            return not are_numbers or "" in fields
+        return "\\x" in lines or (place in self._untyped and _LINE_LIKE_A_NUMBER(lines) is not None)
 
     def _lookalike(self, field: Value, value: Value, place: int) -> Value:
         r"""The value that `export` would also write as this field, which has become `value`; None if there is none.

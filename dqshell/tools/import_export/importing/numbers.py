@@ -22,6 +22,7 @@ _EXACT_DIGITS = 15  # a float keeps any number of so many digits
 _EXPONENT = r"(?:[eE][-+]?[0-9]+)?"
 # A leading zero (01234), a plus sign (+4930123), blanks, a point at the end, or letters among digits (12E3).
 _CODE = re.compile(r"-?0[0-9]|\+[0-9]+$|\s|.*[\s.]$|[0-9]+E[0-9]").match
+_SIMPLE_SHAPE = re.compile(r"-?[01]+(?:[.,][01]+)?").fullmatch
 _TO_SHAPE = str.maketrans("023456789Z", "1111111110")
 
 
@@ -33,6 +34,7 @@ class Style:
         fraction = r"\.[0-9]*" if mark == "." else ",[0-9]+"
         number = rf"\s*[-+]?(?:{whole}(?:{fraction})?|\.[0-9]+)" if mark == "." else rf"\s*[-+]?{whole}(?:{fraction})?"
         self._fits = re.compile(rf"{number}{_EXPONENT}\s*", re.ASCII).fullmatch
+        self.mark = mark
         self._translation = str.maketrans({**dict.fromkeys(groups), mark: "."})
 
     def plain(self, text: str) -> str | None:
@@ -110,13 +112,18 @@ class ColumnNumbers:
         self.readings = {style: _Reading(style) for style in (POINT, COMMA)}
         self.with_comma = self.with_point = ""
         self.has_numbers = self.has_empty_text = self.begins_with_number = self.has_both_marks = False
+        self._known: set[str] = set()  # the shapes of short, simple numbers that were examined
 
     def see(self, texts: Sequence[str]) -> None:
         """Take in more values. Only one of each shape is examined: 12.5 stands for 47.1, but not for 07.1 or 47.0."""
         lines = "\n".join(["", *texts, ""])
         ends_marked = lines.replace("Z", "z").replace("\n0", "\nZ").replace("\n-0", "\n-Z").replace("0\n", "Z\n")
         shapes = ends_marked.translate(_TO_SHAPE).split("\n")[1:-1]
-        examples = texts if len(shapes) != len(texts) else list(dict(zip(shapes, texts, strict=True)).values())
+        examples = texts
+        if len(shapes) == len(texts):  # no text has a line end
+            by_shape = dict(zip(shapes, texts, strict=True))
+            examples = [text for shape, text in by_shape.items() if shape not in self._known]
+            self._known.update(shape for shape in by_shape if len(shape) <= _EXACT_DIGITS and _SIMPLE_SHAPE(shape))
         if max(map(len, examples), default=0) > _EXACT_DIGITS and all(map(_is_number, filter(None, examples))):
             # Whether such a number can be stored depends on its very digits.
             examples = [*examples, *(text for text in texts if len(text) > _EXACT_DIGITS and _may_be_rounded(text))]

@@ -113,6 +113,14 @@ def fields_in_bulk(records: Records, width: int) -> Iterator[Sequence[Any]]:
         yield flat
 
 
+def as_lines(fields: Sequence[Any]) -> str:
+    """The texts among the fields of csv or tsv, with a line end before and behind each. Empty ones are left out.
+
+    One search in all of them is much faster than one for each field.
+    """
+    return "\n".join(["", *filter(None, fields), ""])
+
+
 def count_misfits(records: Records) -> int:
     """How many records are bad, or have another number of fields than most have."""
     widths: Counter[int] = Counter()

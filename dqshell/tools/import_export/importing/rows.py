@@ -9,13 +9,13 @@ The fields of csv and tsv are all texts. Each column decides what they become:
     no type, and it holds numbers  2.50    the float 2.5
 
 This runs for every field of a file. So it works on the fields of many rows at once, in one flat list (a Pack) in which
-`values[place::width]` is a column, and tests a whole column with built-in functions before it looks at single values.
-A JoinedPack holds its fields as one string of bytes with separators, and is sent as it is if nothing needs converting.
-A pack's `origin` is the function that returns the record for one of its rows.
+`values[place::width]` is a column, and tests a whole column with one regular expression before it looks at single
+values. A pack's `origin` is the function that returns the record for one of its rows.
 """
 
 from __future__ import annotations
 
+import re
 import reprlib
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
@@ -24,10 +24,11 @@ from functools import partial
 from itertools import chain, islice
 from typing import Any
 
-from ....driver.bulk.batch import DEFAULT
-from ....driver.bulk.pack import JoinedPack, Pack
+from ....driver.bulk.batch import DEFAULT, most_rows
+from ....driver.bulk.pack import Pack
 from ....driver.quirks.typed_values import Fitted, needs_fitting
 from ....errors import DataError
+from ....errors.classes import LocalProtocolError
 from ....wire.values import Value
 from ..column_kinds import is_for_floats, is_for_numbers, names_a_number, takes_blobs
 from ..formula_marks import unmarked
@@ -35,13 +36,21 @@ from .json_records import ObjectConverter
 from .lookalikes import Lookalikes
 from .numbers import COMMA, PLAIN, fits_64_bits, is_integer
 from .plan import FileForm
-from .records import Record, Records
+from .records import Record, Records, as_lines
 from .table import TargetColumn
 
 Convert = Callable[[Value], Value]
 
 _SAFE_DIGITS = 15  # an integer with at most so many digits is stored exactly, even as a float
 _INFINITIES = ("inf", "infinity")  # as sqlite3 and PostgreSQL write it
+
+# For the lines of a column (see `as_lines`). The first two match only numbers that are stored exactly.
+_INTEGERS = re.compile(r"\n(?:-?[0-9]{1,18}\n)*").fullmatch
+_SIMPLE_NUMBERS = {
+    mark: re.compile(rf"\n(?:-?[0-9]{{1,{_SAFE_DIGITS}}}(?:\n|[{mark}][0-9]+(?:\n|[eE][-+]?[0-9]+\n)))*").fullmatch
+    for mark in ".,"
+}
+_MAY_HAVE_NUMBER = re.compile(r"\n[^\S\n]*[-+]?[0-9.]+[eE\s]").search
 
 
 @dataclass(eq=False)
@@ -70,9 +79,6 @@ class RowMaker:
     has_marks  take off the apostrophe that an export puts before a text which looks like a formula
 
     For --on-conflict, the caller sets `lookalikes`.
-
-    Records that are split at once keep their bytes if they need no change. So a new rule of conversion belongs in
-    `_values`, and `_needs_conversion` or `_reals_in` must send the fields that it changes there.
     """
 
     def __init__(
@@ -90,18 +96,22 @@ class RowMaker:
         self.records = records
         self.width = len(columns)
         self._null = null
+        self._has_met_bad = False  # whether a chunk has had a bad record
         self._is_typed = not form.has_only_texts
         self._has_marks = has_marks and not self._is_typed
         self._objects = ObjectConverter(self.names, defaults) if form.is_json else None
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
         self._numbers: dict[int, TargetColumn] = {}  # by position, the columns of csv and tsv with numeric affinity
+        self._dates: set[int] = set()  # the positions of the columns of csv and tsv for dates and times
         self._required: list[int] = []  # the positions of the columns in which NULL becomes an empty text
         self._converters: dict[int, Convert] = {}  # by position, for the columns that need one
         for place, column in enumerate(columns):
             if not self._is_typed and is_for_numbers(column.kind) and not needs_fitting(column.kind):
                 self._numbers[place] = column
                 continue
+            if not self._is_typed and needs_fitting(column.kind) and column.kind != "BOOLEAN":
+                self._dates.add(place)
             if convert := _converter(column, form):
                 self._converters[place] = _unless_default(convert) if place in defaults else convert
             if column.is_required and form.format == "csv" and null is None and not needs_fitting(column.kind):
@@ -116,18 +126,29 @@ class RowMaker:
 
         Returns None if there are no more. If `may_wait` is False, it also returns None unless that many records are in
         memory already, and can be split all at once.
+
+        A chunk has more than `most_rows` only if it is split at once, because then it comes from the text in memory,
+        whose size is limited. After a bad record, all chunks are small, because such a chunk is converted twice.
         """
+        few = min(number, most_rows(self.width))
+        if self._has_met_bad:
+            number = few
         if not may_wait and (self._objects is not None or self.records.at_hand() < number):
             return None
         if taken := self.records.take(number, self.width):
-            return self._chunk(taken.count, taken.origin, partial(self._pack, taken))
-        records = list(islice(self.records, number)) if may_wait else []
+            return self._chunk(taken.count, taken.origin, partial(self._converted, taken))
+        records = list(islice(self.records, few)) if may_wait else []
         return self._chunk(len(records), records.__getitem__, partial(self.pack_records, records)) if records else None
 
     def _chunk(self, count: int, record: Callable[[int], Any], convert: Callable[[], Pack]) -> Chunk:
         """The chunk with the rows that `convert` makes, or without rows if a record is bad."""
         with suppress(DataError):  # all will be converted again, one by one
-            return Chunk(convert(), count, record)
+            pack = convert()
+            if not self.lookalikes:  # --on-conflict looks at the values again
+                with suppress(LocalProtocolError):  # it is raised again when the pack is sent
+                    pack.compact()
+            return Chunk(pack, count, record)
+        self._has_met_bad = True
         return Chunk(None, count, record)
 
     def pack_records(self, records: Sequence[Record]) -> Pack:
@@ -136,48 +157,14 @@ class RowMaker:
         return self._converted(Pack(fields, self.width, records.__getitem__))
 
     def _converted(self, taken: Pack) -> Pack:
+        """Convert the fields of a pack to values of the right types. Raises DataError."""
         fields = taken.values
-        if self._has_marks and "'" in "".join(filter(None, fields)):  # type: ignore[arg-type]  # texts
+        if self._has_marks and "\n'" in as_lines(fields):
             fields = [field and unmarked(str(field)) for field in fields]
-        pack = Pack(self._values(fields), self.width, taken.origin)
+        pack = Pack(self._values(fields), self.width, taken.origin, taken.bytes_in_file)
         if self.lookalikes:
             self.lookalikes.add_to(pack, fields)
         return pack
-
-    def _pack(self, taken: Pack) -> Pack:
-        """Convert the texts of a pack to values of the right types. Raises DataError."""
-        joined = taken if isinstance(taken, JoinedPack) else _join_again(taken)
-        # Texts that need no conversion are sent as they are in the file, and SQLite reads the integers among them.
-        if joined is not None and not self._needs_conversion(joined):
-            texts = joined.data.decode().split(joined.separator.decode()) if self._numbers or self.lookalikes else []
-            reals = self._reals_in(texts)
-            if reals is not None and not (self.lookalikes and self.lookalikes.may_be_in(joined, texts)):
-                joined.reals = reals
-                return joined
-        return self._converted(taken)
-
-    def _needs_conversion(self, joined: JoinedPack) -> bool:
-        """Whether some field may need more than SQLite's own conversion, apart from the numeric columns."""
-        if self._null is not None or self._converters or (joined.has_nulls and self._required):
-            return True
-        may_have_marks = self._has_marks and (joined.data.startswith(b"'") or joined.separator + b"'" in joined.data)
-        return may_have_marks or (self.lookalikes is not None and b"\\x" in joined.data)  # that may be a blob
-
-    def _reals_in(self, texts: Sequence[str]) -> dict[int, Sequence[float]] | None:
-        """The floats of each numeric column that holds reals, by position. Columns of integers need no entry.
-
-        Returns None if some numeric column is mixed, or has other texts. Each of its values must then be converted by
-        itself.
-        """
-        reals: dict[int, Sequence[float]] = {}
-        for place, column in self._numbers.items():
-            fields = texts[place :: self.width]
-            if not _are_integers(fields, column):
-                numbers = None if column.style is COMMA or _doubts_points(column) else _reals_of(fields)
-                if numbers is None:
-                    return None
-                reals[place] = numbers
-        return reals
 
     def _fields(self, record: Record) -> Sequence[Any]:
         """One field for each column. Raises DataError.
@@ -205,11 +192,13 @@ class RowMaker:
             for place in self._required:
                 values[place :: self.width] = ["" if value is None else value for value in values[place :: self.width]]
         for place, column in self._numbers.items():
-            texts = values[place :: self.width]
-            if not _are_integers(list(filter(None, texts)) if "" not in texts else texts, column):
-                values[place :: self.width] = [_number(text, column) for text in texts]
+            values[place :: self.width] = _numbers(values[place :: self.width], column)
         for place, convert in self._converters.items():
-            values[place :: self.width] = map(convert, values[place :: self.width])
+            column_values = values[place :: self.width]
+            if place in self._dates and not _MAY_HAVE_NUMBER(as_lines(column_values)):  # any other text stays as it is
+                values[place :: self.width] = [text or convert(text) for text in column_values]
+            else:
+                values[place :: self.width] = map(convert, column_values)
         return values
 
 
@@ -231,6 +220,20 @@ def _converter(column: TargetColumn, form: FileForm) -> Convert | None:
 
 def _unless_default(convert: Convert) -> Convert:
     return lambda value: value if value is DEFAULT else convert(value)
+
+
+def _numbers(texts: list[Any], column: TargetColumn) -> list[Value]:
+    """What `_number` makes of each of these fields, but much faster if all are simple numbers or NULL."""
+    if "" in texts and not column.takes_texts:
+        texts = [text or None for text in texts]
+    present = list(filter(None, texts))
+    lines, mark = as_lines(present), column.style.mark
+    if lines.count("\n") == len(present) + 1:  # no text has a line end of its own
+        if not is_for_floats(column.kind) and _INTEGERS(lines):
+            return texts
+        if not _doubts_points(column) and _SIMPLE_NUMBERS[mark](lines):
+            return [float(text.replace(mark, ".")) if text and mark in text else text for text in texts]
+    return [_number(text, column) for text in texts]
 
 
 def _number(value: Value, column: TargetColumn) -> Value:
@@ -286,46 +289,6 @@ def _number_or_text(value: Value, column: TargetColumn) -> Value:
     if plain is None:
         return _blob_or_text(value) if takes_blobs(column.kind, is_json=False) else value
     return int(plain) if is_integer(plain) else float(plain)
-
-
-def _join_again(pack: Pack) -> JoinedPack | None:
-    """Join the texts of a pack with separators, because a JoinedPack is encoded much faster.
-
-    Returns None if the joined bytes could not be split into the same fields again.
-    """
-    fields = pack.values
-    has_nulls = None in fields
-    data = "\x1f".join([field or "" for field in fields]).encode("utf-8", "surrogateescape")  # type: ignore[misc]
-    # A field may contain the separator, and an empty text would look like NULL.
-    if data.count(b"\x1f") >= len(fields) or (has_nulls and "" in fields):
-        return None
-    return JoinedPack(data, b"\x1f", pack.width, pack.count, pack.origin, has_nulls)
-
-
-def _are_integers(fields: Sequence[Any], column: TargetColumn) -> bool:
-    """Whether all of these are integers that SQLite reads from text, and stores exactly in this column."""
-    most = _SAFE_DIGITS if is_for_floats(column.kind) else 18  # so many digits always fit into 64 bits
-    try:
-        text = "".join(fields)
-        if not text.isascii() or "_" in text or "." in text:  # Python also reads 1_000, and other digits
-            return False
-        if max(map(len, fields), default=0) > most:
-            return False
-        # The first test is quick. With signs or blanks, `int` decides, by raising ValueError for what is no integer.
-        return all(map(str.isdecimal, fields)) or len(list(map(int, fields))) > 0
-    except (TypeError, ValueError):
-        return False
-
-
-def _reals_of(fields: Sequence[str]) -> list[float] | None:
-    """The numbers of a column if all of them have a fraction; otherwise None."""
-    text = "".join(fields)
-    if not (text.isascii() and text.count(".") == len(fields)) or "_" in text:
-        return None
-    try:
-        return list(map(float, fields))
-    except ValueError:
-        return None
 
 
 def _blob_or_text(field: Value) -> Value:

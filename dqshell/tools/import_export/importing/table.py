@@ -12,15 +12,19 @@ from functools import cached_property, partial
 
 from .... import applications
 from ....driver import Session
+from ....driver.bulk.batch import most_rows, most_short_rows
+from ....driver.bulk.joining import can_join
 from ....driver.bulk.pack import Pack
 from ....driver.bulk.self_references import SelfReference
 from ....driver.node.crashes import with_one_more_leader
+from ....driver.quirks.releases import COUNTS_IN_A_BYTE
 from ....driver.sessions.schema_changes import change_schema
 from ....errors import InterfaceError, ProgrammingError
 from ....render.literals import identifier
 from ....sqltext.chains import joined
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import MAIN_AND_TEMP, ForeignKey, SchemaReader
+from ....sqltext.statement import Statement
 from ....wire.values import Value
 from ..column_kinds import STRICT_ANY, converts_nothing, names_a_number
 from .numbers import PLAIN, Style
@@ -118,6 +122,18 @@ class TargetTable:
         if untyped := [column for column in columns or () if converts_nothing(column.kind)]:
             self._look_for_numbers(untyped, is_export)
         return columns
+
+    def rows_in_statement(self, width: int) -> int:
+        """How many short rows of `width` values one INSERT may have. Raises Error.
+
+        Some nodes answer nothing else while they run a statement. So it stays small if a row may cause much work, as
+        with a trigger, or a foreign key to its own table. `can_join` rules out those tables.
+        """
+        target = Statement(f"INSERT INTO {self.sql} DEFAULT VALUES").target
+        if target is None or self.session.kind.may(COUNTS_IN_A_BYTE):
+            return most_rows(width)
+        is_quick = with_one_more_leader(partial(can_join, self.session, target))
+        return most_short_rows(width) if is_quick else most_rows(width)
 
     def texts_in(self, column: str) -> set[str]:
         """The texts and blobs that a column for numbers has, as an export writes them. These may go back in."""
