@@ -3,17 +3,21 @@
 Run it by `./dev bench import [ROWS]`. The bare client's requests were encoded before the clock starts, so that it shows
 what the server can take. dqshell is a whole process, while the bare client has started and knows the leader. All take
 turns; the ratios are the medians of those of each turn.
+
+Then it compares the CPU time of dqshell with that of sqlite3's `.import`, for several kinds of file, into an existing
+and into a new table. `./dev bench import ROWS cpu` runs only this part.
 """
 
 from __future__ import annotations
 
 import csv
+import random
 import socket
 import statistics
 import sys
 import tempfile
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from pathlib import Path
 
@@ -30,13 +34,18 @@ PER_BATCH = 10_000
 SINGLE = 500
 RUNS = 3
 
+MIXED = ["id INTEGER", "name TEXT", "note TEXT", "price REAL", "amount INTEGER", "sold DATETIME"]
+WIDE = 6  # a wide row has so many mixed ones
+NAMES = ("Zoë Müller", "Ada Lovelace", "Seán O'Neil", "Łukasz Nowak", "Grace Hopper")
+NOTES = ("paid in advance", "red, green and blue", 'the 5" nail', "sent by post", "café au lait")
+
 
 def row(number: int) -> tuple[str, str, str, str]:
     return str(number), f"name of item {number}", str(number / 7), f"2024-01-01 {number}"
 
 
 def requests(path: Path) -> Iterator[bytes]:
-    """What the import sends."""
+    """What the import sends to a server that takes at most 255 parameters."""
     whole = "INSERT INTO t VALUES" + ",".join(["(?,?,?,?)"] * PER_STATEMENT)
     yield HANDSHAKE + messages.encode(messages.Open("demo"))
     yield messages.encode(messages.Prepare(0, whole))
@@ -98,8 +107,58 @@ def run_import(leader: str, path: Path, count: int) -> big.Run:
     return run
 
 
-def main() -> None:
-    count = int(sys.argv[1]) if len(sys.argv) > 1 else ROWS
+def mixed_row(number: int) -> list[object]:
+    """A row with accents, quotes, a price, a time and NULLs."""
+    name, note = random.choice(NAMES), random.choice(NOTES)
+    time_of_day = f"{number // 3600 % 24:02}:{number // 60 % 60:02}:{number % 60:02}"
+    values = [name, note, f"{random.random() * 1000:.2f}", random.randrange(500), f"2024-01-01 {time_of_day}"]
+    return [number, *(None if random.random() < 0.1 else value for value in values)]
+
+
+def wide_row(number: int) -> list[object]:
+    return [value for part in range(WIDE) for value in mixed_row(number * WIDE + part)]
+
+
+def compare_with_sqlite3(count: int) -> None:
+    """Print the CPU times for each kind of file."""
+    wide = [f"{name}{part} {kind}" for part in range(WIDE) for name, kind in map(str.split, MIXED)]
+    files: list[tuple[str, list[str], Callable[[int], Iterable[object]], int]] = [
+        ("plain", ["a INTEGER", "b TEXT", "c REAL", "d TEXT"], row, count),
+        ("mixed", MIXED, mixed_row, count),
+        ("wide", wide, wide_row, count // WIDE),
+    ]
+    random.seed(1)
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory, "rows.csv")
+        for name, columns, make_row, rows in files:
+            with path.open("w", encoding="utf-8", newline="") as file:
+                writer = csv.writer(file, lineterminator="\n")
+                writer.writerow(column.split()[0] for column in columns)
+                writer.writerows(map(make_row, range(rows)))
+            for table, create in ("an existing", f"CREATE TABLE t ({', '.join(columns)})"), ("a new", ""):
+                ours = [import_into_node(path, create, rows) for _ in range(RUNS)]
+                theirs = [import_into_sqlite3(path, create) for _ in range(RUNS)]
+                print(f"{name} file into {table} table: {big.cpu_compared(ours, theirs, 'sqlite3')}")
+
+
+def import_into_node(path: Path, create: str, count: int) -> big.Run:
+    """Import a file with a header into the table that `create` makes, or into a new one if that is empty."""
+    with Sandbox.private(1, latency_ms=100) as sandbox, Session(sandbox.addresses, "demo", create=True) as session:
+        session.run(create or "CREATE TABLE other (a)")
+        run = big.Run([big.PROGRAM, "-s", sandbox.addresses[0], "import", "demo", str(path), "--table", "t", "-Hq"])
+        assert session.run("SELECT count(*) FROM t").fetchall() == [(count,)]
+    return run
+
+
+def import_into_sqlite3(path: Path, create: str) -> big.Run:
+    database = path.with_suffix(".db")
+    database.unlink(missing_ok=True)
+    commands = [create, f".import --csv --skip 1 {path} t"] if create else [f".import --csv {path} t"]
+    return big.Run(["sqlite3", str(database), *commands])
+
+
+def compare_with_clients(count: int) -> None:
+    """Print the speeds on three nodes."""
     single, encoded, runs = [], [], []
     with tempfile.TemporaryDirectory() as directory, Sandbox.private(3) as sandbox:
         path = Path(directory, "rows.csv")
@@ -114,6 +173,13 @@ def main() -> None:
         median = statistics.median(speeds)
         print(f"{name:22} {median:>10,.0f} rows a second; import / this {big.ratio(imported, speeds):8.2f}")
     print(f"the import takes {statistics.median(run.cpu for run in runs):.2f} s of CPU time")
+
+
+def main() -> None:
+    count = int(sys.argv[1]) if len(sys.argv) > 1 else ROWS
+    if sys.argv[2:] != ["cpu"]:
+        compare_with_clients(count)
+    compare_with_sqlite3(count)
 
 
 if __name__ == "__main__":
