@@ -11,7 +11,7 @@ The parameters (7, "Ada") of a request take three words, which `encode_params` m
     07 00 00 00 00 00 00 00    7
     41 64 61 00 00 00 00 00    "Ada"
 
-`decode_values` reads the values of a row for rows.py.
+The values of rows have the same encoding. row_values.py decodes those in a loop of its own, which is tuned for speed.
 """
 
 from __future__ import annotations
@@ -168,11 +168,11 @@ def decode_params(body: bytes, offset: int, end: int, count_size: int = 1) -> tu
     codes = body[start : start + count]
     if len(codes) < count:
         raise RemoteProtocolError("parameters are cut off")
-    values, offset = decode_values(body, (start + count + 7) & -8, end, codes)
+    values, offset = _decode_values(body, (start + count + 7) & -8, end, codes)
     return tuple(values), offset
 
 
-def decode_values(body: bytes, offset: int, end: int, codes: Iterable[int]) -> tuple[list[Value], int]:
+def _decode_values(body: bytes, offset: int, end: int, codes: Iterable[int]) -> tuple[list[Value], int]:
     """Decode values of these types from `offset` on. Also returns the offset after them. Raises RemoteProtocolError.
 
     A Unix time or a boolean is the integer that was sent, an ISO 8601 time its text.
