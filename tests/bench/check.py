@@ -54,17 +54,23 @@ GOALS = {
     # go-dqlite's shell, in elapsed time; and MiB. These are ceilings. The aims are 0.75 with the compiled module, 1.0
     # without it, and 25 MiB.
     "csv": [
-        *[(f"{shape}, compiled", "ratio", "<=", 1.1 * NOISE) for shape in _SHAPES],
+        *[(f"{shape}, compiled", "ratio", "<=", 1 * NOISE) for shape in _SHAPES],
         *[(f"{shape}, source", "ratio", "<=", 1.3 * NOISE) for shape in _SHAPES],
         *[(f"memory of {shape}, {how}", ":", "<=", 29) for shape in _SHAPES for how in ("compiled", "source")],
     ],
     # The sqlite3 program, in the same mode. The limit for `.dump` is a ceiling.
     "render": [
         *[(f"the slowest of {shape}", "ratio", "<=", 4) for shape in _SHAPES],
-        *[(f"  {shape}, .dump", "ratio", "<=", 4.4 * NOISE) for shape in _SHAPES],
+        *[(f"  {shape}, .dump", "ratio", "<=", 4 * NOISE) for shape in _SHAPES],
     ],
     # Python's sqlite3 and csv. This is a ceiling for fetching the copy, and for checking that every value survives.
     "export": [(f"{table},", "ratio", "<=", 2 * NOISE) for table in ("big", "short")],
+    # sqlite3's `.import`, in CPU time. The last limit is a ceiling, because a new table needs a second reading.
+    "import": [
+        *[(f"{kind} file into an existing", "ratio", "<=", 4) for kind in ("plain", "mixed", "wide")],
+        *[(f"{kind} file into a new", "ratio", "<=", 4 * NOISE) for kind in ("plain", "mixed")],
+        ("wide file into a new", "ratio", "<=", 7 * NOISE),
+    ],
     # A plain import of the same file. Looking for each row may add half.
     "on_conflict": [(f"{table},", "ratio", "<=", 1.5) for table in ("one key", "two keys")] * 6,
     "round_trips": [
