@@ -18,6 +18,7 @@ SCHEMA = (
     "INSERT INTO t(v) VALUES ('first')"
 )
 MAIN = "main.sql"
+PASSING_ERRORS = [".bail off", r"\unset ON_ERROR_STOP"]
 EDITOR = "sh editor.sh"
 
 # fmt: off
@@ -75,7 +76,10 @@ class RandomScript:
         self._database = DATABASES[0]
         self._depth = 0
         lines = [".parameter set :p 0", *self._blocks(random.randint(5, 10)), *self._once(), *self._write()]
-        lines += random.choice([[], [], [".quit"], [".exit 0"], [r"\q"], [r"\quit"]])
+        # After errors that the script has chosen to pass over, `.exit 0` would hide them from the exit code.
+        whole = "\n".join([*lines, *self.files.values()])
+        leaving = ".exit" if any(line in whole for line in PASSING_ERRORS) else ".exit 0"
+        lines += random.choice([[], [], [".quit"], [leaving], [r"\q"], [r"\quit"]])
         self.files[MAIN] = "".join(f"{line}\n" for line in lines)
 
     def _blocks(self, number: int) -> list[str]:
@@ -280,5 +284,5 @@ class RandomScript:
             f"UPDATE t SET v = v || 's';\n.save {name}\n.run {name}",
             *(f"SELECT 1;\n{command}" for command in (".edit", r"\e", r"\edit")),
             f".output\n.backup {name}.db\n.restore {name}.db --force --dry-run\n.system rm {name}.db*",
-            "\n".join([self._random.choice([".bail off", r"\unset ON_ERROR_STOP"]), *self._transaction(), ".bail on"]),
+            "\n".join([self._random.choice(PASSING_ERRORS), *self._transaction(), ".bail on"]),
         )
