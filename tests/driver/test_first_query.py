@@ -231,6 +231,16 @@ def test_setting_an_isolation_level_keeps_the_check(outdated):
         outdated.execute(SET)
 
 
+def test_setting_an_isolation_level_keeps_the_snapshot(counter):
+    program = counter.connect(begin="deferred")
+    program.isolation_level = "DEFERRED"
+    program.execute(READ).fetchall()
+    counter.other.execute(ADD_ONE)
+    with pytest.raises(BusySnapshot):
+        program.execute(SET)
+    assert counter.value == 1
+
+
 def test_a_reader_may_set_savepoints(counter):
     program = counter.connect(read_only=True)
     counter.other.execute("BEGIN IMMEDIATE")

@@ -131,7 +131,7 @@ class DatabaseConnection:
 
     @property
     def isolation_level(self) -> str | None:
-        """As in sqlite3: None means `autocommit`. After setting a text, a query begins no transaction."""
+        """As in sqlite3: None means `autocommit`. Unlike there, a text does not change how a transaction begins."""
         return None if self._autocommit else self._level
 
     @isolation_level.setter
@@ -140,8 +140,6 @@ class DatabaseConnection:
             if str.upper(level) not in ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE"):
                 raise ValueError("isolation_level must be None, '', 'DEFERRED', 'IMMEDIATE' or 'EXCLUSIVE'")
             self._level = level.upper()
-            if self._begin != "optimistic":
-                self._begin = "sqlite3"
         self.autocommit = level is None
 
     @property
