@@ -264,12 +264,6 @@ def test_numbers_of_rows_need_no_name(table):
     assert table().load(",name\n0,Anna\n1,Bob\n", "-H") == [[0, "Anna"], [1, "Bob"]]
 
 
-def test_fields_between_blanks_are_not_one_field(table):
-    data, t = '"id" "name"\n1 "Anna B"\n2 "Carl"\n', table()  # as R writes tables
-    assert t.refusal(data, "-H", file="a.txt") == [["--delimiter", "space"]]
-    assert t.load(data, "-H", "--delimiter", "space", file="a.txt") == [[1, "Anna B"], [2, "Carl"]]
-
-
 @pytest.mark.parametrize("columns", ["", "(n TEXT)"])
 def test_an_integer_of_json_that_is_too_long_keeps_its_digits(table, columns):
     assert table(columns).load('[{"n": 12345678901234567890}]', file="a.json") == [["12345678901234567890"]]
@@ -425,6 +419,33 @@ def test_commas_that_may_belong_to_values_are_not_taken_for_separators(table, da
     done = (t := table("(a TEXT, b TEXT)")).run(data)
     assert (done.code, done.stderr) == (2, Facts("separated by commas or", "--delimiter"))
     assert t.load("1,a;b\n2,c;d\n") == [["1", "a;b"], ["2", "c;d"]]
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        'id name price\n1 "green tea" 1.5\n22 milk 10.5\n',
+        ' id  name         price\n  1  "green tea"    1.5\n 22  milk          10.5\n',
+        '"id" "name" "price"\n1 "green tea" 1.5\n22 "milk" 10.5\n',  # as R writes tables
+    ],
+)
+def test_a_table_with_blanks_between_its_fields_does_not_become_one_column(table, data):
+    t = table()
+    assert t.refusal(data, "-H") == [["--delimiter", "  "], ["--delimiter", "comma"]]
+    assert t.load(data, "-H", "--delimiter", "  ") == [[1, "green tea", 1.5], [22, "milk", 10.5]]
+
+
+@pytest.mark.parametrize(
+    ("lines", "options"),
+    [
+        (["full name", "Ada Lovelace", "Grace Hopper"], ()),
+        (["created at", "2026-01-01 12:00", "2026-01-02 13:30"], ()),
+        (["address", "12 Broadway", "7 Strand"], ()),
+        (["street address", "12 Broadway", "7 Strand"], ("--delimiter", "comma")),
+    ],
+)
+def test_values_with_blanks_stay_in_one_column(table, lines, options):
+    assert table().load("\n".join(lines), "-H", *options) == [[line] for line in lines[1:]]
 
 
 @pytest.mark.parametrize("lines", ["Date;Text;Sum\n1.1.2024;Bread;-1,20\n", "Text|Sum\nBread|-1\nWages|5\n"])

@@ -21,11 +21,13 @@ from contextlib import suppress
 from ....driver import Listener
 from ....errors import InterfaceError
 from .delimited import Separators
+from .numbers import POINT
 from .plan import FileForm
 
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _SAMPLE_LINES = 200
 _SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those in "1,5" and "Doe, Jane"
+_WORD = re.compile(r'"[^"]*"|\S+')
 _BORDER = re.compile(r"(?=.*[+|])[+|]?:?--+:?(?:[+|]:?--+:?)*[+|]?")
 
 
@@ -82,11 +84,11 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Li
     look like part of a value, as in "1,5" and "Doe, Jane".
     """
     likely = _likely_delimiters(lines, quote, width)
-    if not likely and lines and re.fullmatch(r'"[^"]*"( "[^"]*")+', lines[0]):
+    if not likely and width != 1 and _may_blanks_separate(lines):
         raise InterfaceError(
-            "dqshell cannot tell how the fields are separated, so nothing was imported",
-            advice="The first line looks as if blanks separate its fields. If so, use `--delimiter space`. "
-            "Otherwise, name the separator with --delimiter.",
+            "dqshell cannot tell whether blanks separate the fields, so nothing was imported",
+            advice="If they do, give `--delimiter '  '`, with two blanks, which stand for any number of them. "
+            "If each line is one value, give `--delimiter comma`.",
         )
     commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
     if not likely or likely == [","] or commas_separate:
@@ -99,6 +101,19 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Li
         )
     listener.notice(f"the fields are separated by {_NAMES[likely[0]]}; if that is wrong, use --delimiter")
     return likely[0]
+
+
+def _may_blanks_separate(lines: Sequence[str]) -> bool:
+    """Whether the first line has several texts in quotes, or the words of all lines form a table with a numeric column.
+
+    Without numbers, lines such as "Ada Lovelace" are more likely the values of one column.
+    """
+    if lines and re.fullmatch(r'"[^"]*"( +"[^"]*")+', lines[0]):
+        return True
+    rows = [_WORD.findall(line) for line in lines if line.strip()]
+    if len(rows) < 2 or len(rows[0]) < 2 or any(len(row) != len(rows[0]) for row in rows):
+        return False
+    return any(all(map(POINT.plain, column)) for column in zip(*rows[1:], strict=True))
 
 
 def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str]:
