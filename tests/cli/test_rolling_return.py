@@ -97,11 +97,22 @@ def test_a_command_that_fails_is_never_hidden_and_a_person_can_stop_it(site, mon
             raise Refused("cancelled")
 
     monkeypatch.setattr(Console, "confirm", answer)
+    monkeypatch.setattr(Console, "will_ask", True)
     done = site.roll_in_this_process("--no-proof", "--stable", "0", "--exec", failing, "-f", "json")
     assert (done.code, states(done), questions[1]) == (1, ["pending"] * 3, Facts("exit code 3", "2 more nodes")), done
     assert site.roles_and_weights() == [("voter", 0)] * 3
-    done = site.roll("-q", "--no-proof", "--exec", failing)
-    assert (done.code, done.stderr.count("warning: the restart command has failed with exit code 3")) == (0, 3), done
+
+
+@slow
+@pytest.mark.parametrize("is_last", [False, True])
+def test_a_command_that_fails_stops_a_script_although_the_node_has_restarted(site, is_last):
+    nodes = [site.follower] * is_last
+    failing = site.command.replace("exit 255", "exit 3")
+    done = site.roll(*nodes, "--no-proof", "--exec", failing)
+    assert (done.code, done.stderr, len(site.asked)) == (1, Facts("has restarted", "exit code 3"), 1), done
+    assert site.roles_and_weights() == [("voter", 0)] * 3
+    done = site.roll(*nodes, "--no-proof", "--exec", f"({failing}) || true")
+    assert (done.code, len(site.asked)) == (0, 2 if is_last else 4), done
 
 
 @slow

@@ -110,9 +110,8 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
     The leader comes last, so the leadership moves once, and then perhaps to a preferred leader. For a handover, dqshell
     holds the write lock, as `transfer` does. If it knows no database of the cluster, name one with --database.
 
-    dqshell finds out from the node itself whether it has restarted, and does not rely on the exit code of the --exec
-    command. If that command fails, dqshell prints a warning. Unless you have given --yes, it also asks whether to
-    continue.
+    dqshell finds out from the node itself whether it has restarted. If the --exec command fails, the run stops, even
+    if the node has restarted. Only on a terminal, and without --yes, can you choose to continue.
 
     Each node gets 900 seconds to restart, another 900 seconds to become ready, and 900 more to catch up. To change
     these three limits, give --wait with a value above 0.

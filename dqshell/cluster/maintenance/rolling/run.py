@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager, suppress, suppress
 
 from ....errors import Error, Refused, TimedOut
 from ....errors.classes import Cancelled
@@ -145,6 +145,8 @@ class RollingRestart:
             self._ask_for(restart, report)
             self._bring_back(restart, turn, report)
         report.seconds = round(clock.monotonic() - begun, 1)
+        if not may_have_worked(turn.command_exit or 0):
+            self._stop_after_failure(turn, report)
         self._end_turn(turn, report)
 
     def _finish_turn(self, turn: Turn) -> None:
@@ -261,32 +263,30 @@ class RollingRestart:
             application_members.read_anew(admin.target)  # the command may have ended an evacuation
 
     def _end_turn(self, turn: Turn, report: NodeReport) -> None:
-        """End the turn. If the user stops the run because the command has failed, the node is not done.
-
-        The user is asked only if the same command would run for further nodes (`left`).
-        `turn.counts` is False if the turn belongs to an earlier rolling restart, and is only brought to its end.
-        """
+        """`turn.counts` is False if the turn belongs to an earlier rolling restart, and is only brought to its end."""
         state = self._state
         state.turn = None
-        report.state = NodeState.PENDING
-        left = [address for address in state.order if address != turn.address]
-        if turn.counts and left and not may_have_worked(turn.command_exit or 0):
-            self._ask_after_failure(turn, report, len(left))
         if turn.counts:
             state.restarted.append(turn.address)
-            state.order = left
-        if turn.address not in state.order:
-            report.state = NodeState.DONE
+            state.order = [address for address in state.order if address != turn.address]
+        report.state = NodeState.PENDING if turn.address in state.order else NodeState.DONE
         state.save()
 
-    def _ask_after_failure(self, turn: Turn, report: NodeReport, left: int) -> None:
+    def _stop_after_failure(self, turn: Turn, report: NodeReport) -> None:
+        """Raise Error, unless a person accepts that the command has failed. The node is then back, but not done.
+
+        --yes is no answer to this question, because an upgrade that breaks one node would break all.
+        """
+        self._state.turn = None
+        report.state = NodeState.PENDING
         failure = f"{report.called} has restarted, but the command has failed with exit code {turn.command_exit}"
-        try:
-            self.options.confirm(f"{failure}. The same command would now run for {counted(left, 'more node')}")
-        except Refused:
-            raise Error(
-                failure, advice="Fix the command of --exec. The next run starts it again for this node."
-            ) from None
+        if self.options.may_ask:
+            left = len(self._state.order) - 1
+            then = f"The same command would now run for {counted(left, 'more node')}" if left else "It is the last node"
+            with suppress(Refused):
+                self.options.confirm(f"{failure}. {then}")
+                return
+        raise Error(failure, advice="Fix the command of --exec. The next run starts it again for this node.")
 
     def _put_back(self, node: Member, turn: Turn) -> Undrain:
         """Undrain the node, with a new plan if the members change meanwhile. Returns the undrain that was done."""
