@@ -50,6 +50,7 @@ def lose_all_but(application: Application, host: Host, folder: str) -> None:
 
 def recover(application: Application, host: Host) -> list[str]:
     commands = pages.block("archive", "cp -r saved", {"10.0.0.2:8443": application.address(host)})
+    commands = commands.replace("recover", "recover --yes")  # a reader answers the question on a terminal
     return re.findall(r"(?m)^\d+\. (.*)$", host.run(f"set -e\n{commands}").out)
 
 
