@@ -246,6 +246,13 @@ def test_without_a_record_undrain_says_what_it_can(fresh_cluster: ClusterFactory
     assert f"assign {spare} standby" in done.stderr
 
 
+def test_a_second_undrain_of_a_spare_that_has_not_restarted_succeeds(fresh_cluster: ClusterFactory) -> None:
+    cluster = allowing_checks(fresh_cluster(latency_ms=UNHURRIED_MS, spares=1))
+    spare = cluster.addresses[3]
+    codes = [run(cluster, command, "--yes", spare).code for command in ("drain", "undrain", "undrain")]
+    assert (codes, roles(cluster).count("voter")) == ([0, 0, 0], 3)
+
+
 @pytest.mark.slow
 def test_two_operators_drain_two_nodes_at_the_same_time(fresh_cluster: ClusterFactory, state: Path) -> None:
     """Each is safe by itself; what is not safe together is refused to one of them, who tries again."""

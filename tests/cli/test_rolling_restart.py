@@ -302,6 +302,17 @@ def test_a_node_that_was_undrained_by_hand_does_not_count_as_restarted(site: Sit
 
 
 @slow
+def test_nor_does_a_node_that_was_undrained_twice(site: Site) -> None:
+    node, other, _ = site.cluster.addresses
+    site.reboot = lambda _, process: process.kill()
+    site.roll(node, "--no-proof")
+    assert [site.run("undrain", "--yes", node).code for _ in range(2)] == [0, 0]
+    site.work_again()
+    done = site.roll(other, "--no-proof", "-f", "json")
+    assert (done.code, states(done)) == (0, ["done"]), done
+
+
+@slow
 @pytest.mark.parametrize("spares", [0, 2])
 def test_two_runs_from_two_machines_never_have_two_nodes_down(
     fresh_cluster: ClusterFactory, tmp_path: Path, spares: int

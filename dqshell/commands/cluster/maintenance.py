@@ -250,7 +250,7 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
     undraining = _decide_undrain(admin, node, members, stopped)
     admin.use_database(database, call.which_databases)
     _show_undrain(admin, undraining)
-    if stopped is not None:
+    if stopped is not None and not stopped.is_given_up:
         admin.tell(
             f"this undrain cancels the rolling restart that has stopped at {node.address}. The next rolling restart "
             "starts over"
@@ -298,7 +298,8 @@ def _decide_undrain(
     record = drain_records.find(node, members)
     if node.marker is not None and node.marker.is_rolling and stopped is None and not admin.force:
         _refuse_during_rolling_restart(node, members, record)
-    if record is None and node.role != VOTER and not node.is_managed and stopped is None:
+    is_known = record is not None or stopped is not None or drain_records.early_undrain(node, members) is not None
+    if not is_known and node.role != VOTER and not node.is_managed:
         raise Error(
             f"this user has no record of a drain of {node.address} on this machine, so its former role is unknown. "
             f"The node is a {ROLE_NAMES[node.role]} now",

@@ -106,12 +106,12 @@ def _report_going_on(state: RunState, command: str, age: float, listener: Listen
 def stopped_at(node: Member, members: Members) -> RunState | None:
     """The state of the rolling restart that has stopped at this node, or None. An undrain gives that run up."""
     state = states.readable(members)
-    if state is None or state.is_given_up or states.is_running(members):
+    if state is None or states.is_running(members):
         return None
-    if state.turn is not None:
+    if state.turn is not None:  # even if the run is given up already, because a second undrain ends its turn
         return state if state.turn.address == node.address else None
     # The run stopped between two turns. If its next node was drained by hand, an undrain only lets the run go on.
-    return state if node.address in state.order[:1] and not node.drained else None
+    return state if node.address in state.order[:1] and not (node.drained or state.is_given_up) else None
 
 
 def give_up(state: RunState, is_early: bool) -> None:
