@@ -110,7 +110,7 @@ class NotSupportedError(DatabaseError):
 
 
 class OperationalError(DatabaseError):
-    """The statement has failed for a reason outside of its SQL, such as a full disk."""
+    """The SQL is not at fault. For example, the database is read-only (code 8), full (13) or damaged (267)."""
 
 
 # From 1.18.3 on, a node that loses the leadership answers nothing while it waits for its running statements. So this
