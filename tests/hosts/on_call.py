@@ -25,8 +25,8 @@ def line_in(text: str, containing: str) -> str:
 
 
 def hint_about(address: str, text: str) -> str:
-    """The hint below the problem of this node, with its command; "" if there is none."""
-    found = re.search(rf"^problem: .*{re.escape(address)} .*\n(hint: .*(?:\n  .*)?)", text, re.MULTILINE)
+    """The hint below the problem of this node, with its commands; "" if there is none."""
+    found = re.search(rf"^problem: .*{re.escape(address)} .*\n(hint: .*(?:\n(?:  |Remove ).*)*)", text, re.MULTILINE)
     return found[1] if found else ""
 
 

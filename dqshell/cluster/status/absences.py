@@ -51,11 +51,12 @@ def step_for_absences(nodes: Sequence[Node], view: View) -> str:
     """The step for members that are not online. It offers to remove the first, unless they show signs of running."""
     absent = view.absent(nodes)
     machines = plural(len(nodes), "that node's machine", "their machines")
-    step = briefly_about(absent, view) or f"Run `{health_elsewhere()}` on {machines} to see why."
+    brief = briefly_about(absent, view)
+    step = brief or f"To see why, run on {machines}:\n  {health_elsewhere()}"
     if absent.unusable or absent.accepting:
         return step
     first = plural(len(nodes), "the node", nodes[0].address)
-    return f"{step} {if_gone_for_good(nodes[0], view, first)}"
+    return (" " if brief else "\n").join([step, if_gone_for_good(nodes[0], view, first)])
 
 
 def if_gone_for_good(node: Node, view: View, called: str) -> str:
@@ -163,7 +164,7 @@ def _how_to_remove(node: Node, view: View) -> str:
             return application.how_to_run(command, "one of the other members")
         if application.manages:
             return f"remove it with the commands of {application.title}."
-    return f"run this here:\n  {shell_command('dqshell', 'remove', node.address)}"
+    return f"run on this machine:\n  {shell_command('dqshell', 'remove', node.address)}"
 
 
 def how_to_stop(view: View, problems: Sequence[Finding]) -> Iterator[Finding]:
