@@ -37,7 +37,8 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> E
       dqshell size library --directory /var/lib/app/data
       dqshell size library -f json | jq '.[] | select(.type == "free") | .bytes'
 
-    The estimate for VACUUM consists of the free pages, and of the unused space within the other pages.
+    The estimate for VACUUM consists of the free pages, and of the unused space within the other pages. From dqlite
+    1.18.3 on, a VACUUM that leaves less than about 4 MB frees 4.2 MB less, because dqshell then adds free pages.
 
     To measure the database, the leader reads all of its pages. If the leader's version of SQLite cannot measure them,
     dqshell copies the database to this machine, as for a backup, and measures the copy.

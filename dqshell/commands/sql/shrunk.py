@@ -30,8 +30,8 @@ def after_shrinking(statement: Statement, session: Session, console: Console) ->
     """Call it after a VACUUM, or a PRAGMA that sets auto_vacuum. It raises nothing, because those are applied."""
     if statement.verb == "VACUUM" and session.was_padded:
         console.notice(
-            f"dqshell has added {PADDING}, because a node of this release can crash when it copies a smaller "
-            "database after a VACUUM"
+            f"VACUUM was applied. dqshell then added {PADDING}, without which a node of this release can crash when "
+            "it copies the database. Leave them: new rows will use them, and another VACUUM would add them again"
         )
         _await_followers(session, console)
     elif some_member_runs(CRASHES_ON_DUMP, session.kind, session.members, session.network):
