@@ -387,7 +387,8 @@ def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = 
     # The database is missing. Its name is also suspect if it resembles that of another database of this cluster.
     if error := mistaken_database(name, databases.names(members)):
         needs_database = "DATABASE" in probable_command(name) or (resembles_sql(name) and not call.database)
-        raise error.amended(advice=f"{error.advice}\n{others}") if needs_database else error
+        is_told = name.lower() == "databases"  # its advice is about the other databases already
+        raise error.amended(advice=f"{error.advice}\n{others}") if needs_database and not is_told else error
     if is_idle:
         message = f"{name!r} is neither a command nor a database, and no SQL was given"
         raise ConfigurationError(message, advice=f"{NO_GUESS}\n{others}")
