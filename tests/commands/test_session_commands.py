@@ -91,6 +91,8 @@ def test_connect_goes_to_the_servers_that_are_named(shell: Shell) -> None:
     assert shell.interpreter.session.node in addresses
     shell.run(".connect not:an:address\n")
     assert "error: " in shell.errors
+    shell.run(".connect sandbox\n")
+    assert "with -C" in shell.errors
 
 
 def test_connect_that_fails_leaves_a_person_where_they_were_and_a_script_nowhere(shell: Shell) -> None:

@@ -162,6 +162,11 @@ def _connect_to(shell: Shell, target: str, database: str | None) -> None:
     """
     if ":" not in target and target in shell.console.preferences.clusters:
         _connect_by_name(shell, target, database)
+    elif target.replace("-", "").isidentifier() and servers.with_file_scheme(target) == target:
+        raise InterfaceError(
+            f"{target!r} is neither an address (host:port) nor a cluster in the configuration file",
+            advice="For a built-in name, such as sandbox or lxd, start another dqshell, and give the name with -C.",
+        )
     else:
         _connect_by_address(shell, target, database)
 
