@@ -163,7 +163,10 @@ class _OptionalTest(NamedTuple):
 
 
 def _tests_not_requested(view: View, scope: CheckScope, proof: ElectionsResult | None) -> Iterator[_OptionalTest]:
-    if view.leader and proof is None and len(view.voters) > 1:
-        yield _OptionalTest("--prove", "replication", "whether the voters reach each other and keep up")
+    has_others = len(view.voters) > 1
+    if view.leader and proof is None and has_others:
+        option = "--prove, moves the leadership"
+        yield _OptionalTest(option, "connectivity", "whether the voters reach each other")
     if view.leader and not scope.write_to:
-        yield _OptionalTest("--write", "writes", "whether a database accepts writes")
+        subject, question = (" and replication", ", and the voters keep up") if has_others else ("", "")
+        yield _OptionalTest("--write", f"writes{subject}", f"whether a database accepts writes{question}")

@@ -36,7 +36,10 @@ KEYS = [
     "needs_restart",
 ]
 WELL = "green: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure"
-UNCHECKED = ["whether the voters reach each other and keep up (--prove)", "whether a database accepts writes (--write)"]
+UNCHECKED = [
+    "whether the voters reach each other (--prove, moves the leadership)",
+    "whether a database accepts writes, and the voters keep up (--write)",
+]
 
 
 def health(cluster: Sandbox, *arguments: str) -> tuple[str, int]:

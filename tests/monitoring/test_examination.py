@@ -115,7 +115,7 @@ def test_all_five_agree(machine, kind):
     assert summary.startswith(f"**{found['state']}:")
     labels = {"problems": "problem", "warnings": "warning", "unchecked": "not checked"}
     if found["problems"]:  # as on a terminal, the tests that need an option are then left out
-        found["unchecked"] = [text for text in found["unchecked"] if not text.endswith(("(--prove)", "(--write)"))]
+        found["unchecked"] = [text for text in found["unchecked"] if "(--prove" not in text and "(--write" not in text]
     remarks = [line.replace("(health --", "(--") for line in remarks]
     expected = [f"- {labels[key]}: {markdown_cell(' '.join(text.split()))}" for key in labels for text in found[key]]
     expected = [line.replace("\\|", "|") for line in expected]  # a command with `||` must stay as it is

@@ -252,7 +252,7 @@ def test_a_waived_check_is_no_promise(site: Site, waiver: str) -> None:
 def test_health_says_what_it_has_not_checked_and_checks_it_on_request(site: Site) -> None:
     _, _, c = site.by_role()
     site.mute(c)
-    assert run(site, "health").stdout == Facts("green", "not checked", "(--prove)")
+    assert run(site, "health").stdout == Facts("green", "not checked", "--prove")
     assert run(site, "health", "--prove").code == 7, "it needs --yes"
     done = run(site, "health", "--prove", "--yes", *SOON)
     assert (done.code, done.stdout) == (6, Facts("2 online", "tolerates 0", f"{c.address} could not take")), done
