@@ -165,14 +165,14 @@ def test_where_nobody_can_take_the_vote_that_is_said(fresh_cluster: ClusterFacto
     leader = cluster.addresses[leader_of(cluster) - 1]
     both = run(cluster, "drain", "--yes", leader)
     assert both.code == 7
-    assert both.stderr == Facts(node, "drained", "quorum is lost")
+    assert both.stderr == Facts(node, "drained", "quorum would be lost")
     back = run(cluster, "undrain", "-v", node)
     assert (back.code, back.stdout) == (0, f"{node} is a voter and has caught up, so it is back in service.\n")
     assert back.stderr == Facts(f"right now: {THREE}")
     leading = leader_of(cluster)
     cluster.kill(leading % 3 + 1)
     refused = run(cluster, "drain", "--yes", cluster.addresses[leading - 1])
-    assert (refused.code, "the quorum is lost" in refused.stderr) == (7, True)
+    assert (refused.code, "the quorum would be lost" in refused.stderr) == (7, True)
 
 
 @pytest.mark.slow

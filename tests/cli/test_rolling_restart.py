@@ -352,7 +352,7 @@ def test_a_node_that_is_down_stops_it_unless_it_is_left_out(fresh_cluster: Clust
     assert states(site.run("rolling-restart", "--dry-run", "--force", "-f", "json")) == [*["pending"] * 3, "left out"]
     site.cluster.kill(site.number(site.follower))
     done = site.run("rolling-restart", "--yes", "--force", "--exec", site.command)
-    assert (done.code, done.stderr, site.asked) == (7, Facts("quorum is lost"), []), done
+    assert (done.code, done.stderr, site.asked) == (7, Facts("quorum would be lost"), []), done
 
 
 @slow

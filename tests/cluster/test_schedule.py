@@ -98,4 +98,4 @@ def test_the_voters_get_roll_calls_unless_those_are_waived() -> None:
 def test_the_only_voter_cannot_go_down() -> None:
     with pytest.raises(Refused) as caught:
         schedule(cluster(1))
-    assert caught.value.message == Facts("n1 cannot go down", "quorum is lost")
+    assert caught.value.message == Facts("n1 cannot go down", "quorum would be lost")

@@ -270,7 +270,8 @@ class Plan:
             found += step.dangers(members)
         if self.leaves is not None and QuorumState(self.before).works and not QuorumState(self.meanwhile).works:
             address = next((member.address for member in self.before if member.id == self.leaves), "it")
-            found.append(f"without {address}, the quorum is lost, because {_why_no_quorum(self.after, self.leaves)}")
+            why = _why_no_quorum(self.after, self.leaves)
+            found.append(f"the quorum would be lost without {address}, because {why}")
         if any(member.id == self.leaves and member.leads for member in self.after):  # any voter may win the election
             unfit = [member.address for member in self.after if member.needs_restart and member.id != self.leaves]
             found += [f"{address} must be restarted before it leads again" for address in unfit]
