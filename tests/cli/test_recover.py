@@ -60,7 +60,7 @@ def test_two_of_five_go_on(broken: Sandbox) -> None:
     keep = ["--keep", f"{first},{second}"]
     planned = within("recover", *homes(broken), "--keep", first, "--keep", second, "--dry-run")
     assert planned.code == 0
-    assert f"left out: {', '.join(lost)}\n" in planned.stdout
+    assert f"no longer members: {', '.join(lost)}\n" in planned.stdout
     assert planned.stdout == Facts("perhaps lost", "2 of 5 voters")
     refused = within("recover", *homes(broken), *keep)
     assert refused.code == 7

@@ -389,7 +389,7 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
     if not recovered:
         console.caveat(loss)
         with unchanged([now, old]):
-            console.confirm(f"Put {shown} back")
+            console.confirm(f"Undo the recovery of {directory}")
     undone = _put_old_back(console, now, other)
     call.show(result(f"{directory} is in the state before the recovery", kept_as=_as_named(directory, undone)))
     console.notice(f"the recovered directory is kept as {_as_named(directory, undone)}")

@@ -5,7 +5,7 @@ that costs. An entry is committed when a majority of the voters has it. So nothi
 logs of a majority were read. With three voters:
 
     two undamaged directories were read    lost: nothing that was committed. ...
-    only one was read                      perhaps lost: the last changes may be missing, because ...
+    only one was read                      perhaps lost: the last committed changes, because ...
 
 Each line begins with a label. "lost" is certain, "perhaps lost" cannot be decided from these files, and "dropped" is
 for entries that were never committed.
@@ -100,7 +100,7 @@ def describe_losses(source: str, directories: Mapping[str, tuple[int, DataDirect
     elif not lost or len(voters & ids) < majority(len(voters)):
         # This vague line is left out if a majority was read, and `lost` already says what is missing.
         read = f"{'only ' if whole else ''}{len(whole)} of {len(voters)} voters"
-        lost.append(f"perhaps lost: the last changes may be missing, because dqshell has the complete log of {read}")
+        lost.append(f"perhaps lost: the last committed changes, because dqshell has the complete log of {read}")
         lost += _how_to_find_out(source, used, ids)
     return Losses(_about_files(source, used) + lost + dropped, all_clear)
 

@@ -233,7 +233,7 @@ def _about_the_nodes(recovery: Recovery) -> Iterator[tuple[str, Urgency]]:
     if left_out := ", ".join(member.address for member in recovery.lost):
         if recovery.application.keeps_lost:
             left_out += f" (still listed as spares, until you remove them from {recovery.application.title})"
-        yield f"left out: {left_out}", Urgency.MAJOR
+        yield f"no longer members: {left_out}", Urgency.MAJOR
     if stopped := [address for address in recovery.answers.stopped if address not in _read_addresses(recovery)]:
         yield f"no node seems to run at {', '.join(stopped)} (the connection is refused)", Urgency.MINOR
 

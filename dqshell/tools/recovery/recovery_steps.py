@@ -200,7 +200,7 @@ def _about_the_lost(recovery: Recovery) -> Iterator[NextStep]:
         is_plain = recovery.application is PLAIN and recovery.source.by_tables is PLAIN
         new = "new address or port" if is_plain else "new IP address, same port"
         step = step._replace(
-            after=f"If you cannot reach {machines}, use addresses unknown to them: run `{undo}`, and recover "
+            after=f"If you cannot reach {machines}, change the new cluster's addresses: run `{undo}`, and recover "
             f"again with `{options}` ({new})."
         )
     yield step

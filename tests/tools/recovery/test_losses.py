@@ -148,7 +148,7 @@ def test_a_sound_log_of_the_same_age_is_not_called_damaged():
 
 def test_the_members_that_were_not_read_are_named_in_a_sentence():
     (_, loss), (_, advice) = report(n1=log(10))
-    assert loss == Facts("may be missing, because", "only 1 of 3 voters")
+    assert loss == Facts("perhaps lost: the last committed changes", "only 1 of 3 voters")
     assert advice == Facts(f"{address(2)} and {address(3)} may have newer data", "\n  dqshell inspect n1 OTHER_DIR")
 
 

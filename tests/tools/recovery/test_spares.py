@@ -168,7 +168,7 @@ def test_inspect_and_recover_know_the_role(node, give_role):
     give_role(node.path, SPARE)
     assert within("inspect", str(node.path)).stdout == Facts(f"{OWN.address}, spare")
     plan = within("recover", str(node.path), "--keep", "2", "--dry-run").stdout
-    assert (plan, "the last changes" in plan) == (Facts("spare", f"all changes after entry {node.last}"), False)
+    assert (plan, "last committed" in plan) == (Facts("spare", f"all changes after entry {node.last}"), False)
 
 
 def test_recover_knows_the_archive_of_a_spare(node):
