@@ -197,7 +197,7 @@ def test_sql_may_begin_with_a_comment(sql, cluster, database):
 )
 def test_an_option_with_stray_white_space_is_no_comment(word):
     done = within("-s", NOBODY, "shop", word, "DELETE FROM t")
-    assert (done.code, done.stderr) == (2, Facts("no option", repr(word)))
+    assert (done.code, "option" in done.first, done.first) == (2, True, Facts(repr(word)))
 
 
 def test_the_value_of_an_option_may_have_a_line_end(cluster, database):

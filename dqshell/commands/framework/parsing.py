@@ -151,17 +151,19 @@ class Command(click.Command):
     def _unknown_option(self, flag: str, command: str) -> InterfaceError:
         """The error for an unknown option, with the likeliest advice."""
         known = [flag for option in self.options for flag in option.opts]
+        shown = flag if flag.isprintable() else repr(flag)
+        message = f"{command} has no option {shown}"
         if hint := instead_of_option(flag, known, self.arguments):
             advice = hint
         elif command.startswith("."):
             advice = f"Options: {', '.join(map(long, self.options))}."
         elif "--execute" in known:  # this is `dqshell sql`, whose name users usually leave out
             usage = shell_command("dqshell", "sql", "--help")
+            message = f"the option {shown} is in the wrong place, or unknown"
             advice = f"An option of a command must follow the name of that command. `{usage}` lists those for SQL."
         else:
             advice = f"`{command} --help` lists all options."
-        shown = flag if flag.isprintable() else repr(flag)
-        return InterfaceError(f"{command} has no option {shown}", advice=advice)
+        return InterfaceError(message, advice=advice)
 
     def values(self, ctx: click.Context) -> Values:
         """The values of the options only. An argument DATABASE is left out, or it would be taken for --database."""
