@@ -202,7 +202,10 @@ def explain_wait(checked: HealthResult, console: Console) -> None:
     options, health = checked.options, checked.health
     is_for_leader = options.log_wait and not (options.until_green or options.prove or options.scope.write_to)
     if is_for_leader and health.leader is not None and health.state != GREEN:
-        command = shell_command("dqshell", "health", "--until-green", "--wait", f"{options.log_wait:g}")
+        latency = [] if options.max_latency is None else ["--max-latency", f"{options.max_latency:g}"]
+        database = ["--", options.scope.database] if options.scope.database else []
+        wait = f"{options.log_wait:g}"
+        command = shell_command("dqshell", "health", "--until-green", "--wait", wait, *latency, *database)
         console.notice(f"--wait waits only for a leader. To wait until the cluster is green, run:\n  {command}")
 
 

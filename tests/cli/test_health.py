@@ -71,11 +71,13 @@ def test_a_voter_that_is_too_slow_is_not_well(cluster: Sandbox) -> None:
     assert stdout.startswith("degraded: 3 voters, 3 online")
 
 
-def test_a_wait_that_was_not_for_green_names_the_option_that_is(cluster: Sandbox) -> None:
+def test_a_wait_that_was_not_for_green_names_the_option_that_is(cluster: Sandbox, database: str) -> None:
     words = "-s", ",".join(cluster.addresses), "health", "--max-latency", "0", "--wait", "1"
     done = within(*words)
     assert (done.code, done.stderr) == (6, Facts("--until-green"))
     assert within(*words, "-q").stderr == ""
+    assert within(*words[:2], database, "CREATE TABLE t (a)").code == 0
+    assert within(*words, database).stderr == Facts("--until-green --wait 1 --max-latency 0", database)
 
 
 @pytest.mark.parametrize("limit", ["nan", "inf", "-1", "", "200ms"])
