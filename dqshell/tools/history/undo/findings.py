@@ -77,8 +77,7 @@ def verdict(has_restored: str | None, advice: str) -> Iterator[str]:
     # If a whole undo was held back by its checks, every row differs, and to list them all would hide the reason.
     only_then = "" if has_restored else " WHERE NOT EXISTS (SELECT 1 FROM undo_stays)"
     yield f"INSERT OR IGNORE INTO undo_stays SELECT * FROM undo_differs{only_then};"
-    title = '"obstacle (the rest is undone, unless an error follows)"' if has_restored else "obstacle"
-    yield f"SELECT what || why AS {title} FROM undo_stays ORDER BY rowid;"
+    yield "SELECT what || why AS obstacle FROM undo_stays ORDER BY rowid;"
     yield "-- The next trigger holds the possible errors. Only if one applies does it roll everything back."
     yield "CREATE TEMP TRIGGER undo_verdict BEFORE DELETE ON undo_stays BEGIN SELECT CASE"
     yield _rollback(f"/* the schema has changed */ old.what = {THE_SCHEMA}", _SCHEMA_DIFFERS)
