@@ -54,8 +54,8 @@ class RowDecoder:
     the names may differ: if the table was altered after the statement was prepared, SQLite prepares it again on the
     first step, after the names in the first response were written.
 
-    `is_converted` says that the server has sent a value as a time or a boolean. A server does that
-    if the column is declared with such a type, and even for a NULL.
+    `is_converted` says that the server has sent a value as a time or a boolean. A server does that if the column is
+    declared with such a type, and even for a NULL.
     """
 
     def __init__(self) -> None:

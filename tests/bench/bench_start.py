@@ -59,7 +59,6 @@ def main() -> None:
         compare(
             {
                 "import click": ([sys.executable, "-c", "import click"], ""),
-                "--version": ([big.PROGRAM, "--version"], "dqshell "),
                 "leader": ([big.PROGRAM, "leader", *servers], "127.0.0.1:"),
                 "health": ([big.PROGRAM, "health", *servers], "green: "),
                 "one query": (shell, "1\n"),

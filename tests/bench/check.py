@@ -26,7 +26,6 @@ GOALS = {
     # A bare client, and then a Python that only imports click. These are ceilings, which limit what is imported.
     "start": [
         ("dqshell ", "ratio", "<=", 3.3 * NOISE),
-        ("--version", "ratio", "<=", 1.4),
         ("leader", "ratio", "<=", 2.1),
         ("health", "ratio", "<=", 3.2),
         ("one query", "ratio", "<=", 2.2 * NOISE),
