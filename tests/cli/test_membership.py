@@ -80,8 +80,11 @@ def test_the_life_of_a_member(fresh_cluster: ClusterFactory) -> None:
 
     seen = run(cluster, "nodes")
     assert seen.stderr == Facts(f"notice: {node}", "was removed", "move its data aside")
-    back = run(cluster, "add", "-v", "--yes", node, "--role", "standby")
-    assert (back.code, back.stdout) == (0, f"{node} is a stand-by.\n"), "the node itself knows its id"
+    id = str(cluster.nodes[3].id)
+    asked = run(cluster, "add", "--yes", node, "--role", "standby")
+    assert (asked.code, asked.stderr) == (2, Facts("never lost its data", f"--id {id}"))
+    back = run(cluster, "add", "-v", "--yes", node, "--role", "standby", "--id", id)
+    assert (back.code, back.stdout) == (0, f"{node} is a stand-by.\n")
     assert back.stderr == Facts(f"right now: {THREE}")
     assert roles(cluster)[node] == "stand-by"
     wait_until(lambda: run(cluster, "nodes").stderr == "", "a stand-by contradicts somebody")
@@ -385,7 +388,13 @@ def test_a_wiped_voter_is_not_called_a_voter_and_its_id_is_not_trusted(fresh_clu
     hint = Facts("knows no leader", "lost its data directory")
     wait_until(lambda: run(cluster, "health").stdout == hint, "health does not name the lost data")
     assert run(cluster, "remove", third, "--yes").code == 0
-    assert run(cluster, "add", third, "--dry-run").stderr == Facts("former member", "lost its data", "--id")
+    add = "add", third, "--role", "voter"
+    for how in "--yes", "--dry-run":
+        done = run(cluster, *add, how)
+        assert (done.code, done.stderr) == (2, Facts("cannot tell the id", "former member", "--id", "info.yaml"))
+    assert roles(cluster)[third] is None
+    assert run(cluster, *add, "--yes", "--id", str(cluster.nodes[2].id)).code == 0
+    assert roles(cluster)[third] == "voter"
 
 
 def test_a_recovery_works_once_the_named_nodes_are_stopped(fresh_cluster: ClusterFactory) -> None:

@@ -4,8 +4,8 @@
 (framework/interactive_admin.py), which shows it, refuses it if it is dangerous, asks, and carries it out.
 
 `add` needs more care, because its node is no member yet. A node does not tell its own id, so without --id, that is
-taken from the cluster's list of members, or from the node's own. A node that has the data of another cluster is
-refused.
+taken from the cluster's list of members, or, for a member that has moved, from the node's own. A node that has the data
+of another cluster is refused.
 """
 
 from __future__ import annotations
@@ -180,7 +180,7 @@ def _probe_newcomer_again(address: str, admin: InteractiveAdmin) -> Node:
 
 
 def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
-    """The id for the node's address: from the cluster's list of members, or else from the node's own list.
+    """The id for the node's address: from the cluster's list of members, or from its own if the node has moved.
 
     Raises InterfaceError if the id cannot be found, or the node's error if the node does not answer.
     """
@@ -189,12 +189,13 @@ def _known_identity(newcomer: Node, admin: InteractiveAdmin) -> int:
             return present.id
     for former in newcomer.members:
         if former.address == newcomer.address:
-            # A leader may send its log to any node at a member's address. That node then answers just like the member.
-            admin.console.notice(
-                f"dqshell assumes that {former.address} still has the id of the former member at that address. If "
-                "the node has lost its data since it got that id, add it with --id and its new id instead"
+            # A leader may send its log to any node at a member's address. That node then answers just like the member,
+            # but under the member's id it would never catch up, because the leader ignores its answers.
+            raise _unknown_id(
+                newcomer,
+                "it may be the former member at that address, or a new node that got that member's data from a leader",
+                f"If the node has never lost its data, use --id {former.id}.",
             )
-            return former.id
     if newcomer.error is not None:
         raise newcomer.error
     if not newcomer.members:
@@ -228,13 +229,14 @@ def _identity_before_move(newcomer: Node, admin: InteractiveAdmin) -> int:
     return old.id
 
 
-def _unknown_id(newcomer: Node, why: str) -> InterfaceError:
-    return InterfaceError(
-        f"cannot tell the id of {newcomer.address}: {why}",
-        advice="If the node belongs to LXD, MicroK8s or the like, add it with that application's own command.\n"
+def _unknown_id(newcomer: Node, why: str, *more_advice: str) -> InterfaceError:
+    advice = [
+        "If the node belongs to LXD, MicroK8s or the like, add it with that application's own command.",
         "Otherwise, use --id ID. Look for the line `ID:` in info.yaml in the node's data directory. A program without "
         "that file passes the id to dqlite_node_create.",
-    )
+        *more_advice,
+    ]
+    return InterfaceError(f"cannot tell the id of {newcomer.address}: {why}", advice="\n".join(advice))
 
 
 def _check_in_no_other_cluster(newcomer: Node, view: View) -> None:
