@@ -65,14 +65,15 @@ def test_the_units_work_after_a_boot_at_which_the_cluster_was_down(shop: Shop) -
 
     # At first, only the user knows the cluster.
     three.run("mkdir -p .config/dqshell; cat >.config/dqshell/config.toml", stdin=pages.block(*CONFIGURATION))
-    hint = three.run("sudo dqshell -C prod leader", code=2).err
-    three.run(hint[hint.index("sudo env") :].strip() + " -C prod leader")
+    assert SYSTEM_FILE in three.run("sudo dqshell -C prod leader", code=2).err
+    three.run("sudo -E dqshell -C prod leader")
     for command in handover, mailer:
         assert "failed" in three.run(command, code=None).err
     assert state(three, "dqshell-handover@prod") == "failed"
     wait_for(lambda: SYSTEM_FILE in three.as_root("journalctl -u dqshell-handover@prod").out, "the advice")
 
     configure(three)
+    three.run("sudo dqshell -C prod leader")
     three.run(handover)
     three.run(mailer)
     three.run(pages.line("reboots", "describe self", PROD))
