@@ -108,7 +108,7 @@ def test_an_altered_page_is_found_with_its_row(filled: Sandbox, database: str, i
     text = compare(filled, "--wait", "4", database)
     assert f"{database}: {address} DIFFERS from " in text.stdout
     assert f"dqshell remove {address}" in text.stderr
-    assert f"dqshell add {address} --role voter" in text.stderr
+    assert f"dqshell add {address} --id ID --role voter" in text.stderr
     assert within("-s", servers, "transfer", "--yes", address).code == 0
     leading = compare(filled, "--wait", "4", database)
     assert (leading.code, leading.stdout.count(f"DIFFERS from {address}: in 1 page of table books")) == (6, 2), leading

@@ -226,8 +226,8 @@ def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     else:
         address = culprit = first.node
     remove = shell_command("dqshell", "remove", address)
-    add = shell_command("dqshell", "add", address, "--role", "voter")
+    add = shell_command("dqshell", "add", address, "--id", "ID", "--role", "voter")
     return (
         f"back up first. Then replace {culprit}: run `{remove}`. On the node's machine, stop the node, move its data "
-        f"directory aside, and start it as a new node. Then run `{add}` here, with the role that the node had before"
+        f"directory aside, and start it as a new node. Then run `{add}` here, with the node's new id and its former role"
     )
