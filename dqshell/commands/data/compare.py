@@ -229,5 +229,5 @@ def _advice(results: Sequence[ComparisonResult], are_stopped: bool) -> str:
     add = shell_command("dqshell", "add", address, "--id", "ID", "--role", "voter")
     return (
         f"back up first. Then replace {culprit}: run `{remove}`. On the node's machine, stop the node, move its data "
-        f"directory aside, and start it as a new node. Then run `{add}` here, with the node's new id and its former role"
+        f"directory aside, and start it as a new node. Then run `{add}` here, with its new id and its former role"
     )

@@ -282,7 +282,9 @@ class RollingRestart:
         failure = f"{report.called} has restarted, but the command has failed with exit code {turn.command_exit}"
         if self.options.may_ask:
             left = len(self._state.order) - 1
-            then = f"The same command would now run for {counted(left, 'more node')}" if left else "It is the last node"
+            then = "If you go on, this node counts as done"
+            if left:
+                then += f", and the same command runs for {counted(left, 'more node')}"
             with suppress(Refused):
                 self.options.confirm(f"{failure}. {then}")
                 return
