@@ -435,6 +435,16 @@ def test_a_table_with_blanks_between_its_fields_does_not_become_one_column(table
     assert t.load(data, "-H", "--delimiter", "  ") == [[1, "green tea", 1.5], [22, "milk", 10.5]]
 
 
+@pytest.mark.parametrize("data", ["name   city\nanna   Rome\n", "city      people\nNew York  800\nRome      280\n"])
+def test_nor_does_a_table_that_is_padded_with_blanks(table, data):
+    assert table().refusal(data, "-H") == [["--delimiter", "  "], ["--delimiter", "comma"]]
+
+
+def test_an_existing_table_shows_that_a_line_is_one_value(table):
+    t = table('(id INTEGER PRIMARY KEY, "product name" TEXT)')
+    assert t.load("product name\nPixel 8\nPixel 9\n", "-H") == [[1, "Pixel 8"], [2, "Pixel 9"]]
+
+
 @pytest.mark.parametrize(
     ("lines", "options"),
     [

@@ -27,15 +27,16 @@ from .plan import FileForm
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _SAMPLE_LINES = 200
 _SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those in "1,5" and "Doe, Jane"
+_QUOTED_WORDS = re.compile(r'"[^"]*"( +"[^"]*")+')
 _WORD = re.compile(r'"[^"]*"|\S+')
 _BORDER = re.compile(r"(?=.*[+|])[+|]?:?--+:?(?:[+|]:?--+:?)*[+|]?")
 
 
-def find_separators(head: bytes, form: FileForm, width: int, listener: Listener) -> Separators:
+def find_separators(head: bytes, form: FileForm, width: int, is_new: bool, listener: Listener) -> Separators:
     """Return the separators of a file that begins with `head`. Raises InterfaceError if they are not certain.
 
-    `width` is the expected number of fields, or 0 if unknown. If the file's name has wrongly said tsv, this corrects
-    `form.format`.
+    `width` is the expected number of fields, or 0 if unknown. `is_new` says that the table does not exist yet. If the
+    file's name has wrongly said tsv, this corrects `form.format`.
     """
     lines = head.decode("utf-8", "replace").split("\n")
     lines = [line.removesuffix("\r") for line in (lines[:-1] or lines)[form.skip_lines :]]  # the last may be cut off
@@ -53,7 +54,7 @@ def find_separators(head: bytes, form: FileForm, width: int, listener: Listener)
             form.format = "csv"
     if delimiter:
         return Separators(delimiter[0], quote=quote, has_blanks=len(delimiter) > 1)  # as in --delimiter ', '
-    delimiter = _detect_delimiter(lines, quote, width, listener)
+    delimiter = _detect_delimiter(lines, quote, width, is_new, listener)
     return Separators(delimiter, quote=quote, has_blanks=_have_blanks(lines, delimiter))
 
 
@@ -77,14 +78,16 @@ def _is_tsv(lines: Sequence[str], form: FileForm, width: int) -> bool:
     return not _likely_delimiters(lines, '"', width) or re.match(r"[^,;|]*\\[,;|]", "".join(lines)) is not None
 
 
-def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Listener) -> str:
+def _detect_delimiter(lines: Sequence[str], quote: str, width: int, is_new: bool, listener: Listener) -> str:
     """The character that separates the fields; a comma unless there is evidence for another one.
 
     If commas make as good a table as another character, the comma wins. The exception is a file in which all commas
     look like part of a value, as in "1,5" and "Doe, Jane".
     """
     likely = _likely_delimiters(lines, quote, width)
-    if not likely and width != 1 and _may_blanks_separate(lines):
+    has_quoted_words = bool(lines) and _QUOTED_WORDS.fullmatch(lines[0]) is not None
+    # An existing table shows by its columns whether a whole line is one value.
+    if not likely and (has_quoted_words or (is_new and width != 1 and _look_like_table(lines))):
         raise InterfaceError(
             "dqshell cannot tell whether blanks separate the fields, so nothing was imported",
             advice="If they do, give `--delimiter '  '`, with two blanks, which stand for any number of them. "
@@ -103,12 +106,12 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, listener: Li
     return likely[0]
 
 
-def _may_blanks_separate(lines: Sequence[str]) -> bool:
-    """Whether the first line has several texts in quotes, or the words of all lines form a table with a numeric column.
+def _look_like_table(lines: Sequence[str]) -> bool:
+    """Whether most lines are padded with blanks, or the words of all lines form a table with a numeric column.
 
-    Without numbers, lines such as "Ada Lovelace" are more likely the values of one column.
+    Without padding or numbers, lines such as "Ada Lovelace" are more likely the values of one column.
     """
-    if lines and re.fullmatch(r'"[^"]*"( +"[^"]*")+', lines[0]):
+    if sum("  " in line.strip() for line in lines) > max(len(lines) / 2, 1):
         return True
     rows = [_WORD.findall(line) for line in lines if line.strip()]
     if len(rows) < 2 or len(rows[0]) < 2 or any(len(row) != len(rows[0]) for row in rows):

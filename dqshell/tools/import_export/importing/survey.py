@@ -113,7 +113,7 @@ class Survey:
 
     def _of_text(self, text: Text) -> Layout:
         form, plan = self._form, self._plan
-        separators = find_separators(text.head, form, self._width, self._console)
+        separators = find_separators(text.head, form, self._width, self._is_new, self._console)
         signs = Signs(text, separators.column)
         reader = choose_reader(text, form, separators, signs)
         form.delimiter = separators.column
