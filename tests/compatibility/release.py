@@ -74,6 +74,18 @@ CHANGES = [
         '\n$ dqshell demo ".shell dqshell sandbox pause 3" "INSERT',
         "This is no break. On a busy machine, the leader steps down before a new dqshell has started, in any version.",
     ),
+    Change(
+        "docs/guides/recovery.md",
+        "left out: 127.0.0.1:9002, 127.0.0.1:9003\nperhaps lost: the last changes may be missing,",
+        "no longer members: 127.0.0.1:9002, 127.0.0.1:9003\nperhaps lost: the last committed changes,",
+        "Only the wording differs.",
+    ),
+    Change(
+        "docs/guides/monitoring.md",
+        "hint: Run `dqshell health` on that node's machine to see why. Remove the node",
+        "hint: To see why, run on that node's machine:\n  dqshell health\nRemove the node",
+        "Only the wording differs.",
+    ),
 ]
 
 # The tests that no such change can mend, each with the reason. They must fail. Name them as pytest does.
