@@ -440,6 +440,11 @@ def test_nor_does_a_table_that_is_padded_with_blanks(table, data):
     assert table().refusal(data, "-H") == [["--delimiter", "  "], ["--delimiter", "comma"]]
 
 
+def test_blanks_in_quotes_separate_nothing(table):
+    data = 'line\n"Jan  8 up"\n"Jan  9 ""eth0""\nis  down\nfor  good"\n'
+    assert table().load(data, "-H") == [["Jan  8 up"], ['Jan  9 "eth0"\nis  down\nfor  good']]
+
+
 def test_an_existing_table_shows_that_a_line_is_one_value(table):
     t = table('(id INTEGER PRIMARY KEY, "product name" TEXT)')
     assert t.load("product name\nPixel 8\nPixel 9\n", "-H") == [[1, "Pixel 8"], [2, "Pixel 9"]]

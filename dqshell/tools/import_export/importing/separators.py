@@ -28,7 +28,6 @@ _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _SAMPLE_LINES = 200
 _SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those in "1,5" and "Doe, Jane"
 _QUOTED_WORDS = re.compile(r'"[^"]*"( +"[^"]*")+')
-_WORD = re.compile(r'"[^"]*"|\S+')
 _BORDER = re.compile(r"(?=.*[+|])[+|]?:?--+:?(?:[+|]:?--+:?)*[+|]?")
 
 
@@ -87,7 +86,7 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, is_new: bool
     likely = _likely_delimiters(lines, quote, width)
     has_quoted_words = bool(lines) and _QUOTED_WORDS.fullmatch(lines[0]) is not None
     # An existing table shows by its columns whether a whole line is one value.
-    if not likely and (has_quoted_words or (is_new and width != 1 and _look_like_table(lines))):
+    if not likely and (has_quoted_words or (is_new and width != 1 and _look_like_table(lines, quote))):
         raise InterfaceError(
             "dqshell cannot tell whether blanks separate the fields, so nothing was imported",
             advice="If they do, give `--delimiter '  '`, with two blanks, which stand for any number of them. "
@@ -106,17 +105,19 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, is_new: bool
     return likely[0]
 
 
-def _look_like_table(lines: Sequence[str]) -> bool:
-    """Whether most lines are padded with blanks, or the words of all lines form a table with a numeric column.
+def _look_like_table(lines: Sequence[str], quote: str) -> bool:
+    """Whether blanks divide most records, and either pad most lines, or give a regular table with a numeric column.
 
     Without padding or numbers, lines such as "Ada Lovelace" are more likely the values of one column.
     """
-    if sum("  " in line.strip() for line in lines) > max(len(lines) / 2, 1):
-        return True
-    rows = [_WORD.findall(line) for line in lines if line.strip()]
-    if len(rows) < 2 or len(rows[0]) < 2 or any(len(row) != len(rows[0]) for row in rows):
+    lines = [line.strip() for line in lines]
+    rows = _records(lines, Separators(" ", quote=quote, has_blanks=True))
+    if sum(len(row) > 1 for row in rows) <= max(len(rows) / 2, 1):
         return False
-    return any(all(map(POINT.plain, column)) for column in zip(*rows[1:], strict=True))
+    if sum("  " in line for line in lines) > len(lines) / 2:
+        return True
+    is_regular = all(len(row) == len(rows[0]) for row in rows)
+    return is_regular and any(all(map(POINT.plain, column)) for column in zip(*rows[1:], strict=True))
 
 
 def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str]:
@@ -124,7 +125,8 @@ def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str
 
     If even the best characters leave records of another width, the one that makes the most columns wins.
     """
-    shapes = {char: Widths(_widths(lines, Separators(char, quote=quote, has_blanks=True))) for char in _NAMES}
+    records = {char: _records(lines, Separators(char, quote=quote, has_blanks=True)) for char in _NAMES}
+    shapes = {char: Widths(list(map(len, records[char]))) for char in _NAMES}
     likely = [char for char in _NAMES if shapes[char].is_table]
     likely = [char for char in likely if shapes[char].width == width] or likely
     fewest_others = min((shapes[char].others for char in likely), default=0)
@@ -135,14 +137,14 @@ def _likely_delimiters(lines: Sequence[str], quote: str, width: int) -> list[str
     return likely
 
 
-def _widths(lines: Sequence[str], separators: Separators) -> list[int]:
-    """The number of fields in each record that is not blank."""
-    widths = []
+def _records(lines: Sequence[str], separators: Separators) -> list[list[str]]:
+    """The fields of each record that is not blank."""
+    records = []
     with suppress(csv.Error):  # a field is too long for csv
         for record in csv.reader([f"{line}\n" for line in lines], **separators.options):
             if any(map(str.strip, record)):
-                widths.append(len(record))  # noqa: PERF401, because the records before an error count
-    return widths
+                records.append(record)  # noqa: PERF401, because the records before an error count
+    return records
 
 
 class Widths:
