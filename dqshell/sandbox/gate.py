@@ -32,6 +32,8 @@ class Gate:
     def __init__(self, inside: str, cert: str, key: str) -> None:
         self._inside = inside  # the name of the node's own abstract socket
         self._server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        # Newer OpenSSL rejects the resumed sessions of some Go programs, such as Debian 12's go-dqlite shell.
+        self._server.num_tickets = 0
         self._client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self._client.check_hostname = False  # all nodes have the same certificate
         for context in (self._server, self._client):
