@@ -313,6 +313,18 @@ def test_nor_does_a_node_that_was_undrained_twice(site: Site) -> None:
 
 
 @slow
+def test_a_run_that_was_given_up_does_not_let_undrain_disturb_that_of_another_machine(site: Site) -> None:
+    node = site.follower
+    elsewhere = Site(site.cluster, site.home.parent / "elsewhere")
+    site.reboot = elsewhere.reboot = lambda _, process: process.kill()
+    site.roll(node, "--no-proof")
+    assert site.run("undrain", "--yes", node).code == 0
+    elsewhere.roll(node, "--no-proof")
+    done = site.run("undrain", "--yes", node)
+    assert (elsewhere.asked, done.code, done.stderr) == ([node], 7, Facts("rolling restart")), done
+
+
+@slow
 @pytest.mark.parametrize("spares", [0, 2])
 def test_two_runs_from_two_machines_never_have_two_nodes_down(
     fresh_cluster: ClusterFactory, tmp_path: Path, spares: int

@@ -108,6 +108,8 @@ def stopped_at(node: Member, members: Members) -> RunState | None:
     state = states.readable(members)
     if state is None or states.is_running(members):
         return None
+    if state.is_given_up and node.drained:  # that is a later drain, perhaps of a rolling restart on another machine
+        return None
     if state.turn is not None:  # even if the run is given up already, because a second undrain ends its turn
         return state if state.turn.address == node.address else None
     # The run stopped between two turns. If its next node was drained by hand, an undrain only lets the run go on.
