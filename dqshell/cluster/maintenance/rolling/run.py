@@ -279,7 +279,8 @@ class RollingRestart:
         """
         self._state.turn = None
         report.state = NodeState.PENDING
-        failure = f"{report.called} has restarted, but the command has failed with exit code {turn.command_exit}"
+        code = turn.command_exit
+        failure = f"{report.called} has restarted and is back, but your --exec command has failed with exit code {code}"
         if self.options.may_ask:
             left = len(self._state.order) - 1
             then = "If you go on, this node counts as done"
@@ -288,7 +289,7 @@ class RollingRestart:
             with suppress(Refused):
                 self.options.confirm(f"{failure}. {then}")
                 return
-        raise Error(failure, advice="Fix the command of --exec. The next run starts it again for this node.")
+        raise Error(failure, advice="Fix that command. The next run starts it again for this node.")
 
     def _put_back(self, node: Member, turn: Turn) -> Undrain:
         """Undrain the node, with a new plan if the members change meanwhile. Returns the undrain that was done."""

@@ -89,8 +89,8 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, is_new: bool
     if not likely and (has_quoted_words or (is_new and width != 1 and _look_like_table(lines, quote))):
         raise InterfaceError(
             "dqshell cannot tell whether blanks separate the fields, so nothing was imported",
-            advice="If they do, give `--delimiter '  '`, with two blanks, which stand for any number of them. "
-            "If each line is one value, give `--delimiter comma`.",
+            advice="If they do, give `--delimiter '  '` with two blanks. One or more blanks then end a field. "
+            "If each line is one value, give `--delimiter comma`, which splits only at commas.",
         )
     commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
     if not likely or likely == [","] or commas_separate:
