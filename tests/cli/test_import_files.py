@@ -431,13 +431,20 @@ def test_commas_that_may_belong_to_values_are_not_taken_for_separators(table, da
 )
 def test_a_table_with_blanks_between_its_fields_does_not_become_one_column(table, data):
     t = table()
-    assert t.refusal(data, "-H") == [["--delimiter", "  "], ["--delimiter", "comma"]]
+    assert t.refusal(data, "-H") == [["--delimiter", "  "], ["--delimiter", "tab"]]
     assert t.load(data, "-H", "--delimiter", "  ") == [[1, "green tea", 1.5], [22, "milk", 10.5]]
 
 
 @pytest.mark.parametrize("data", ["name   city\nanna   Rome\n", "city      people\nNew York  800\nRome      280\n"])
 def test_nor_does_a_table_that_is_padded_with_blanks(table, data):
-    assert table().refusal(data, "-H") == [["--delimiter", "  "], ["--delimiter", "comma"]]
+    assert table().refusal(data, "-H") == [["--delimiter", "  "], ["--delimiter", "tab"]]
+
+
+def test_the_advice_for_one_value_in_each_line_does_not_take_escapes_for_data(table):
+    data, t = "note\na  b\\nc  d\ne  f\n", table()
+    assert t.refusal(data, "-H", file="-")[1] == ["--delimiter", "tab"]
+    assert ["-f", "tsv"] in t.refusal(data, "-H", "--delimiter", "tab", file="-")
+    assert t.load(data, "-H", "-f", "tsv", file="-") == [["a  b\nc  d"], ["e  f"]]
 
 
 def test_blanks_in_quotes_separate_nothing(table):
@@ -456,7 +463,7 @@ def test_an_existing_table_shows_that_a_line_is_one_value(table):
         (["full name", "Ada Lovelace", "Grace Hopper"], ()),
         (["created at", "2026-01-01 12:00", "2026-01-02 13:30"], ()),
         (["address", "12 Broadway", "7 Strand"], ()),
-        (["street address", "12 Broadway", "7 Strand"], ("--delimiter", "comma")),
+        (["street address", "12 Broadway", "7, Strand"], ("--delimiter", "tab")),
     ],
 )
 def test_values_with_blanks_stay_in_one_column(table, lines, options):

@@ -90,7 +90,7 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, is_new: bool
         raise InterfaceError(
             "dqshell cannot tell whether blanks separate the fields, so nothing was imported",
             advice="If they do, give `--delimiter '  '` with two blanks. One or more blanks then end a field. "
-            "If each line is one value, give `--delimiter comma`, which splits only at commas.",
+            "If each line is one value, give `--delimiter tab`, which splits only at tabs.",
         )
     commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
     if not likely or likely == [","] or commas_separate:
