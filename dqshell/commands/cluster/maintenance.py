@@ -32,7 +32,7 @@ from ...cluster.maintenance import drain as draining
 from ...cluster.maintenance import reboot_gate
 from ...cluster.maintenance.catch_up_check import not_checked
 from ...cluster.maintenance.rolling.resume import give_up, stopped_at
-from ...cluster.maintenance.rolling.state import RunState, TurnPhase, is_running
+from ...cluster.maintenance.rolling.state import RunState, TurnPhase
 from ...cluster.maintenance.undrain import Undrain, wait_until_back
 from ...cluster.membership.cluster_admin import still_present
 from ...cluster.membership.quorum_check import with_elections
@@ -297,7 +297,12 @@ def _decide_undrain(
     """
     record = drain_records.find(node, members)
     if node.marker is not None and node.marker.is_rolling and stopped is None and not admin.force:
-        _refuse_during_rolling_restart(node, members, record)
+        # Only the machine that has started a rolling restart can tell that it has stopped.
+        raise Refused(
+            f"not done: {node.maintenance}",
+            advice="Wait until the rolling restart undrains the node. If the rolling restart has stopped, run it "
+            "again on the machine where it was started. --force undrains the node anyway.",
+        )
     is_known = record is not None or stopped is not None or drain_records.early_undrain(node, members) is not None
     if not is_known and node.role != VOTER and not node.is_managed:
         raise Error(
@@ -331,20 +336,6 @@ def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:
     if node.marker is not None:
         commands.insert(0, shell_command("dqshell", "weight", node.address, "0"))
     return f"To take the node back into service by hand, run `{'`, and then `'.join(commands)}`."
-
-
-def _refuse_during_rolling_restart(node: Member, members: Sequence[Member], record: DrainRecord | None) -> None:
-    """Raise Refused if the rolling restart that has drained this node may still be running.
-
-    Only the machine that started the rolling restart can tell that it has stopped. Without a `record`, this is taken to
-    be another machine.
-    """
-    if record is None or is_running(members):
-        raise Refused(
-            f"not done: {node.maintenance}",
-            advice="Wait until the rolling restart undrains the node. If the rolling restart has stopped, run it "
-            "again on the machine where it was started. --force undrains the node anyway.",
-        )
 
 
 def _show_undrain(admin: InteractiveAdmin, undraining: Undrain) -> None:
