@@ -313,23 +313,17 @@ def test_nor_does_a_node_that_was_undrained_twice(site: Site) -> None:
 
 
 @slow
-def test_a_run_that_was_given_up_does_not_let_undrain_disturb_that_of_another_machine(site: Site) -> None:
+@pytest.mark.parametrize("earlier", ["a drain", "a stopped run", "a run that was given up"])
+def test_earlier_work_does_not_let_undrain_disturb_the_run_of_another_machine(site: Site, earlier: str) -> None:
     node = site.follower
     elsewhere = Site(site.cluster, site.home / "elsewhere")
     site.reboot = elsewhere.reboot = lambda _, process: process.kill()
-    site.roll(node, "--no-proof")
-    assert site.run("undrain", "--yes", node).code == 0
-    elsewhere.roll(node, "--no-proof")
-    done = site.run("undrain", "--yes", node)
-    assert (elsewhere.asked, done.code, done.stderr) == ([node], 7, Facts("rolling restart")), done
-
-
-@slow
-def test_nor_does_the_record_of_an_earlier_drain(site: Site) -> None:
-    node = site.follower
-    elsewhere = Site(site.cluster, site.home / "elsewhere")
-    elsewhere.reboot = lambda _, process: process.kill()
-    assert site.run("drain", "--yes", "--no-proof", node).code == 0
+    if earlier == "a drain":
+        assert site.run("drain", "--yes", "--no-proof", node).code == 0
+    else:
+        site.roll(node, "--no-proof")
+    if earlier == "a run that was given up":
+        assert site.run("undrain", "--yes", node).code == 0
     restart(site.cluster, node)
     elsewhere.roll(node, "--no-proof")
     done = site.run("undrain", "--yes", node)

@@ -108,10 +108,10 @@ def stopped_at(node: Member, members: Members) -> RunState | None:
     state = states.readable(members)
     if state is None or states.is_running(members):
         return None
-    if state.is_given_up and node.drained:  # that is a later drain, perhaps of a rolling restart on another machine
-        return None
     if state.turn is not None:  # even if the run is given up already, because a second undrain ends its turn
-        return state if state.turn.address == node.address else None
+        # Any other marker is that of a later drain, perhaps of a rolling restart on another machine.
+        is_drained_anew = node.marker is not None and node.marker.weight != state.turn.marker
+        return state if state.turn.address == node.address and not is_drained_anew else None
     # The run stopped between two turns. If its next node was drained by hand, an undrain only lets the run go on.
     return state if node.address in state.order[:1] and not (node.drained or state.is_given_up) else None
 
