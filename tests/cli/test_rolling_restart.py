@@ -325,7 +325,7 @@ def test_earlier_work_does_not_let_undrain_disturb_the_run_of_another_machine(si
     if earlier == "a run that was given up":
         assert site.run("undrain", "--yes", node).code == 0
     restart(site.cluster, node)
-    elsewhere.roll(node, "--no-proof")
+    elsewhere.roll(node, "--no-proof", USER="bob")  # two markers of one user and minute can be equal by chance
     done = site.run("undrain", "--yes", node)
     assert (elsewhere.asked, done.code, done.stderr) == ([node], 7, Facts("rolling restart")), done
 
