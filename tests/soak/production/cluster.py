@@ -110,7 +110,19 @@ class Cluster:
         for process in self.processes.values():
             process.send_signal(signal.SIGCONT)
         self.down = {address for address in self.down if self.processes[address].poll() is not None}
-        wait_until(self._is_mended, "the nodes do not catch up", PATIENCE_SECONDS)
+        try:
+            wait_until(self._is_mended, "the nodes do not catch up", PATIENCE_SECONDS)
+        except AssertionError:
+            self._show_state()
+            raise
+
+    def _show_state(self) -> None:
+        """Print what tells why the cluster is not mended, because its files are deleted when the campaign ends."""
+        with self._connect_to_leader() as client:
+            print(f"{client.leader()} leads; roles: {client.roles()}")
+        for address, directory in self.directories.items():
+            files = sorted(file.name for file in directory.iterdir())
+            print(address, *files, directory.with_suffix(".log").read_text()[-1500:], flush=True)
 
     def _is_mended(self) -> bool:
         for address, process in self.processes.items():
