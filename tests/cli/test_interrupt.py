@@ -72,6 +72,22 @@ def test_while_the_first_row_is_awaited_for_which_the_node_may_go_on(fresh_clust
     assert ("answers nothing else" in done.stderr) == (server_version() <= (1, 18, 2))
 
 
+@pytest.mark.servers(since="1.18.2")
+def test_while_the_rows_of_a_write_are_awaited_whose_commit_was_not_sent(fresh_cluster: ClusterFactory) -> None:
+    cluster = fresh_cluster(1)
+    with Running("-s", cluster.addresses[0], "--wait", "3", "db") as running:
+        running.begin("CREATE TABLE t AS SELECT 1 AS a;")
+        running.say(f"UPDATE t SET a = 2 RETURNING ({COUNTING} SELECT count(*) FROM c);\n")
+        time.sleep(0.5)
+        running.interrupt()
+        done = running.finish()
+    assert (done.code, "UNKNOWN" in done.stderr) == (130, False), done
+    cluster.kill(1)  # the statement never ends
+    cluster.start(1)
+    with Session(cluster.addresses, "db") as session:
+        assert session.run("SELECT a FROM t").fetchall() == [(1,)]
+
+
 def test_while_a_script_is_awaited(cluster: Sandbox, database: str) -> None:
     with Running("-s", cluster.addresses[0], database) as running:
         running.begin("")

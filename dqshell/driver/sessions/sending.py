@@ -34,7 +34,7 @@ from ...errors.facts import Contact
 from ...sqltext.statement import BEGIN, COMMIT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
-from ...system.interrupts import COMMIT_GRACE_SECONDS
+from ...system.interrupts import COMMIT_GRACE_SECONDS, raise_if_interrupted
 from ...wire import messages
 from ...wire.rows import Rows
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value
@@ -303,6 +303,7 @@ class Sender:
                 self.phase = Phase.COMMITTING  # whatever goes wrong from here on must not report "not applied"
             return result
         if self._needs_own_transaction():
+            send = partial(self._send_before_commit, connection, params) if statement.yields_rows else send
             return in_own_transaction(connection, statement, send, commit, commits_apart)
         if statement.verb == "VACUUM":
             return state.commits.vacuum(connection, send)
@@ -316,6 +317,19 @@ class Sender:
             if statement.yields_rows:
                 return Result.of_value(connection.address, name, value)
             return Result(connection.address)
+
+    def _send_before_commit(self, connection: Connection, params: Params) -> Result:
+        """Send a write with RETURNING in our own transaction, and read its rows.
+
+        Our COMMIT follows only after the last row. So an interrupt until then leaves no doubt that nothing was applied.
+        """
+        try:
+            result = self._send(connection, params, Phase.COMMITTING)
+            raise_if_interrupted()  # the wait for the rows goes on for a moment after an interrupt
+        except KeyboardInterrupt:
+            self.phase = Phase.HARMLESS
+            raise
+        return result
 
     def _commit(self, connection: Connection) -> None:
         """Commit the transaction that we have begun for the statement, in a request of its own.
