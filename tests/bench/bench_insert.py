@@ -48,7 +48,7 @@ PEER_WORKER = """
 import sys, time
 from dqlitedbapi import connect
 
-connection = connect(sys.argv[1], database="demo", create=True)
+connection = connect(sys.argv[1], database="demo")
 for turn, manner in enumerate(map(str.strip, sys.stdin)):
     begun = time.process_time()
     if manner == "transaction":
