@@ -24,7 +24,7 @@ HARMLESS = (
     "Whether the node must be restarted.",  # this and the next are help texts, found by a name with two meanings
     "known to crash a node, which dqshell otherwise refuses",
     "as a crash would",
-    "when it copies a smaller database",  # this and the next give the reason for padding, which ends that danger
+    "without which a node of this release can crash",  # this and the next are about padding, which ends the danger
     "when it copies a database that may have shrunk",
     "You still see results, errors, and warnings that data may be lost or that a node may crash",
 )
