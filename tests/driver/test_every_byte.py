@@ -15,6 +15,7 @@ import pytest
 from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.declared_types import DeclaredTypes
 from dqshell.driver.routing.leader import Search
+from dqshell.driver.routing.link import Link
 from dqshell.errors import Error, Outcome, OutcomeUnknown, TimedOut, TransactionLost
 from dqshell.errors.classes import ReadCutOff
 from tests.conftest import LATENCY_MS, running_sandbox
@@ -77,6 +78,12 @@ def bench(launcher: list[str]) -> Iterator[Bench]:
         bench = Bench(proxies)
         yield bench
         bench.session.close()
+
+
+@pytest.fixture(autouse=True)
+def members_stay_fresh(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Now and then, a session asks for the members after a statement. Those bytes would count as the statement's."""
+    monkeypatch.setattr(Link, "members_are_old", lambda _self, _at: False)
 
 
 def everywhere(lengths: dict[Side, int], step: int = 1) -> Iterator[Cut]:
