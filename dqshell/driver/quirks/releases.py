@@ -35,15 +35,20 @@ OUR_NAME_PREFIX = "dqshell_declared_"
 
 
 class Releases:
-    """The releases from `first` to `last`. "" means from the beginning, or to this day.
+    """The releases from `first` to `last`. "" means from the beginning, or to this day. "1.17" is all of that series.
 
     Such a range has two uses. A flaw, such as LOSES_RETURNING, is the range of releases that have it. A "kind" is a
     range of releases that `identify` cannot tell apart (see KINDS).
+
+    The series 1.17 has long-term support, and gets changes of later releases. So a flaw can leave out the releases
+    `but`, and include the releases `also`.
     """
 
-    def __init__(self, first: str, last: str) -> None:
+    def __init__(self, first: str, last: str, *, but: Releases | None = None, also: Releases | None = None) -> None:
         self.first = first
         self.last = last
+        self.but = but
+        self.also = also
 
     def __str__(self) -> str:
         if self.first == self.last:
@@ -55,19 +60,29 @@ class Releases:
         return f"{self.first} to {self.last}"
 
     def may(self, do: Releases, *others: Releases) -> bool:
-        """Whether a server in this range may have the behaviour `do`, or one of the `others`.
+        """Whether a server in this range may have the behaviour `do`, or one of the `others`."""
+        return self._shares_release_with(do) or any(map(self.may, others))
 
-        It may if the ranges overlap.
-        """
-        overlaps = not (_is_before(self.last, do.first) or _is_before(do.last, self.first))
-        return overlaps or any(map(self.may, others))
+    def _shares_release_with(self, flaw: Releases) -> bool:
+        if flaw.also is not None and self._shares_release_with(flaw.also):
+            return True
+        if flaw.but is not None and self._lies_within(flaw.but):
+            return False
+        return not (_is_before(self.last, flaw.first) or _is_before(flaw.last, self.first))
+
+    def _lies_within(self, other: Releases) -> bool:
+        """`other` must have both of its ends."""
+        if not (self.first and self.last):
+            return False
+        return not (_is_before(self.first, other.first) or _is_before(other.last, self.last))
 
 
 def _is_before(version: str, other: str) -> bool:
-    """Compare two versions. An open end of a range is neither before nor after any."""
+    """Compare two versions. An open end of a range is neither before nor after any, nor is "1.17" before 1.17.4."""
     if not version or not other:
         return False
-    return [*map(int, version.split("."))] < [*map(int, other.split("."))]
+    numbers, others = [*map(int, version.split("."))], [*map(int, other.split("."))]
+    return numbers[: len(others)] < others[: len(numbers)]
 
 
 COUNTS_IN_A_BYTE = Releases("", "1.11.1")
@@ -92,7 +107,7 @@ LOSES_SYNCHRONOUS = Releases("", "1.18.2")
 CRASHES_ON_FILES = Releases("", "1.18.1")
 """They crash when more than about 2 MB of a TEMP table leave the cache, and on writes to attached databases (vfs.c)."""
 
-CANNOT_SHRINK = Releases("", "1.18.1")
+CANNOT_SHRINK = Releases("", "1.18.1", but=Releases("1.17.3", "1.17"))
 """Up to 1.13, they never again make a snapshot of a database that VACUUM has shrunk, so their log grows until no node
 can lead. Later ones have no VACUUM."""
 
@@ -100,9 +115,9 @@ CANNOT_DELETE = Releases("", "1.18.2")
 """They have no PRAGMA delete_database. If a newer leader runs it, they keep a database without pages. They then crash
 at their next snapshot, or cannot start from it (see tools/recovery/deleted_databases.py)."""
 
-MIXES_DATABASES = Releases("1.17.0", "1.18.1")
+MIXES_DATABASES = Releases("1.17.0", "1.18.1", but=Releases("1.17.3", "1.17"))
 """At the next snapshot, a node with more than one database crashes, or mixes up their pages (fsm.c, freeSnapshotBufs).
-1.17.3 does not, but nothing tells it from its neighbours."""
+1.17.3 and 1.17.4 do not, but nothing tells them from their neighbours."""
 
 KEEPS_LOCK_AFTER_FAIL = Releases("1.18.2", "")
 """If a change of rows fails under FAIL outside a transaction, they leave the database locked."""
@@ -112,7 +127,7 @@ HANGS_ON_CUT_RESULTS = Releases("1.18.2", "")
 gateway__close waits for work that nobody resumes). A write lock then stays until the node is restarted. From the
 next change of that database on, the node applies nothing, to any database (vfs.c, VfsApply)."""
 
-DIES_OF_READERS = Releases("1.18.2", "")
+DIES_OF_READERS = Releases("1.18.2", "1.18.7")
 """While a query or a transaction reads, a node makes no checkpoint. Once its WAL has 8,159 pages (33 MB), the next
 connection that reads crashes it (vfs.c, vfsMainFileShmMap). After the reader has ended, the next write ends the
 danger."""
@@ -158,8 +173,16 @@ CRASHES_ON_DUMP = Releases("1.18.3", "")
 """DUMP overruns the heap while the transaction that made the database smaller is only in the WAL (vfs.c,
 VfsAcquireSnapshot). The node dies at once or later. shrinking.py tells when DUMP is safe."""
 
-REFUSES_LARGE_MESSAGES = Releases("1.18.7", "")
+REFUSES_LARGE_MESSAGES = Releases("1.18.7", "", also=Releases("1.17.4", "1.17"))
 """A node refuses messages above 500 MiB, so a larger database reaches no new node (uv_recv.c)."""
+
+REFUSES_CHECKING_ALTER = Releases("1.18.8", "")
+"""An EXEC request refuses each write that has a result column, before it runs (gateway.c, exec_work). SQLite gives such
+a column to an ALTER TABLE that must check the old rows, although it never returns a row."""
+
+STALLS_AFTER_RESTART = Releases("1.18.8", "")
+"""A leader that has stopped with an uncommitted entry, behind more than 32 MiB of log without a snapshot, may not catch
+up after its restart. It answers requests, but knows no leader. A second restart cures it."""
 
 
 KINDS = Releases("", "1.11.1"), Releases("1.12.0", "1.18.1"), Releases("1.18.2", "1.18.2"), Releases("1.18.3", "")
