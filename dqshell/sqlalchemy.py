@@ -10,12 +10,12 @@ from importlib import import_module
 from types import ModuleType
 from typing import Any
 
-from sqlalchemy import URL, Boolean, event
+from sqlalchemy import URL, Boolean, event, util
 from sqlalchemy.dialects.sqlite.base import SQLiteDDLCompiler, SQLiteDialect, SQLiteExecutionContext
 from sqlalchemy.engine.interfaces import IsolationLevel
 from sqlalchemy.exc import ArgumentError
 
-from . import driver
+from . import __version__, driver
 from .driver.pep249.executemany import after_changes, applied_rows
 from .driver.sessions.exactly_once.token import TABLE
 from .errors import Error, Refused
@@ -81,6 +81,10 @@ class Dialect(SQLiteDialect):
     @classmethod
     def import_dbapi(cls) -> ModuleType:
         return driver
+
+    def retrieve_dbapi_version(self, dbapi: object) -> util.VersionInfo:
+        """The version of dqshell, for `dbapi_version`. SQLAlchemy asks for it since 2.1."""
+        return util.parse_version_string(__version__)
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
         """Turn a URL into the arguments for `connect`.

@@ -12,6 +12,7 @@ import sqlalchemy as sa
 from sqlalchemy.dialects import sqlite
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
+from dqshell import __version__
 from dqshell.driver import ServerInfo
 from dqshell.errors import BusySnapshot, Outcome, TransactionLost
 
@@ -201,6 +202,12 @@ def test_the_garbage_collector_of_the_program_is_left_alone(engine: sa.Engine, m
         rows = connection.execute(sa.select(Book.title).order_by(Book.id)).all()
     assert [row.title for row in rows] == titles
     assert switches.mock_calls == []
+
+
+@pytest.mark.skipif(sa.__version__.startswith("2.0."), reason="SQLAlchemy 2.0 has no dbapi_version")
+def test_the_version_of_the_driver_is_that_of_dqshell() -> None:
+    dialect = sa.create_engine("dqlite://node.invalid:9001/library").dialect
+    assert ".".join(map(str, dialect.dbapi_version)) == __version__
 
 
 def test_the_version_is_that_of_sqlite_on_the_server(engine: sa.Engine) -> None:
