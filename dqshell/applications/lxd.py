@@ -56,6 +56,7 @@ _MEMBER_IDENTITY_TYPE = 3  # in identities.type
 _OFFLINE_THRESHOLD_SECONDS = 20  # unless cluster.offline_threshold is set
 _SPECIAL_ROLE = 3  # in nodes_roles: LXD's control-plane, and Incus' database-client
 _MIN_CONTROL_PLANE_MEMBERS = 3  # members that LXD needs with that role before it matters (IsControlPlaneActive)
+_DEMOTES_EVACUATED_SINCE_SCHEMA = 87  # LXD 6.9 (rolesAdjust)
 
 _INSTANCES_SQL = "SELECT n.name AS member, i.name FROM instances i JOIN nodes n ON n.id = i.node_id"
 
@@ -391,7 +392,14 @@ class _Lxd(_Family):
         return f'{tool_command(*self.admin, "sql", "local")} "DELETE FROM patches WHERE name IN ({names})"'
 
     def demotes(self, members: Sequence[ListedMember], addresses: Sequence[str]) -> str:
-        """Why LXD would demote these addresses, or "". Once enough members are control-plane, only those vote."""
+        """Why LXD would demote these addresses, or "".
+
+        An evacuated member has no vote in a recent LXD. Once enough members are control-plane, only those vote.
+        """
+        evacuated = [member.address for member in members if member.state.is_evacuated and member.address in addresses]
+        # The release of the leader decides, and an evacuated member may still have an older one.
+        if evacuated and any(member.version.get("schema", 0) >= _DEMOTES_EVACUATED_SINCE_SCHEMA for member in members):
+            return f"{' and '.join(evacuated)} cannot vote, because {self.title} gives no vote to an evacuated member"
         voting = [member.address for member in members if _SPECIAL_ROLE in member.roles]
         losing = [address for address in addresses if address not in voting]
         if len(voting) < _MIN_CONTROL_PLANE_MEMBERS or not losing:

@@ -16,11 +16,13 @@ from dqshell.cluster.status import application_members
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target, reusing_connections
-from dqshell.driver import Listener, Network
+from dqshell.commands.framework.interactive_admin import InteractiveAdmin
+from dqshell.driver import VOTER, Listener, Network
 from dqshell.driver.routing.databases import exists
 from dqshell.errors import Refused
 from tests.applications.test_health import Tables
 from tests.facts import Facts
+from tests.memory import console, said
 
 pytestmark = pytest.mark.slow
 
@@ -67,6 +69,22 @@ def test_an_evacuated_member_is_not_chosen_to_lead(lxd):
         evacuated = members[int(name[1]) - 1]
         assert evacuated.avoided == "is evacuated"
         assert evacuated not in [best_leader(members), *candidates(members)]
+
+
+@pytest.mark.parametrize(("schema", "is_demoted"), [(84, False), (87, True)], ids=["6.8", "6.9"])
+def test_a_vote_for_an_evacuated_member_is_said_not_to_last(lxd, schema, is_demoted):
+    def notice_for(address):
+        network = Network()
+        network.application = applications.by_name("lxd")
+        admin = InteractiveAdmin(console(), Target(lxd.addresses, network))
+        admin.warn_if_taken_back([(address, VOTER)])
+        return said(admin.console.environment.stderr)
+
+    lxd.run("UPDATE nodes SET schema = ?", schema)
+    lxd.run("UPDATE nodes SET state = 2, schema = 84 WHERE name = 'm2'")  # an upgrade does not wait for this one
+    first, second, _ = lxd.addresses
+    assert notice_for(second) == (Facts("will override", second, "evacuated") if is_demoted else "")
+    assert notice_for(first) == ""
 
 
 @pytest.mark.slow
