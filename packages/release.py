@@ -45,7 +45,10 @@ NEEDS = {
     "aftermath": "a build of libdqlite 1.17.1 or 1.18.2",
 }
 # Without one of these files in the folder, the check would pass on this machine's own programs.
-_WANTED_FILES = {"applications": ("lxd", "k8s-dqlite"), "aftermath": ("libdqlite.so.0",)}
+_WANTED_FILES = {
+    "applications": ("lxd", "k8s-dqlite"),
+    "aftermath": runpy.run_path(str(ROOT / "dqshell/sandbox/node.py"))["LIBRARIES"],
+}
 
 _REMARK = re.compile(r"^(?:skipped \(|NOT RUN|FLAKY).*", re.MULTILINE)  # as tests/summary.py writes them
 

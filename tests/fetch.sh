@@ -7,15 +7,25 @@ lxd_packages="lxd lxd-client"
 stock_packages="go-dqlite"
 go_packages="golang-go golang-github-canonical-go-dqlite-dev gcc libc6-dev pkg-config"
 kubernetes_packages="kubernetes-server=1.34 kubernetes-client=1.34 etcd"
-# libdqlite and what it needs, and the releases of Debian that have other versions of it: 13 and testing.
-server_packages="libdqlite0 liblz4-1 libsqlite3-0 libuv1t64 libc6"
+# What libdqlite needs, and the releases of Debian that have other versions of it: 13 and testing.
+server_packages="liblz4-1 libsqlite3-0 libuv1t64 libc6"
 server_releases="trixie forky"
 
 # launcher_of RELEASE: prints the words that run a program on its libdqlite.
 launcher_of() {
     fetch_releases # all of them, because some tests mix them in one cluster
-    libraries=$(dirname "$(find "$PWD/.servers/$1/" -name libdqlite.so.0)")
+    libraries=$(libraries_of "$1")
     echo "$(find "$libraries" -name 'ld-linux*') --library-path $libraries"
+}
+
+# libraries_of RELEASE: prints the folder of its libdqlite. Fails if that has none of the names that the nodes know.
+libraries_of() {
+    for name in $(sed -n 's/^LIBRARIES = //p' dqshell/sandbox/node.py | tr -d '",'); do
+        library=$(find "$PWD/.servers/$1/" -name "$name")
+        [ -z "$library" ] || { dirname "$library"; return; }
+    done
+    say "the libdqlite of $1 has a name that LIBRARIES in dqshell/sandbox/node.py lacks"
+    return 1
 }
 
 fetch_releases() {
@@ -44,8 +54,8 @@ EOF
         echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $server_release main" \
             >$servers/sources.list
         # shellcheck disable=SC2086  # a list
-        if timeout 300 apt-get -c=$servers/apt.conf update &&
-            (cd $servers && timeout 300 apt-get -c=apt.conf download $server_packages); then
+        if timeout 300 apt-get -c=$servers/apt.conf update && library_package=$(package_of_library) &&
+            (cd $servers && timeout 300 apt-get -c=apt.conf download "$library_package" $server_packages); then
             for package in $servers/*.deb; do
                 dpkg-deb -x "$package" $servers/root
             done
@@ -56,6 +66,11 @@ EOF
     done
     echo "apt has no source for $server_release"
     return 1
+}
+
+# The name of the library's package changes with its releases, and that of its headers does not.
+package_of_library() {
+    apt-cache -c=$servers/apt.conf depends libdqlite-dev | sed -n 's/^ *Depends: //p' | grep -m 1 ^libdqlite
 }
 
 install_peers() {

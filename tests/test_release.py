@@ -32,12 +32,12 @@ def clone(tmp_path):
         "dev": CHORES,
         ".ci/run": CHORES,
         "my programs/lxd": "",
-        "lib/libdqlite.so.0": "",
+        "lib/libdqlite.so.1": "",
         ".gitignore": "/build/\n/dist/\n",
         "CHANGELOG.md": "# Changelog\n\n## [1.2.3] - 2027-01-31\n",
         "dqshell/__init__.py": '__version__ = "1.2.3"\n',
     }
-    for name in "packages/release.py", "tests/bench/check.py":
+    for name in "packages/release.py", "tests/bench/check.py", "dqshell/sandbox/node.py":
         files[name] = (ROOT / name).read_text()
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -112,7 +112,7 @@ def test_it_repeats_only_the_part_of_a_long_check_that_has_failed(clone):
         ("touch notes", "?? notes"),
         (f"sed -i '2a ## [Unreleased]' CHANGELOG.md && {COMMIT}", "[Unreleased]"),
         ("mkdir -p dist/1.2.3", "dist/1.2.3 exists"),
-        (f"rm lib/* && {COMMIT}", "lib has no libdqlite.so.0"),
+        (f"rm lib/* && {COMMIT}", "lib has no libdqlite.so.1 or libdqlite.so.0"),
     ],
 )
 def test_it_refuses_before_it_runs_anything(clone, change, cause):

@@ -5,7 +5,7 @@
 With CERT and KEY, the node uses TLS in both directions (see gate.py).
 
 This script imports only the standard library (and gate.py, which does the same). So any Python, with any dynamic
-loader, can run it on another build of libdqlite. DQSHELL_LIBDQLITE names the library to load instead of libdqlite.so.0.
+loader, can run it on another build of libdqlite. DQSHELL_LIBDQLITE names a library to load instead of LIBRARIES.
 
 It prints "ready" when the node accepts connections, and "stopped" after a clean stop. After an error, it prints "error:
 ..." and exits with one of the codes below.
@@ -22,9 +22,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from itertools import pairwise
 
-LIBRARY = "libdqlite.so.0"
+# The names of libdqlite, the newest first: 1.18.8 has renamed it. ./dev and the tests read this list, too.
+LIBRARIES = "libdqlite.so.1", "libdqlite.so.0"
 LIBRARY_VARIABLE = "DQSHELL_LIBDQLITE"
 SQLITE = "libsqlite3.so.0"
+PACKAGE = "libdqlite-dev"  # it depends on the library's own package, whose name changes with the releases
 
 OLDEST_RELEASE = "1.9.0"  # the first with all functions that `load` declares
 WITHOUT_VERSION = "before 1.8.0"  # these releases have no function that reports it
@@ -49,12 +51,39 @@ class NodeError(Exception):
         self.code = code
 
 
+def _chosen_directories() -> list[str]:
+    """Where the loader was told to look first: by its option --library-path, or else by LD_LIBRARY_PATH."""
+    path = os.environ.get("LD_LIBRARY_PATH", "")
+    with suppress(OSError), open("/proc/self/cmdline", "rb") as command:  # sys.argv lacks the loader's words
+        for option, value in pairwise(command.read().split(b"\0")):
+            if option == b"--library-path":
+                path = os.fsdecode(value)
+    return list(filter(None, path.split(":")))
+
+
+def _names_to_try() -> Sequence[str]:
+    """The names under which libdqlite may be loaded, the preferred one first.
+
+    If a chosen directory has the library, only that name counts. Under the other one, the loader would find the
+    machine's release.
+    """
+    if named := os.environ.get(LIBRARY_VARIABLE):
+        return [named]
+    for directory in _chosen_directories():
+        for name in LIBRARIES:
+            if os.path.exists(os.path.join(directory, name)):
+                return [name]
+    return LIBRARIES
+
+
 def _open_library() -> ctypes.CDLL:
-    path = os.environ.get(LIBRARY_VARIABLE) or LIBRARY
-    try:
-        return ctypes.CDLL(path)
-    except OSError as error:
-        raise NodeError(EXIT_NO_LIBRARY, f"{path} cannot be loaded: {error}") from error
+    reasons = []
+    for name in _names_to_try():
+        try:
+            return ctypes.CDLL(name)
+        except OSError as error:
+            reasons.append(str(error))
+    raise NodeError(EXIT_NO_LIBRARY, f"libdqlite cannot be loaded: {'; '.join(reasons)}")
 
 
 def _load_system_sqlite() -> None:
@@ -65,16 +94,17 @@ def _load_system_sqlite() -> None:
     """
     bundled = os.path.join(sys.base_prefix, "lib")
     # There is nothing to do if Python brings no SQLite, or brings its own libdqlite, too.
-    if not os.path.exists(f"{bundled}/{SQLITE}") or os.path.exists(f"{bundled}/{LIBRARY}"):
+    brings_libdqlite = any(os.path.exists(f"{bundled}/{name}") for name in _names_to_try())
+    if brings_libdqlite or not os.path.exists(f"{bundled}/{SQLITE}"):
         return
-    directories = [*os.environ.get("LD_LIBRARY_PATH", "").split(":"), "/usr/local/lib"]
+    directories = [*_chosen_directories(), "/usr/local/lib"]
     # Distributions differ in where they keep their libraries, but the C library is among them.
     with open("/proc/self/maps", "rb") as mappings:
         for line in mappings:
             directory, name = os.path.split(os.fsdecode(line.split(maxsplit=5)[-1]))
             if name.startswith(("libc.so", "libc-")):
                 directories.append(directory)
-    for directory in filter(None, directories):
+    for directory in directories:
         with suppress(OSError):
             ctypes.CDLL(os.path.join(directory, SQLITE))
             return

@@ -85,9 +85,11 @@ def _did_not_start(node: SandboxNode, code: int, output: str) -> SandboxError:
         if named := os.environ.get(variable):
             return SandboxError(
                 f"libdqlite cannot be loaded from {named}, which {variable} names",
-                advice=f"Correct the variable, or unset it to use {node_script.LIBRARY}.",
+                advice="Correct the variable, or unset it to use this machine's libdqlite.",
             )
-        return SandboxError("libdqlite is not installed", advice="Install it:\n  apt-get install libdqlite0")
+        return SandboxError(
+            "libdqlite is not installed", advice=f"Install it:\n  apt-get install {node_script.PACKAGE}"
+        )
     if code == node_script.EXIT_OLD_LIBRARY:
         return SandboxError(
             f"libdqlite is too old: the sandbox needs {node_script.OLDEST_RELEASE} or later",

@@ -36,7 +36,7 @@ def test_a_sound_installation_is_all_ok(tmp_path: Path) -> None:
 def test_a_missing_library_is_a_warning_that_says_what_to_install(tmp_path: Path) -> None:
     found, stderr, code = findings(XDG_STATE_HOME=str(tmp_path), DQSHELL_LIBDQLITE="/nowhere/libdqlite.so")
     assert found["libdqlite"][0] == "warning"
-    assert "apt-get install libdqlite0" in stderr
+    assert "apt-get install libdqlite-dev" in stderr
     assert code == 0
 
 

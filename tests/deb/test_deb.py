@@ -58,7 +58,7 @@ def root(package: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Roo
 @pytest.fixture(scope="module")
 def sandbox(root: Root) -> Iterator[str]:
     """The addresses of three nodes in the root. They have the database `shop`."""
-    root.run("apt-get", "install", "--yes", "--no-install-recommends", "libdqlite0")
+    root.run("apt-get", "install", "--yes", "--no-install-recommends", "libdqlite-dev")  # as `doctor` advises
     with reserved_ports() as port:
         try:
             servers = root.run("dqshell", "sandbox", "up", "--port", str(port)).strip()

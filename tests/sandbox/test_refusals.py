@@ -71,7 +71,7 @@ def test_a_missing_libdqlite_is_named_with_its_package(
     refusal(directory, "cannot be loaded from /nonexistent", port=free_port, launcher=launcher)
     monkeypatch.setattr(node, "LIBRARY_VARIABLE", "UNSET")
     error = refusal(directory, "libdqlite is not installed", port=free_port, launcher=launcher)
-    assert "apt-get install libdqlite0" in error.advice
+    assert "apt-get install libdqlite-dev" in error.advice
 
 
 def test_a_launcher_that_does_not_exist_or_fails_is_named(directory: Path, free_port: int) -> None:

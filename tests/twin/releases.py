@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.sandbox import processes
+from dqshell.sandbox.node import LIBRARIES
 from tests import snapshots
 from tests.aftermath import check
 from tests.conftest import ROOT, UNHURRIED_MS
@@ -39,7 +40,7 @@ def launcher_of(release: str) -> list[str]:
     servers = ROOT / ".servers" / release
     if not (servers / "ready").exists():
         pytest.skip("the libdqlite of trixie or forky has not been fetched (./dev servers)")
-    libraries = next(servers.glob("root/usr/lib/*/libdqlite.so.0")).parent
+    libraries = next(path.parent for name in LIBRARIES for path in servers.glob(f"root/usr/lib/*/{name}"))
     return [str(next(libraries.glob("ld-linux*"))), "--library-path", str(libraries)]
 
 

@@ -19,6 +19,7 @@ import time
 from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING
 
+from dqshell.sandbox.node import load
 from dqshell.wire import messages as m
 from dqshell.wire.framing import FAILURE, HANDSHAKE, ROWS
 from dqshell.wire.rows import PART
@@ -170,15 +171,10 @@ def node() -> Iterator[None]:
 def serve(directory: str) -> None:
     """Be a node that is the only one of its cluster, until SIGTERM."""
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])  # the node's threads inherit it
-    dqlite = ctypes.CDLL("libdqlite.so.0")
+    dqlite = load()
     handle = ctypes.c_void_p()
-    create = dqlite.dqlite_node_create
-    create.argtypes = [ctypes.c_ulonglong, ctypes.c_char_p, ctypes.c_char_p, ctypes.POINTER(ctypes.c_void_p)]
-    dqlite.dqlite_node_set_bind_address.argtypes = [ctypes.c_void_p, ctypes.c_char_p]
-    for name in ("start", "stop", "destroy"):
-        getattr(dqlite, f"dqlite_node_{name}").argtypes = [ctypes.c_void_p]
     failed = (
-        create(1, ADDRESS.encode(), directory.encode(), ctypes.byref(handle))
+        dqlite.dqlite_node_create(1, ADDRESS.encode(), directory.encode(), ctypes.byref(handle))
         or dqlite.dqlite_node_set_bind_address(handle, ADDRESS.encode())
         or dqlite.dqlite_node_start(handle)
     )

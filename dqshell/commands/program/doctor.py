@@ -24,7 +24,7 @@ from ...monitoring.examination import Examination, gather
 from ...output.fitting import aligned
 from ...sandbox.forming import HOST
 from ...sandbox.local import Sandbox
-from ...sandbox.node import WITHOUT_VERSION, NodeError, library_version
+from ...sandbox.node import PACKAGE, WITHOUT_VERSION, NodeError, library_version
 from ...shell_command import shell_command
 from ...system import directories
 from ...wire import row_values
@@ -128,7 +128,7 @@ def _check_library(call: Call) -> CheckResult:
     except NodeError as error:
         advice = (
             "The library cannot be used, but only the sandbox needs it. To install it on Debian and Ubuntu:\n  "
-            "apt-get install libdqlite0"
+            f"apt-get install {PACKAGE}"
         )
         return CheckResult(WARNING, str(error), advice)
     if version == WITHOUT_VERSION:
