@@ -8,10 +8,10 @@ No client sees the WAL, so for a commit of N pages the chance is N in 1,000. Not
 The size must be known beforehand, because a node that has lost the leadership answers no query. So a check goes in the
 same request as each COMMIT:
 
-    SELECT 1 ... WHERE (the transaction is large); COMMIT
+    SELECT (something that fails) ... WHERE (the transaction is large); COMMIT
 
-For a small commit, the check returns nothing, and the COMMIT runs. For a large one, its row makes the server end the
-request with an error. We then know that it is large, and send the COMMIT by itself.
+For a small commit, the check returns nothing, and the COMMIT runs. For a large one, its error ends the request. We then
+know that it is large, and send the COMMIT by itself.
 
 That check compares with two numbers from the beginning of the transaction: total_changes(), and the pages in use.
 Asking for them would cost a round trip each time. So a "first check" is sent with the BEGIN. It fails only if the
@@ -46,7 +46,7 @@ from ...errors import (
     Refused,
     TimedOut,
 )
-from ...errors.classes import LeadershipLost, NotSent, RowsYielded, StoppedByServer
+from ...errors.classes import LeadershipLost, NotSent, StoppedByServer
 from ...shell_command import shell_command
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...sqltext.tokens import terminated
@@ -73,13 +73,19 @@ REWRITING = ("ALTER", "REINDEX")  # these may write pages anew, and change neith
 _IN_USE = "page_count - freelist_count"
 _COUNTS = "FROM pragma_page_count, pragma_freelist_count"
 _MEASURE = f"SELECT total_changes(), {_IN_USE} {_COUNTS}"
-# One request can have both the first check and the check before the COMMIT. If each returned a row, we could not tell
-# which has stopped the request, and so whether the statement between them has run. So the first check fails instead.
-# It names a schema that does not exist, and the error quotes that name, which contains both numbers.
-_FAIL = f"SELECT 1 FROM pragma_table_info('t', printf('dqshell_measured_%d_%d', total_changes(), {_IN_USE}))"
-_FAILED = r"unknown database '?dqshell_measured_(\d+)_(\d+)'?"
+# One request can have the first check, the user's statement, and the check before the COMMIT. So the error must tell
+# which of them has stopped the request. A check names a schema that does not exist, and the error quotes that name,
+# which contains both numbers. The check before the COMMIT has no quotes, which could close an open text of the user's.
+_FIRST_NAME = f"printf('dqshell_measured_%d_%d', total_changes(), {_IN_USE})"
+_FIRST_ERROR = r"unknown database '?dqshell_measured_(\d+)_(\d+)'?"
+_LARGE_NAME = f"char(35) || total_changes() || char(35) || ({_IN_USE})"
+_LARGE_ERROR = r"unknown database '?#(\d+)#(\d+)'?"
 _TOLERATED_ROWS, _TOLERATED_PAGES = LARGE_COMMIT_ROWS // 4, LARGE_COMMIT_PAGES // 4  # the first check's limits
 _STEP_TIMEOUT_SECONDS = 1.0  # seconds for each step with a node that may have failed
+
+
+def _failing_if(condition: str, schema_name: str) -> str:
+    return f"SELECT (SELECT 1 FROM pragma_table_info(0, {schema_name})) {_COUNTS} WHERE {condition}"
 
 
 def _size_of(sql: str, params: Params) -> int:
@@ -197,11 +203,11 @@ class LargeCommits:
         """The query that fails if the numbers that we know are out of date."""
         has_more_rows = f"total_changes() >= {self._rows_before + _TOLERATED_ROWS}"
         has_other_size = f"abs({_IN_USE} - {self._pages_before}) >= {_TOLERATED_PAGES}"
-        return f"SELECT ({_FAIL}) {_COUNTS} WHERE {has_more_rows} OR {has_other_size}"
+        return _failing_if(f"{has_more_rows} OR {has_other_size}", _FIRST_NAME)
 
-    def _take_numbers(self, error: DatabaseError) -> bool:
-        """If the error is that of the first check, store the sizes that it quotes. Returns whether it is."""
-        measured = re.fullmatch(_FAILED, error.reason)
+    def _take_numbers(self, error: DatabaseError, pattern: str = _FIRST_ERROR) -> bool:
+        """If the error is that of a check, by this pattern, store the sizes that it quotes. Returns whether it is."""
+        measured = re.fullmatch(pattern, error.reason)
         if measured is not None:
             self._rows_before, self._pages_before = map(int, measured.groups())
         return measured is not None
@@ -232,36 +238,32 @@ class LargeCommits:
         """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does.
 
         If the check finds the transaction large, `first` has run, and `commit` is sent by itself. `meanwhile` is passed
-        on to `exec`. `Unsent` reports a failure of our own query as one before the commit was sent.
+        on to `exec`.
         """
         if not self.are_dangerous:
             return connection.exec(first + commit, params, meanwhile, limit)
         check = self._check(connection.bytes_sent - self._bytes_before + _size_of(first, params))
         try:
             return connection.exec(first + check + commit, params, meanwhile, limit)
-        except RowsYielded as stop:  # the row of the check ends the request
-            stop.with_traceback(None)  # the traceback would keep the caller's rows in memory
         except ProgrammingError as error:
-            # A text without its closing quote swallows the check, and the server then quotes it.
-            raise error.amended(reason=error.reason.replace(check, "")) from None
-        try:
-            with Unsent(connection):
-                self._measure(connection)
-        except BaseException:
-            connection.close()  # so that the transaction ends
-            raise
+            if not self._take_numbers(error, _LARGE_ERROR):
+                # A text without its closing quote swallows the check, and the server then quotes it.
+                raise error.amended(reason=error.reason.replace(check, "")) from None
+            error.with_traceback(None)  # the traceback would keep the caller's rows in memory
+        self._was_measured = True
         # Even after Ctrl-C, wait a while: the commit goes on, and only its answer shows that the node is sound.
         patience = ReplyTimeout(self._link, moment=self._link.limits.step)
         return self._send(connection, partial(connection.exec, commit, (), meanwhile, patience))
 
     def _check(self, bytes_sent: int) -> str:
-        """The query that returns a row if the open transaction may be large."""
+        """The query that fails if the open transaction may be large."""
         has_much_work = f"total_changes() >= {self._rows_before + LARGE_COMMIT_ROWS}"
         # Large values may have replaced others of the same size.
         if self.rewrites or bytes_sent >= LARGE_COMMIT_PAGES * _PAGE_BYTES:
             has_much_work = "1"
         has_other_size = f"abs({_IN_USE} - {self._pages_before}) >= {LARGE_COMMIT_PAGES}"
-        return f"SELECT 1 {_COUNTS} WHERE {has_much_work} AND {_IN_USE} >= {LARGE_COMMIT_PAGES} OR {has_other_size}; "
+        is_large = f"{has_much_work} AND {_IN_USE} >= {LARGE_COMMIT_PAGES} OR {has_other_size}"
+        return f"{_failing_if(is_large, _LARGE_NAME)}; "
 
     def vacuum(self, connection: Connection, send: Callable[[], _T]) -> _T:
         """Run a VACUUM, which writes every page."""

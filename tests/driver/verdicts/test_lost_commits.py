@@ -21,8 +21,8 @@ from tests.driver.simulated import (
     NEWEST,
     NOT_LEADER,
     STUCK,
-    SYNTAX,
     V1_18_2,
+    V1_18_8,
     Fault,
     held_up,
 )
@@ -115,10 +115,12 @@ def test_only_a_node_that_can_keep_a_lost_commit_is_asked_for_sizes_and_marked(s
     assert (sim.count("freelist_count") > 0, is_marked(sim)) == (marks, marks)
 
 
-def test_a_failure_between_the_check_and_the_commit_ends_the_transaction(sim):
-    session = sim.session("BEGIN", LARGE_INSERT)
-    sim.fail("SELECT total_changes()", SYNTAX)
-    assert (failure(session, "COMMIT").message, sim.is_locked, sim.rows) == (Facts("syntax error"), False, [])
+@pytest.mark.parametrize("exactly_once", [False, True])
+@pytest.mark.parametrize("value", ["'refused'", f"'refused {'x' * 500_000}'"], ids=["small", "large"])
+def test_a_write_that_is_refused_for_its_column_is_not_taken_for_the_check(sim, exactly_once, value):
+    sim.kind = V1_18_8
+    error = failure(sim.session(exactly_once=exactly_once), f"INSERT INTO t VALUES ({value})")
+    assert (error.outcome, error.exit_code, sim.is_locked, sim.rows) == (errors.Outcome.NOT_APPLIED, 1, False, [])
 
 
 @pytest.mark.parametrize(("sql", "passing"), [(LARGE_INSERT, [None]), (f"{INSERT} RETURNING a", [])])
@@ -219,7 +221,7 @@ def test_a_large_commit_that_could_not_be_sent_marks_nobody(sim):
     breaks = held_up().but(
         then=lambda: setattr(sim.streams[0], "send", raising(BrokenPipeError(errno.EPIPE, "Broken pipe")))
     )
-    sim.fail("SELECT total_changes()", breaks)
+    sim.fail("COMMIT", breaks)
     assert (type(failure(session, "COMMIT")), sim.weights, sim.told.warnings) == (errors.TransactionLost, {}, [])
 
 
