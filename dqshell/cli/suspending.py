@@ -1,11 +1,11 @@
 """Handle Ctrl-Z: finish open reads before the program is suspended.
 
-From dqlite 1.18.2 on, the leader crashes if a read stays open while other clients write about 33 MB (see
+On dqlite 1.18.2 to 1.18.7, the leader crashes if a read stays open while other clients write about 33 MB (see
 DIES_OF_READERS in driver/quirks/releases.py). A user who presses Ctrl-Z in the middle of a long result would cause just
 that. So main.py installs this handler:
 
     what is open                        before the program stops
-    nothing, or an older server         nothing
+    nothing, or another release         nothing
     a result                            its rest is read into a temporary file, and is shown after `fg`
     a transaction that has only read    it is rolled back, and begins again later if nobody has written meanwhile
     a transaction that has written      a notice says that it blocks other writers
@@ -24,7 +24,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
-from ..driver.node.cut_results import is_discarding
+from ..driver.node.cut_results import discarding_may_crash_node
 from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors.classes import Cancelled, reason_of
 from ..system import clock, interrupts
@@ -92,7 +92,7 @@ class SuspendHandler:
 
     def _end_reads(self, keepers: list[Keeper]) -> str:
         """Store the open results, and end the transactions that only read. Returns why that failed, or ""."""
-        if is_discarding():
+        if discarding_may_crash_node():
             return "the rest of a result is still being discarded"
         try:
             for keeper in keepers:

@@ -326,7 +326,7 @@ CLUSTER = _table(
         "roll back a transaction that has neither run a statement nor fetched a row for this many seconds; 0 means "
         "never. Commands such as restore ignore a positive value below 30. If no value is set, dqshell rolls "
         "back only the idle transactions that could crash the leader, which are those that have only read, on dqlite "
-        "1.18.2 and later. The limit is then 30 seconds at the prompt, while in scripts and programs it depends on "
+        "1.18.2 to 1.18.7. The limit is then 30 seconds at the prompt, while in scripts and programs it depends on "
         "how much other clients write",
     ),
     SettingKey(

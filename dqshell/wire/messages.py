@@ -160,6 +160,8 @@ class Failure(Response):
     message: Text
     tail: Rest = b""  # bytes that could not be interpreted
 
+    was_behind_rows = False  # not a field: whether the server has garbled it (see `decode_failure`)
+
 
 class Server(Response):
     """The leader; id 0 and address "" if the node knows none."""
@@ -306,10 +308,10 @@ def _decode(form: type[AnyMessage] | None, frame: Frame) -> AnyMessage:
 def decode_failure(body: bytes) -> Failure:
     """Decode a FAILURE, even a garbled one. Raises RemoteProtocolError.
 
-    If a server fails while it collects rows, it appends the failure to them, and sends all of that as a FAILURE (dqlite
-    src/gateway.c, query_batch). What looks like the code is then the number of columns, and what looks like the message
-    is the name of the first column. The sign of this is a `tail`, which is data behind the supposed message. If the
-    body then consists exactly of columns, rows and a failure, that last failure is returned.
+    If a server before 1.18.8 fails while it collects rows, it appends the failure to them, and sends all of that as a
+    FAILURE (dqlite src/gateway.c, query_batch). What looks like the code is then the number of columns, and what looks
+    like the message is the name of the first column. The sign of this is a `tail`, which is data behind the supposed
+    message. If the body then consists exactly of columns, rows and a failure, that last failure is returned.
 
     In the same way, the failure of a database dump can follow the number of files.
     """
@@ -346,7 +348,7 @@ def _behind_rows(body: bytes) -> Failure | None:
             if code < 1 << 32:
                 message, behind = decode_text(body, offset + 8, end)
                 if behind == end:
-                    return Failure(code, message)
+                    return Failure(code, message, was_behind_rows=True)
             _, offset = decode_row(body, offset, end, len(columns))
     except RemoteProtocolError:
         return None

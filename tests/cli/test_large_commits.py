@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
+from dqshell.driver.quirks.releases import REFUSES_CHECKING_ALTER
 from dqshell.driver.sessions import large_commits
 from dqshell.errors import Busy, Error, IntegrityError, ProgrammingError
 from tests.aftermath.check import check, newest_snapshot, on_leader
@@ -167,6 +168,14 @@ def test_the_node_does_not_lead_before_its_restart(accident: Accident, sql: str)
     assert accident.health()[0] == 0
     assert accident.content_when_it_leads() == accident.before
     check(accident.cluster, "d")
+
+
+def test_an_alter_that_goes_as_a_query_is_a_large_commit_too(
+    accident: Accident, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(REFUSES_CHECKING_ALTER, "first", "1.18.3")
+    accident.lose(["ALTER TABLE t ADD stock DEFAULT 0 CHECK (stock >= 0)"])
+    assert Facts(f"Restart {accident.node}", "compare") in accident.notices.heard
 
 
 def test_a_node_that_may_have_kept_a_vacuum_is_not_asked_for_a_copy(accident: Accident, tmp_path: Path) -> None:

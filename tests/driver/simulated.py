@@ -18,12 +18,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from dqshell.driver import VOTER, Limits, Listener, Network, ServerInfo, Session
-from dqshell.driver.quirks.releases import Releases
+from dqshell.driver.quirks.releases import FAILING_QUERY, NARROW_KINDS, Releases, widened
 from dqshell.driver.transport.stream import WaitExpired
 from dqshell.errors.classes import Cancelled, NodeUnreachable
 from dqshell.wire import messages
 from dqshell.wire.framing import HANDSHAKE, Frame, encode_frame
 from dqshell.wire.messages import Failure
+from dqshell.wire.values import encode_text
 from tests.clock import Clock
 from tests.driver.kinds import kind_of, since
 from tests.wire.naive import encode_pages
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 OLDEST, V1_18_1, V1_18_2, NEWEST = map(kind_of, ["1.11.1", "1.18.1", "1.18.2", "1.18.7"])
+V1_18_8 = NARROW_KINDS[1]  # with the kind NEWEST, the nodes behave like 1.18.7
 N1, N2, N3, N4, N5 = (f"n{number}.invalid:1" for number in range(1, 6))
 
 ELECTION_SECONDS = 10.0  # a slow one on a busy cluster with go-dqlite's timing
@@ -273,7 +275,7 @@ class _Stream:
     def _serve(self, frame: Frame) -> None:
         cluster = self._cluster
         if frame.schema > 1:  # the questions of releases.identify
-            code = 1 if cluster.kind in since("1.18.2") else 1005
+            code = 1 if widened(cluster.kind) in since("1.18.2") else 1005
             known = messages.Server(0, "") if cluster.kind is OLDEST else Failure(code, "unrecognized")
             self._coming.append(messages.encode(known))
             return
@@ -301,6 +303,8 @@ class _Stream:
 
     def _text_of(self, request: Any) -> str:
         match request:
+            case messages.QuerySql() if request.sql == FAILING_QUERY:  # like the questions of releases.identify
+                return ""
             case messages.QuerySql() if request.sql.startswith("EXPLAIN QUERY PLAN"):  # which does not run the query
                 return f"EXPLAIN QUERY PLAN of {len(request.sql)} characters"
             case messages.QuerySql() if re.match(r"EXPLAIN +(SELECT|VALUES|WITH)", request.sql):
@@ -355,9 +359,13 @@ class _Stream:
                     self.database.execute(f"EXPLAIN {request.sql.removeprefix('EXPLAIN ')}")
                 self._prepared.append(request.sql)
                 return messages.Stmt(0, len(self._prepared) - 1, request.sql.count("?"))
+            case messages.QuerySql() if request.sql == FAILING_QUERY and cluster.kind is not V1_18_8:
+                return Failure(1, "dqshell_release", (1).to_bytes(8, "little") + encode_text("integer overflow"))
             case messages.QuerySql():
                 assert self.database is not None
                 cursor = self.database.execute(request.sql, request.params)
+                if cursor.description is None and cluster.kind is V1_18_8:
+                    return encode_pages([], [])
                 if cursor.description is None:
                     return Failure(1, "not an error")
                 return encode_pages([column[0] for column in cursor.description], cursor.fetchall())
@@ -367,11 +375,13 @@ class _Stream:
         database, kind = self.database, self._cluster.kind
         assert database is not None
         for at, statement in enumerate(_statements(sql)):
-            if "PRAGMA delete_database" in statement and kind in since("1.18.3"):
+            if "PRAGMA delete_database" in statement and widened(kind) in since("1.18.3"):
                 if not database.in_transaction:
                     return Failure(1, "delete_database needs a transaction")
                 (self._cluster.directory / self._name).unlink()
                 continue
+            if kind is V1_18_8 and re.match(r"\s*(ALTER .*CHECK|INSERT .*refused)", statement):  # it has a column
+                return Failure(1, "rows yielded when none expected for EXEC request")
             values = params if "?" in statement else ()
             if at and kind in (OLDEST, V1_18_1):  # they give all parameters to the first statement
                 values = [None] * len(values)
@@ -386,7 +396,7 @@ class _Stream:
         content = b""
         if (cluster.directory / name).exists():
             content = repr(cluster.connect(name).execute("SELECT name FROM sqlite_master").fetchall()).encode()
-        elif cluster.kind in since("1.18.3"):
+        elif widened(cluster.kind) in since("1.18.3"):
             return Failure(1002, "database does not exists")
         content += bytes(-len(content) % 8)
         return messages.Files([messages.File(name, content), messages.File(f"{name}-wal", b"")])

@@ -52,9 +52,15 @@ def serve_requests(address, **settings):
 
 @pytest.mark.slow
 @pytest.mark.servers(since="1.18.2")
-def test_overlapping_requests_crash_the_leader_only_if_queries_begin_transactions(launcher):
+def test_overlapping_requests_leave_the_leader_alive(launcher):
     with cluster_in_memory(1, launcher) as cluster:
         assert serve_requests(cluster.addresses[0]) == [(2 + PAGES // ROWS,)]
+
+
+@pytest.mark.slow
+@pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.8")
+def test_overlapping_requests_crash_the_leader_if_queries_begin_transactions(launcher):
     with cluster_in_memory(1, launcher) as cluster:
         with suppress(OperationalError):
             serve_requests(cluster.addresses[0], begin="deferred")

@@ -8,8 +8,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from dqshell.driver import Connection
-from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_DATABASES, RUNS_ALONE, Releases, identify
+from dqshell.driver import Connection, Session
+from dqshell.driver.quirks.releases import (
+    CANNOT_SHRINK,
+    KEEPS_TRANSACTIONS,
+    KINDS,
+    MIXES_DATABASES,
+    REFUSES_LARGE_MESSAGES,
+    RUNS_ALONE,
+    Releases,
+    identify,
+)
 from tests.conftest import ROOT, server_version
 from tests.driver.kinds import FLAWS, kind_of
 
@@ -28,6 +37,7 @@ APPLICATIONS = {
     "MicroK8s and Canonical Kubernetes 1.34 and 1.35, k8sd": "1.18.2",
     "LXD 5.21": "1.17.3",
     "LXD 6.8": "1.18.6",
+    "LXD 6.10": "1.18.8",
     "MicroCeph": "1.17.0",
     "MicroCloud, MicroOVN, Juju 4.1": "1.18.7",
     "Incus 6 and 7": "1.15.0",  # cowsql 1.15.9, a fork of this release
@@ -43,6 +53,31 @@ def test_every_node_of_a_cluster_tells_what_kind_it_is(cluster: Sandbox) -> None
             version = ".".join(map(str, server_version()))
             assert kind.may(Releases(version, version))
             assert connection.leader().address  # the connection is as good as before
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_session_tells_1_18_8_from_the_releases_before_it(cluster: Sandbox, database: str) -> None:
+    with Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE t (a)")
+        assert str(session.kind) == ("from 1.18.8 on" if server_version() >= (1, 18, 8) else "1.18.3 to 1.18.7")
+
+
+@pytest.mark.parametrize(
+    ("version", "flaws"),
+    [
+        ("1.16.0", [CANNOT_SHRINK]),
+        ("1.17.2", [CANNOT_SHRINK, MIXES_DATABASES]),
+        ("1.17.3", []),
+        ("1.17.4", [REFUSES_LARGE_MESSAGES]),
+        ("1.17.10", [REFUSES_LARGE_MESSAGES]),
+        ("1.18.0", [CANNOT_SHRINK, MIXES_DATABASES]),
+        ("1.18.6", []),
+        ("1.18.7", [REFUSES_LARGE_MESSAGES]),
+    ],
+)
+def test_the_series_1_17_has_changes_of_later_releases(version: str, flaws: list[Releases]) -> None:
+    release = Releases(version, version)
+    assert [flaw for flaw in (CANNOT_SHRINK, MIXES_DATABASES, REFUSES_LARGE_MESSAGES) if release.may(flaw)] == flaws
 
 
 @pytest.mark.parametrize(

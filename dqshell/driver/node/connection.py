@@ -198,6 +198,15 @@ class Connection(Requests, ABC):
         return self._check(messages.Result, self._only_frame(reply_timeout), "exec", sql)
 
     @_waits_for_checkpoint
+    def exec_as_query(self, sql: str, params: Params = (), reply_timeout: Patience | None = None) -> None:
+        """Run a statement that may have a column, but never returns a row, in a QUERY request. Raises as `exec` does.
+
+        Its answer is too small to be cut off, so it need not be awaited before a close.
+        """
+        self._send(messages.encode_sql(messages.QuerySql, sql, params), reply_timeout)
+        self._check(messages.Rows, self._only_frame(reply_timeout), "exec", sql)
+
+    @_waits_for_checkpoint
     def query(
         self, sql: str, params: Params = (), behind: Sequence[str] = (), reply_timeout: Patience | None = None
     ) -> Rows:

@@ -52,7 +52,6 @@ _SMALL_RESULT_WAIT_SECONDS = 2.0  # seconds to wait for a query whose result is 
 _STALLED_AFTER_SECONDS = 2.0  # seconds without rows after which they no longer count as flowing
 _RESTART_ADVICE_AFTER_SECONDS = 10.0  # most queries end by themselves before that
 _SIGNALS = (KeyboardInterrupt, SystemExit)  # what handlers of signals raise
-_HARM = "The query stays open, and may keep the database locked, or crash the node later"
 
 
 def safe_to_send_ahead(queries: Sequence[str], in_transaction: bool) -> Sequence[str]:
@@ -78,6 +77,7 @@ class Cleanup:
     is_deposed            a function that tells whether another node has taken the leadership
     has_lock              a function that tells whether the connection may hold the write lock
     goes_on_when_deposed  true for the releases that do not stop their queries when another node takes over
+    dies_of_readers       true for the releases that crash if a query stays open while others write
     members               the cluster's members, which decide whether a transfer can be advised
     overdue               the number of a request whose result sessions/background.py has already discarded for as long
                           as is allowed, so that the time limit does not apply a second time; -1 if there is none
@@ -90,6 +90,7 @@ class Cleanup:
     is_deposed: Callable[[], object] = bool
     has_lock: Callable[[], bool] = bool
     goes_on_when_deposed: bool = False
+    dies_of_readers: bool = True
     members: Sequence[ServerInfo] = ()
     overdue: int = -1
 
@@ -121,6 +122,7 @@ class _Rest:
         self._failure = failure
         self._has_lock = cleanup.has_lock()  # now, because the session goes on to other transactions
         self._is_check = connection.is_checking or cleanup.listener.is_checking
+        self.may_crash_node = cleanup.dies_of_readers
         self._is_timed = may_never_end(connection) or self._is_small  # whether the limit counts more than silence
         self._begun = self._seen_alive = clock.monotonic()
         self._is_explained = False  # whether `_show_progress` has given its notice, which it does only once
@@ -303,7 +305,7 @@ class _Rest:
         elif self._has_lock:
             danger = "the database stays locked"
         else:
-            danger = "the node may crash if clients write more than 30 MB"
+            danger = self._harm_meanwhile
         node = self._connection.address
         if self._is_check:
             what = f"your statement was not sent, but {node} still runs dqshell's own query that was to check it"
@@ -331,6 +333,18 @@ class _Rest:
         self.finish()
 
     # Messages.
+
+    @property
+    def _harm_meanwhile(self) -> str:
+        """What a running query does to its node, which makes no checkpoint until that query ends."""
+        if self.may_crash_node:
+            return "the node may crash if other clients write more than 30 MB"
+        return "the node's memory grows with each write of other clients"
+
+    @property
+    def _lasting_harm(self) -> str:
+        later = "crash the node later" if self.may_crash_node else "fill the node's memory"
+        return f"The query stays open, and may keep the database locked, or {later}"
 
     def _show_progress(self, limit: float) -> None:
         spent, connection = self._spent, self._connection
@@ -367,8 +381,8 @@ class _Rest:
         if connection.is_streaming or self._has_lock or goes_on:
             _tell(
                 self._listener.warning,
-                f"the connection to {connection.address} failed before the end of a result. {_HARM}. If that node is "
-                f"still running, {self._cure}",
+                f"the connection to {connection.address} failed before the end of a result. {self._lasting_harm}. If "
+                f"that node is still running, {self._cure}",
             )
 
     def _give_up(self, when: str) -> None:
@@ -382,18 +396,18 @@ class _Rest:
             ):
                 set_mark(another, RestartMark.CUT_RESULT)
             problem = (
-                f"a result was cut off, because dqshell stopped reading it {when}. {_HARM}. Waiting no longer helps. "
-                "To end the query"
+                f"a result was cut off, because dqshell stopped reading it {when}. {self._lasting_harm}. Waiting no "
+                "longer helps. To end the query"
             )
         elif self._is_small:
             problem = (
-                f"dqlite cannot cancel a query, so {node} may still be running this one. Until the query ends, the "
-                "node may crash if other clients write more than 30 MB. If you do not expect the query to end"
+                f"dqlite cannot cancel a query, so {node} may still be running this one. Until the query ends, "
+                f"{self._harm_meanwhile}. If you do not expect the query to end"
             )
         else:
             problem = (
-                f"dqlite cannot cancel a query, and dqshell stopped waiting for this one {when}. {_HARM}. Unless you "
-                "know that the query will end with a small result (up to 4 KB)"
+                f"dqlite cannot cancel a query, and dqshell stopped waiting for this one {when}. "
+                f"{self._lasting_harm}. Unless you know that the query will end with a small result (up to 4 KB)"
             )
         _tell(self._listener.warning, f"{problem}, {self._cure}{self._against_a_transfer}")
 
@@ -424,6 +438,11 @@ os.register_at_fork(after_in_child=_unfinished.clear)  # they are the parent's
 def is_discarding() -> bool:
     """Whether a result is being discarded."""
     return bool(_unfinished)
+
+
+def discarding_may_crash_node() -> bool:
+    """Whether a result is being discarded whose node may crash if that takes long."""
+    return any(rest.may_crash_node for rest in list(_unfinished))
 
 
 def harmless_end() -> str:

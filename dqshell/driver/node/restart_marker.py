@@ -51,7 +51,7 @@ class RestartMark(Enum):
 
 
 # A more exact reason for CUT_RESULT, for the releases on which only a query can stay open, and no transaction.
-KEEPS_A_QUERY = "an unfinished query is stuck open on it, so it may crash after about 30 MB of further writes"
+KEEPS_A_QUERY = "an unfinished query is stuck open on it, so further writes may crash it, or fill its memory"
 
 
 def how_to_mend(node: str, after_transfer: bool = False, may_lead: bool = False) -> str:

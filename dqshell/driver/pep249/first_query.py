@@ -1,6 +1,6 @@
 """Refuse a write that may rest on data which has changed, although the queries before it began no transaction.
 
-A transaction that has only read makes a node of dqlite 1.18.2 or later crash while others write (DIES_OF_READERS). So
+A transaction that has only read makes a node of dqlite 1.18.2 to 1.18.7 crash while others write (DIES_OF_READERS). So
 by default, a query begins none. But a program that reads a balance, and writes a new one, must not lose the update of
 another client. These requests give it the same protection as a transaction:
 

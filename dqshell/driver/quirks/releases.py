@@ -13,9 +13,12 @@ the release down to one of KINDS:
 
 That is right for what happens on this one node. For anything that is replicated, ask routing/member_releases.py.
 
+The releases from 1.18.3 on differ only in how they answer SQL. So `narrow` can split their kind, but only on a leader
+with an open database. A session's `kind` is narrowed in this way, anew for each leader.
+
 A test with `may` is a "guard". It names every flaw that it protects against, even if they have the same range today. It
 is true for a whole kind if one release of that kind has the flaw. So when a release mends a flaw, it is not enough to
-set the end of the flaw's range: the guard stays on until KINDS has a new kind that begins with that release.
+set the end of the flaw's range: the guard stays on until a new kind begins with that release.
 """
 
 from __future__ import annotations
@@ -176,6 +179,10 @@ VfsAcquireSnapshot). The node dies at once or later. shrinking.py tells when DUM
 REFUSES_LARGE_MESSAGES = Releases("1.18.7", "", also=Releases("1.17.4", "1.17"))
 """A node refuses messages above 500 MiB, so a larger database reaches no new node (uv_recv.c)."""
 
+BEGINS_WRITES_WITH_ROWS = Releases("", "1.18.7")
+"""An EXEC request runs a write that returns rows up to its first row, and only then fails with "rows yielded". The
+change may still be applied, and the next write crashes the node or finds the database locked."""
+
 REFUSES_CHECKING_ALTER = Releases("1.18.8", "")
 """An EXEC request refuses each write that has a result column, before it runs (gateway.c, exec_work). SQLite gives such
 a column to an ALTER TABLE that must check the old rows, although it never returns a row."""
@@ -186,7 +193,10 @@ up after its restart. It answers requests, but knows no leader. A second restart
 
 
 KINDS = Releases("", "1.11.1"), Releases("1.12.0", "1.18.1"), Releases("1.18.2", "1.18.2"), Releases("1.18.3", "")
-"""All kinds, the oldest first."""
+"""The kinds that `identify` tells apart, the oldest first."""
+
+NARROW_KINDS = Releases("1.18.3", "1.18.7"), Releases("1.18.8", "")
+"""The parts of the newest kind that `narrow` tells apart."""
 
 MISSING_DATABASE = "dqshell asks for a name that does not exist"
 
@@ -197,12 +207,16 @@ QUESTIONS = (
 )
 """What `identify` asks. The number is the request's "schema": the version of its format in the protocol."""
 
+FAILING_QUERY = "SELECT abs(-9223372036854775808) AS dqshell_release"
+"""What `narrow` asks. It reads nothing, and fails while it runs. Before 1.18.8, that failure is garbled."""
+
 
 def needs_cleanup(kind: Releases) -> bool:
     """Whether each query on such a server must be followed to its end, even if its rows are wanted late or never.
 
-    HANGS_ON_CUT_RESULTS  the connection must not close before that
-    DIES_OF_READERS       the query must end soon, so a slow program's rows are read ahead (sessions/background.py)
+    HANGS_ON_CUT_RESULTS  the connection must not close before that. A program can be killed at any time, so the rows
+                          of a slow one are read ahead (sessions/background.py)
+    DIES_OF_READERS       the query must end soon, which needs that reading ahead, too
     WAITS_FOR_STATEMENTS  a transfer must know whether an interrupted query still runs (cut_results.is_discarding)
     """
     return kind.may(HANGS_ON_CUT_RESULTS, DIES_OF_READERS, WAITS_FOR_STATEMENTS)
@@ -233,6 +247,31 @@ def identify(connection: Connection) -> Releases:
     if needs_cleanup(kind) and connection.cleanup is None:
         connection.cleanup = Cleanup()
     return kind
+
+
+def narrowing_queries(kind: Releases) -> tuple[str, ...]:
+    """What `narrow` will ask a server of this kind, so that it can be sent along with the opening of the database."""
+    return (FAILING_QUERY,) if kind is KINDS[-1] else ()
+
+
+def narrow(connection: Connection) -> Releases:
+    """Like `identify`, but as exact as a leader with an open database can tell. Raises DatabaseError.
+
+    The kind stays wide if the node does not run the query, for example because it has just lost the leadership.
+    """
+    kind = identify(connection)
+    if not narrowing_queries(kind):
+        return kind
+    answer = connection.ask(QuerySql(0, FAILING_QUERY))
+    if isinstance(answer, Failure) and answer.message == "integer overflow":
+        kind = NARROW_KINDS[0] if answer.was_behind_rows else NARROW_KINDS[1]
+        _log.debug("%s runs dqlite %s, to judge by how it reports a failed query", connection.address, kind)
+    return kind
+
+
+def widened(kind: Releases) -> Releases:
+    """The kind before `narrow`. No more than that can be known of a follower, because it opens no database."""
+    return KINDS[-1] if kind in NARROW_KINDS else kind
 
 
 def _kind_of(connection: Connection) -> tuple[Releases, str]:

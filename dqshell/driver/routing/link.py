@@ -6,6 +6,7 @@ its connection fail, it calls `drop`, and the next `get` makes a new one:
 1. Search for the leader among the known members (leader.py), and make sure that it is of the same cluster.
 2. Identify its release, because the work-arounds depend on that.
 3. Open the database. If that would create it by mistake, the connection stays "bare", without a database.
+   An open database tells the release more exactly.
 4. Repeat the PRAGMAs that the user had set, and tell the user: "reconnected to 10.0.0.2:9001, the new leader".
 
 While a statement waits for its answer, the link can also ask the other nodes whether one of them has taken over.
@@ -41,7 +42,17 @@ from ..node.connection import Connection
 from ..node.crashes import died_in_routine, may_ask_another, suspecting
 from ..node.cut_results import Cleanup
 from ..quirks.refusals import check_statement, danger_of_name
-from ..quirks.releases import KEEPS_TRANSACTIONS, KINDS, QUESTIONS, identify, needs_cleanup
+from ..quirks.releases import (
+    DIES_OF_READERS,
+    KEEPS_TRANSACTIONS,
+    KINDS,
+    QUESTIONS,
+    Releases,
+    identify,
+    narrow,
+    narrowing_queries,
+    needs_cleanup,
+)
 from .cluster_identity import another_cluster, distinctive, going_on_with, keys
 from .databases import has_tables
 from .known_cluster import KnownCluster, go_to
@@ -340,21 +351,24 @@ class Link:
             clock.sleep(0.02)
 
     def _identify(self, connection: Connection, search: Search, is_for_reading: bool) -> None:
-        """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read.
-
-        On some releases, the connection also gets a `Cleanup`, which reads abandoned results to their end. `is_deposed`
-        lets it ask whether another node leads, and `goes_on` says that a deposed node keeps its open transactions.
-        """
+        """Find out what kind of server leads. Meanwhile, the voters are asked to confirm it for the first read."""
         assert connection.server is not None
-        members = search.members
-        self.voters = Voters(connection.server, members, self.network)
+        self.voters = Voters(connection.server, search.members, self.network)
         self.vote = self.voters.ask(search=search) if is_for_reading else None
-        self.kind = identify(connection)
-        if needs_cleanup(self.kind):  # on this release, each result must be read to its end
-            is_deposed = partial(self._leader_besides, connection.address)
-            goes_on = self.kind.may(KEEPS_TRANSACTIONS)
+        self._set_kind(identify(connection), connection, search.members)
+
+    def _set_kind(self, kind: Releases, connection: Connection, members: list[ServerInfo]) -> None:
+        """On some releases, the connection also gets a `Cleanup`, which reads abandoned results to their end."""
+        self.kind = kind
+        if needs_cleanup(kind):
             connection.cleanup = Cleanup(
-                self.limits, self.listener, is_deposed, self._has_lock, goes_on_when_deposed=goes_on, members=members
+                self.limits,
+                self.listener,
+                is_deposed=partial(self._leader_besides, connection.address),
+                has_lock=self._has_lock,
+                goes_on_when_deposed=kind.may(KEEPS_TRANSACTIONS),
+                dies_of_readers=kind.may(DIES_OF_READERS),
+                members=members,
             )
 
     def _check_successor(self, leader: str, members: list[ServerInfo]) -> None:
@@ -382,7 +396,7 @@ class Link:
             _log.debug("the database does not exist; it is not opened, because that would create it")
         if self._database is not None and not self.is_bare:
             begun = clock.monotonic()
-            _open(connection, self._database, self._questions(members))
+            self._set_kind(_open(connection, self._database, self._questions(members)), connection, members)
             self.delay = min(clock.monotonic() - begun, _MAX_NETWORK_DELAY_SECONDS)
             self._restore_settings(connection)
 
@@ -416,7 +430,8 @@ class Link:
         """Open the database on a bare connection. This creates it."""
         assert self.connection is not None
         assert self._database is not None
-        _open(self.connection, self._database, self._questions(self.members))
+        kind = _open(self.connection, self._database, self._questions(self.members))
+        self._set_kind(kind, self.connection, self.members)
         self._restore_settings(self.connection)
         self.is_bare = False
 
@@ -446,15 +461,18 @@ class Link:
                 self.listener.caveat(f"{setting.sql} is not set any more: the new leader refuses it ({error.message})")
 
 
-def _open(connection: Connection, database: str, questions: Sequence[str]) -> None:
-    """Open the database, and send the `questions` along: queries whose answers the session will read next.
+def _open(connection: Connection, database: str, questions: Sequence[str]) -> Releases:
+    """Open the database, and return the narrowed kind of the server.
+
+    The `questions` are sent along. They are queries whose answers the session will read next.
 
     Also disable cache spilling, which loses data in a new database: servers cannot read back what the first transaction
     spilled from its 2 MB of cache. Seen on 1.11: error 522, "disk I/O error", at the CREATE INDEX after the 30,000
     INSERTs of a dump.
     """
+    queries = [*narrowing_queries(identify(connection)), *questions]
     # In a request, 0 is the id of the database. In `foresee`, it is the version of the request's format.
-    requests = [Open(database), ExecSql(0, _KEEP_IN_CACHE), *[QuerySql(0, question) for question in questions]]
+    requests = [Open(database), ExecSql(0, _KEEP_IN_CACHE), *[QuerySql(0, query) for query in queries]]
     try:
         connection.foresee(*[(request, 0) for request in requests])
         connection.open(database)
@@ -462,6 +480,7 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> No
             connection.exec(_KEEP_IN_CACHE)  # some servers access the database only with the first SQL
         except (ProgrammingError, NotSupportedError):  # the server does not allow the setting
             pass
+        return narrow(connection)
     except ConnectionDropped as error:  # the network has failed, so no crash is suspected
         raise NodeUnreachable(error.message, node=error.node) from error
     except (ConnectionLost, NodeUnreachable) as error:

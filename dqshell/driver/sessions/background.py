@@ -1,7 +1,8 @@
 """Finish a session's open reads in the background, while its program does something else.
 
-From dqlite 1.18.2 on, an open read makes the node crash once others have written enough (releases.DIES_OF_READERS). A
-program may cause one in these ways:
+On dqlite 1.18.2 to 1.18.7, an open read makes the node crash once others have written enough (DIES_OF_READERS). From
+1.18.2 on, a query also stays open for good if its program ends before the result does (HANGS_ON_CUT_RESULTS). A program
+may leave a read open in these ways:
 
     it reads a result slowly      a thread reads the rest into a temporary file, and so the query ends
     its transaction is idle       a thread rolls it back when that is due; see idle_timeout.py
@@ -38,6 +39,7 @@ from ...system.interrupts import note
 from ...system.threads import start_thread
 from ...wire.rows import Page
 from ..node.cut_results import finish_discarding, may_never_end
+from ..quirks.releases import DIES_OF_READERS
 
 if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many need no session
     from .idle_timeout import IdleTransaction
@@ -157,7 +159,7 @@ class Keeper:
     @property
     def is_reading(self) -> bool:
         """Whether the session has an open read that endangers its node: an unread result, or a snapshot."""
-        return self._has_unread_results or self.idle.holds_snapshot
+        return (self._has_unread_results and self._state.link.kind.may(DIES_OF_READERS)) or self.idle.holds_snapshot
 
     @property
     def blocks_writers(self) -> bool:
@@ -256,6 +258,8 @@ class Keeper:
                 return False
             except OSError as error:
                 self._is_stuck, reason = True, reason_of(error)
+        if not self._state.link.kind.may(DIES_OF_READERS):
+            return False
         with suppress(OSError):
             self._state.link.listener.warning(
                 f"the result is read slowly, and no more of it fits into a temporary file: {reason}. Nothing is lost. "

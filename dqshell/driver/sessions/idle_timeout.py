@@ -1,6 +1,6 @@
 """End a transaction that is left open for too long.
 
-From dqlite 1.18.2 on, an open transaction that has read holds a snapshot of the data, and the node crashes if others
+An open transaction that has read holds a snapshot of the data. On dqlite 1.18.2 to 1.18.7, the node crashes if others
 write about 33 MB meanwhile. A forgotten `BEGIN; SELECT ...` is enough. So a thread of background.py rolls such a
 transaction back. The first line that fits decides when:
 

@@ -1,8 +1,8 @@
 """Warn before a load that can crash its leader, and pause it after it may have done so (DIES_OF_READERS).
 
-From dqlite 1.18.2 on, a node crashes if about 33 MB are written while another client keeps a read open, or while short
-reads overlap without a gap. No client sees those readers. They follow the leadership, so an import that simply went on
-after the crash would bring down one voter after another.
+On dqlite 1.18.2 to 1.18.7, a node crashes if about 33 MB are written while another client keeps a read open, or while
+short reads overlap without a gap. No client sees those readers. They follow the leadership, so an import that simply
+went on after the crash would bring down one voter after another.
 
 So a load of more than 16 MiB gets a warning. If its leader then fails, the load waits until the cluster can tolerate
 another failure, and stops with LoadStopped if that takes too long. The size of a load is what we send, plus the pages
@@ -25,7 +25,7 @@ from ...system import clock
 from ...wire.messages import voters_in
 from ...wording import listed
 from ..node.connection import Connection
-from ..quirks.releases import DIES_OF_READERS
+from ..quirks.releases import DIES_OF_READERS, widened
 from ..routing.cluster_identity import same_cluster
 from ..routing.countdown import Countdown
 from ..routing.link import Link
@@ -96,13 +96,21 @@ class Load:
 
     @property
     def most_commit_pages(self) -> int:
-        """The pages that one commit may change on this server, if smaller commits would write much more in all."""
-        return SAFE_COMMIT_PAGES if self._link.kind.may(DIES_OF_READERS) else _MAX_COMMIT_PAGES
+        """The pages that one commit may change on this server, if smaller commits would write much more in all.
+
+        The followers count, too: they apply each commit, and one of them may lead before the plan has been carried out.
+        """
+        link = self._link
+        kind = link.kind if len(link.members) == 1 else widened(link.kind)
+        return SAFE_COMMIT_PAGES if kind.may(DIES_OF_READERS) else _MAX_COMMIT_PAGES
 
     def take_warning(self, size: float) -> str:
-        """The warning for a load of so many bytes; "" if it needs none, or the session has had it."""
+        """The warning for a load of so many bytes; "" if it needs none, or the session has had it.
+
+        A database that is not open yet has no readers, and the leader's release is known exactly only once it is open.
+        """
         link = self._link
-        if size <= LARGE_LOAD_BYTES or self._has_warned or not link.kind.may(DIES_OF_READERS):
+        if size <= LARGE_LOAD_BYTES or self._has_warned or link.is_bare or not link.kind.may(DIES_OF_READERS):
             return ""
         self._has_warned = True
         return (

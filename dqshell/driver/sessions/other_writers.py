@@ -1,7 +1,7 @@
 """Estimate how much others write while a transaction of ours holds a snapshot.
 
-From dqlite 1.18.2 on, a node crashes if about 8,000 pages are written while a transaction keeps reading an older state
-(see releases.DIES_OF_READERS). That state is the transaction's snapshot, in SQLite's sense and not in Raft's.
+On dqlite 1.18.2 to 1.18.7, a node crashes if about 8,000 pages are written while a transaction keeps reading an older
+state (see releases.DIES_OF_READERS). That state is the transaction's snapshot, in SQLite's sense and not in Raft's.
 idle_timeout.py ends our transaction before the crash, and asks here how near the danger is.
 
 No request shows how many pages were written. So a second connection polls the size of the database, and whether anybody

@@ -42,7 +42,13 @@ from ..node.connection import Connection, Unsent
 from ..node.crashes import died_in_routine, may_ask_another, suspected
 from ..node.cut_results import safe_to_send_ahead
 from ..quirks.refusals import check_statement, holds_anyway, spills
-from ..quirks.releases import COUNTS_IN_A_BYTE, KEEPS_LOCK_AFTER_FAIL, needs_cleanup
+from ..quirks.releases import (
+    BEGINS_WRITES_WITH_ROWS,
+    COUNTS_IN_A_BYTE,
+    KEEPS_LOCK_AFTER_FAIL,
+    REFUSES_CHECKING_ALTER,
+    needs_cleanup,
+)
 from ..routing.member_releases import check_members
 from ..routing.reply import DATA_VERSION, DataVersion, ReplyTimeout, Result
 from .autocommit import delete_database, in_own_transaction
@@ -61,7 +67,7 @@ _log = logging.getLogger(__name__)
 
 _CHANGES_SCHEMA = ("ALTER", "CREATE", "DROP", "REINDEX")
 
-# From 1.18.2 on, servers give this error if a query could not begin. That happens to RETURNING, and to EXPLAIN of a
+# Releases 1.18.2 to 1.18.7 give this error if a query could not begin. That happens to RETURNING, and to EXPLAIN of a
 # write, while another client writes (gateway.c, handle_query_sql_done_cb). Its literal meaning, that a second statement
 # follows the query, cannot apply, because we never send one.
 _NOT_BEGUN = "nonempty statement tail"
@@ -297,7 +303,7 @@ class Sender:
             state.counters.before_token(statement)
             self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
-            goes_alone = commits_apart or self._measured is not None
+            goes_alone = commits_apart or self._measured is not None or self._goes_as_query
             result = self.once.run(connection, statement, params, transaction, send, commit, goes_alone)
             if leaves_doubt:
                 self.phase = Phase.COMMITTING  # whatever goes wrong from here on must not report "not applied"
@@ -357,6 +363,14 @@ class Sender:
             return self.statement
         return None
 
+    @property
+    def _goes_as_query(self) -> bool:
+        """Whether a statement without rows needs a QUERY request, which holds no other SQL.
+
+        Whether an ALTER TABLE must check the old rows depends on the schema and on SQLite's release, so all count.
+        """
+        return self.statement.verb == "ALTER" and self._state.link.kind.may(REFUSES_CHECKING_ALTER)
+
     def _needs_own_transaction(self) -> bool:
         """Whether this server must not get the statement in autocommit mode. The reasons are in autocommit.py."""
         state, statement = self._state, self.statement
@@ -406,9 +420,7 @@ class Sender:
         if statement.yields_rows:
             result = self._query_perhaps_with_version(connection, params, limit, is_confirmed)
         else:
-            execute = self._execute if state.transaction.is_open else self._execute_first
-            answer = execute(connection, params, limit, before, then_commit)
-            result = self._note_success(connection, answer)
+            result = self._note_success(connection, self._send_exec(connection, params, limit, before, then_commit))
         if statement.is_local and statement.pragma is not None:
             state.link.keep(statement, statement.pragma[0], state.transaction.is_open)
         if measured is not None:
@@ -417,6 +429,18 @@ class Sender:
         if statement.changes_rows:  # the result of a query must be freed as soon as its reader drops it
             self._result = result
         return result
+
+    def _send_exec(
+        self, connection: Connection, params: Params, limit: ReplyTimeout, before: str, then_commit: bool
+    ) -> messages.Result:
+        """Send a statement of which no rows are expected. If it has some, a new server refuses it before it runs."""
+        execute = self._execute if self._state.transaction.is_open else self._execute_first
+        try:
+            return execute(connection, params, limit, before, then_commit)
+        except RowsYielded as error:
+            if self._state.link.kind.may(BEGINS_WRITES_WITH_ROWS):
+                raise
+            raise error.converted(NotSupportedError) from None
 
     def _execute_first(
         self, connection: Connection, params: Params, limit: ReplyTimeout, before: str, then_commit: bool
@@ -447,6 +471,13 @@ class Sender:
         state, statement = self._state, self.statement
         transaction = state.transaction
         meanwhile = self._meanwhile
+        if self._goes_as_query:
+            assert not then_commit
+            if before:
+                with Unsent(connection):
+                    connection.exec(before, reply_timeout=ReplyTimeout(state.link))
+            connection.exec_as_query(statement.sql, params, limit)
+            return messages.Result(0, 0)  # it has no last_insert_id and no changed rows
         if then_commit:
             first = before + terminated(statement.sql)
             if statement.deletes_database:  # nothing may read the database after that

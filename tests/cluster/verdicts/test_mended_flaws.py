@@ -18,20 +18,21 @@ from dqshell.cluster.planning.plan import AssignStep
 from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.status.target import Target
 from dqshell.driver import VOTER, Limits
-from dqshell.driver.quirks.releases import KINDS, identify
+from dqshell.driver.quirks.releases import KINDS, NARROW_KINDS, identify
 from dqshell.driver.routing.databases import found_by, may_confuse
 from dqshell.driver.routing.lost_locks import needs_restart
 from dqshell.driver.routing.member_releases import check_members, risk_of_another_database
 from dqshell.driver.sessions import large_loads
-from dqshell.errors import Error
+from dqshell.errors import Error, Outcome
 from dqshell.errors.classes import EndangersServer
 from dqshell.sqltext.statement import Statement
 from dqshell.tools.import_export.nul_texts import WholeTexts
 from dqshell.tools.recovery.inspect import check_format
+from dqshell.wire.messages import Failure
 from tests.cluster.views import voters
 from tests.driver.kinds import FLAWS
-from tests.driver.simulated import LEADERSHIP_LOST, N1, N2, NEWEST, OLDEST, V1_18_1, V1_18_2
-from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT
+from tests.driver.simulated import LEADERSHIP_LOST, N1, N2, NEWEST, OLDEST, V1_18_1, V1_18_2, V1_18_8, Fault
+from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure
 from tests.driver.verdicts.test_lost_commits import is_marked
 from tests.driver.verdicts.test_slow_readers import is_sending
 from tests.driver.verdicts.test_unwanted_results import close_during_result, interrupt
@@ -115,6 +116,33 @@ def checks_that_a_new_leader_serves(sim):
 @guard(NEWEST, "DIES_OF_READERS")
 def watches_an_idle_reader(sim):
     return sim.session("BEGIN", SELECT, limits=Limits()).keeper.idle.may_expire
+
+
+@guard(NEWEST, "DIES_OF_READERS")
+def ends_a_query_before_it_is_suspended(sim):
+    session = sim.session()
+    _kept = session.run(MANY_ROWS)
+    return session.keeper.is_reading
+
+
+@guard(NEWEST, "DIES_OF_READERS")
+def warns_of_a_large_load(sim):
+    return sim.session().load.take_warning(1 << 30)
+
+
+@guard(V1_18_8, "REFUSES_CHECKING_ALTER")
+def sends_an_alter_as_a_query(sim):
+    with suppress(Error):
+        sim.session().run("ALTER TABLE t ADD b CHECK (b > 0)")
+        return True
+    return False
+
+
+@guard(NEWEST, "BEGINS_WRITES_WITH_ROWS")
+def doubts_a_write_that_has_yielded_rows(sim):
+    session = sim.session()
+    sim.fail(INSERT, Fault(Failure(1, "rows yielded when none expected for EXEC request")))
+    return failure(session, INSERT).outcome is Outcome.UNKNOWN
 
 
 @guard(NEWEST, "QUEUES_LATER_WRITES")
@@ -276,3 +304,42 @@ def test_each_kind_is_recognised(sim, kind):
     sim.kind = kind
     with sim.network.connect(N1) as connection:
         assert identify(connection) is kind
+
+
+@pytest.mark.parametrize(
+    ("kind", "narrowed"), [(NEWEST, NARROW_KINDS[0]), (V1_18_8, V1_18_8), (V1_18_2, V1_18_2)], ids=str
+)
+def test_a_session_narrows_the_newest_kind(sim, kind, narrowed):
+    sim.kind = kind
+    assert sim.session().kind is narrowed
+
+
+def test_the_guards_stay_if_the_node_does_not_run_the_question(sim, monkeypatch):
+    sim.kind = V1_18_8
+    monkeypatch.setattr("dqshell.driver.quirks.releases.FAILING_QUERY", "SELECT nothing")
+    assert watches_an_idle_reader(sim)
+
+
+@pytest.mark.parametrize("is_on", [watches_an_idle_reader, ends_a_query_before_it_is_suspended, warns_of_a_large_load])
+def test_readers_get_no_guard_from_1_18_8_on(sim, is_on):
+    sim.kind = V1_18_8
+    assert not is_on(sim)
+
+
+def test_the_guard_against_readers_follows_the_leader(sim):
+    sim.kind = V1_18_8
+    session = sim.session(limits=Limits())
+    for kind, is_guarded in (NEWEST, True), (V1_18_8, False):
+        sim.kind = kind
+        sim.depose(0)
+        sim.cut_connections()
+        session.run("BEGIN")
+        session.run(SELECT).fetchall()
+        assert session.keeper.idle.may_expire == is_guarded
+        session.run("COMMIT")
+
+
+@pytest.mark.parametrize(("members", "is_limited"), [(1, False), (3, True)])
+def test_the_commits_of_a_load_stay_small_for_followers_whose_release_is_not_known(sim, members, is_limited):
+    sim.kind, sim.members = V1_18_8, sim.members[:members]
+    assert (sim.session().load.most_commit_pages == large_loads.SAFE_COMMIT_PAGES) == is_limited
