@@ -132,6 +132,25 @@ def test_a_reader_that_held_the_checkpoint_up_does_no_harm(nodes, database, dump
     assert (done.code, dumps, rows(tmp_path / "copy.db")) == (0, [], [(2100,)]), done
 
 
+@pytest.mark.slow
+@pytest.mark.servers(since="1.18.8")
+@pytest.mark.parametrize("automatic", [False, True])
+def test_a_reader_can_hold_up_a_vacuum_of_any_size(automatic, fresh_cluster, database, dumps, tmp_path) -> None:
+    """Earlier releases crash of the reader itself. The commits during the copy run no checkpoint, either."""
+    node = fresh_cluster(1)
+    more = "INSERT INTO t SELECT * FROM t"
+    as_a_program(node, database, f"PRAGMA auto_vacuum = {automatic:d}", "VACUUM", FILL, more, more)
+    with Client(node, node.addresses[0], database) as reader, pytest.MonkeyPatch.context() as patch:
+        reader.execute("BEGIN")
+        reader.query("SELECT count(*) FROM t")
+        as_a_program(node, database, "DELETE FROM t WHERE rowid > 8500", "VACUUM")
+        patch.setattr(
+            dump._Copy, "_report_progress", lambda *_: as_a_program(node, database, "INSERT INTO t VALUES (1)")
+        )
+        done = run(node, "--readonly", "backup", database, f"{tmp_path}/copy.db")
+    assert (done.code, done.stderr, dumps, rows(tmp_path / "copy.db")) == (0, "", [], [(8500,)]), done
+
+
 @crashing
 @pytest.mark.slow
 @pytest.mark.parametrize("step", ["sends_pages", "_Copy._report_progress"])

@@ -16,8 +16,9 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
                     writing pages. So there was a checkpoint, unless a reader held it up, and only a leader has readers.
                     But a follower that lags may not have reached that checkpoint (see tools/backups/followers.py).
 
-If the database has _MAX_WAL_PAGES or more, no reader can have held the checkpoint up. With a WAL that long, the leader
-would have crashed instead of answering us (releases.DIES_OF_READERS).
+Up to 1.18.7, no reader can have held the checkpoint up if the database has _MAX_WAL_PAGES or more. With a WAL that
+long, the leader would have crashed instead of answering us (releases.DIES_OF_READERS). Later releases have no
+such limit.
 
 LXD 6 drops and creates its triggers at each start, after which the schema version cannot rule a VACUUM out.
 """
@@ -106,7 +107,7 @@ class Shape(NamedTuple):
 
     @property
     def may_await_checkpoint(self) -> bool:
-        """Whether a reader may have kept a VACUUM of this large database in the leader's WAL."""
+        """Whether a reader may have kept a VACUUM of this large database in the WAL of a leader up to 1.18.7."""
         return not self.was_never_vacuumed and self.pages < _MAX_WAL_PAGES
 
     @property

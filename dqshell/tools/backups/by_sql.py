@@ -7,11 +7,11 @@ Pages give the same file as DUMP, but only servers whose SQLite has the table sq
 same content in a new file, as VACUUM does. Each copy shows one moment. dump.py chooses among them.
 
 A node sends a result of less than 4 KB only after its query has ended. With a larger result, the query stays open while
-the node sends. If dqshell is killed or cut off meanwhile, that query never ends, and crashes the node later
-(releases.DIES_OF_READERS). So the pages of the database are read in pieces below that size.
+the node sends. If dqshell is killed or cut off meanwhile, that query never ends
+(releases.HANGS_ON_CUT_RESULTS). So the pages of the database are read in pieces below that size.
 
-A long read transaction is dangerous, too: from dqlite 1.18.2 on, a leader crashes if a read stays open while others
-write a lot. The argument `with_lock` avoids it. One request then takes the write lock, and runs for each query:
+A long read transaction is dangerous, too: on dqlite 1.18.2 to 1.18.7, a leader crashes if a read stays open while
+others write a lot. The argument `with_lock` avoids it. One request then takes the write lock, and runs for each query:
 
     CREATE TABLE temp.dqshell_stored_0 AS SELECT ...
 

@@ -8,8 +8,11 @@ it chooses:
 
     node      database                            how
     leader    below 4 MB                          its pages by SQL, in a short read transaction
-    leader    never vacuumed, or above 33 MB      DUMP
-    leader    between, and perhaps vacuumed       its pages by SQL; but DUMP once somebody commits, because that commit
+    leader    never vacuumed                      DUMP
+    leader    any other, from 1.18.8 on           its pages by SQL, in a read transaction. A reader can keep a VACUUM of
+                                                  any size from being checkpointed there
+    leader    perhaps vacuumed, above 33 MB       DUMP
+    leader    perhaps vacuumed, and smaller       its pages by SQL; but DUMP once somebody commits, because that commit
                                                   runs any checkpoint that a reader had prevented
     leader    above 4 MB, with auto_vacuum        its pages by SQL; once somebody commits, under the write lock
     follower  safe, as its leader tells           DUMP; if it may have been vacuumed, once it has caught up
@@ -34,7 +37,7 @@ from ...driver import STANDBY, VOTER, Connection, Listener, Network
 from ...driver.node.crashes import during_copy, may_ask_another, suspected, suspecting
 from ...driver.node.restart_marker import RestartMark, split_weight
 from ...driver.quirks.refusals import check_database
-from ...driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, identify
+from ...driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, DIES_OF_READERS, identify, narrow
 from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_end_auto_vacuum
 from ...driver.quirks.write_lock import when_unlocked
 from ...driver.routing.cluster_cache import Databases
@@ -392,8 +395,9 @@ class _Copy:
                                   the WAL
             danger                why DUMP may crash the node, or ""
 
-        `copy_pages_if_idle` takes no lock, and gives up as soon as somebody commits. That commit has run the
-        checkpoint, so DUMP is used if the database still `is_large`.
+        A leader that survives readers sends its pages in a transaction. For the others, `copy_pages_if_idle` gives up
+        as soon as somebody commits. That commit has run the checkpoint, so DUMP is used if the database still
+        `is_large`.
 
         A leader that cannot send pages (`has_pages` is False) gets DUMP, too, unless there is a `danger`. With a
         danger, its rows are copied if `_rows_to` allows that, and otherwise the copy is refused.
@@ -404,10 +408,17 @@ class _Copy:
             with _before_the_copy():
                 shape = Shape.of(leader)
             self._options.sizes[self._database] = shape.pages * shape.page_size
-            if shape.is_large and not shape.may_await_checkpoint:
+            if shape.is_large and shape.was_never_vacuumed:
                 return None
             with _before_the_copy():
                 has_pages = sends_pages(leader)
+                survives_readers = not narrow(leader).may(DIES_OF_READERS)
+            if has_pages and survives_readers:
+                _log.debug("copying the pages of %s with SQL", self._database)
+                copy_pages(leader, main, self._report_progress, with_lock=False)
+                return self._sizes_after_sql()
+            if shape.is_large and not shape.may_await_checkpoint:
+                return None
             if has_pages and shape.pages >= CHECKPOINT_PAGES:
                 if copy_pages_if_idle(leader, main, self._report_progress):
                     return self._sizes_after_sql()

@@ -48,7 +48,7 @@ MAX_ONE_TRANSACTION_BYTES = 16 << 20
 MAX_OLD_AND_NEW_BYTES = 450 << 20
 """The size in bytes beyond which old and new content together must not make a database grow.
 
-It never shrinks by itself, every node keeps it in memory, and from 1.18.7 on, no node can be sent more than 500 MiB.
+It never shrinks by itself, every node keeps it in memory, and recent releases send no node more than 500 MiB.
 """
 
 CLEANING_UP = "drop the tables of unfinished restores"

@@ -1,13 +1,14 @@
 """Read whole tables as of one moment, for `dqshell export` and `.dump`, without endangering the leader.
 
-A read transaction is the usual way. But from dqlite 1.18.2 on, a node crashes if others write too much while a read is
-open (see releases.DIES_OF_READERS). An export may take any time, and its client may be stopped or killed. So the first
-line of this table that fits decides:
+A read transaction is the usual way. But an export may take any time, and its client may be stopped or killed. From
+dqlite 1.18.2 on, the query of a killed client stays open until its node is restarted (HANGS_ON_CUT_RESULTS). Up to
+1.18.7, a node also crashes if others write too much while a read is open (DIES_OF_READERS). So the first line of this
+table that fits decides:
 
-    the server survives readers, or the user has a transaction  read in a transaction
+    the server has neither flaw, or the user has a transaction  read in a transaction
     the tables are small                                        read in a transaction, and hold the output until it ends
     the database can be copied, and our SQLite can read it      read the copy (see backups/dump.py)
-    otherwise                                                   warn, and read in a transaction
+    otherwise                                                   read in a transaction; warn if the node may crash
 
 If the leader changes after the output has begun, the command fails. If that node has died, the exit code is 4.
 """
@@ -23,7 +24,7 @@ from typing import Any, BinaryIO, Protocol
 
 from ...driver import Result, Session
 from ...driver.node.crashes import died_in_routine, may_ask_another
-from ...driver.quirks.releases import DIES_OF_READERS
+from ...driver.quirks.releases import DIES_OF_READERS, HANGS_ON_CUT_RESULTS
 from ...driver.sessions.retry_rule import Attempts
 from ...errors import Error, Interrupted, NodeUnreachable, NotApplied, TimedOut, TransactionLost
 from ...errors.classes import ReadCutOff
@@ -110,7 +111,7 @@ def _read(
 ) -> None:
     """Read once, in the first way of the table at the top that fits."""
     # `session.kind` is the range of releases that the leader may run.
-    if session.kind.may(DIES_OF_READERS) and not session.transaction.in_progress:
+    if session.kind.may(DIES_OF_READERS, HANGS_ON_CUT_RESULTS) and not session.transaction.in_progress:
         with closing(_HeldOutput()) as held:
             with session.atomic(write=False):
                 with _routine():
@@ -182,7 +183,7 @@ def _numbers(session: Session, sql: str) -> list[tuple[float, ...]]:
 
 
 def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Queryable | None:
-    """A copy of the database on which the plan's queries run. Warns and returns None if there can be none."""
+    """A copy of the database on which the plan's queries run. Returns None if there can be none."""
     from ..backups.dump import CopyOptions, DumpUnsafe  # small tables need none of this
     from ..backups.scratch_copy import UnreadableCopy, scratch_copy
 
@@ -204,11 +205,12 @@ def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan)
             copy.run(f"{query.select('*')} LIMIT 0")
     except (DumpUnsafe, UnreadableCopy, MachineError) as error:
         stack.close()
-        console.warning(
-            f"{leader.address} may crash if other clients write 33 MB while dqshell reads the rows directly from it, "
-            "so avoid large writes until this command has ended. dqshell cannot read from a copy instead: "
-            f"{error.message}"
-        )
+        if session.kind.may(DIES_OF_READERS):
+            console.warning(
+                f"{leader.address} may crash if other clients write 33 MB while dqshell reads the rows directly from "
+                "it, so avoid large writes until this command has ended. dqshell cannot read from a copy instead: "
+                f"{error.message}"
+            )
         return None
     except ReadCutOff:
         progress("")  # raises TimedOut instead, if the time limit has passed
