@@ -4,8 +4,9 @@
         ...                        # anything, in the database "shop"
         check(cluster, "shop")     # raises Damage
 
-A reader that was left behind ends its node only after 8,200 written pages and a new connection. A commit that stayed in
-the copy of a former leader shows only when that node leads again. So the check brings all of that about.
+A reader that was left behind ends its node only after 8,200 written pages and a new connection. From 1.18.8 on, the
+node lives, but its WAL never gets shorter. A commit that stayed in the copy of a former leader shows only when that
+node leads again. So the check brings all of that about.
 
 It avoids the servers' other flaws. It reads with SQL, because DUMP may crash a node. It uses no second database. It
 does not write during a transfer, and each leader commits twice before the next one begins. Only a machine so busy that
@@ -17,6 +18,7 @@ from __future__ import annotations
 import os
 import shlex
 import shutil
+import sys
 import tempfile
 import time
 from contextlib import AbstractContextManager, contextmanager, suppress
@@ -41,6 +43,7 @@ TABLE = "aftermath"  # the check's own, which stays in the database
 STOPPED = "stopped"  # the last words of a node that has ended in an orderly way
 PAGES = 10_000
 _PAGES_AT_ONCE = 500
+_CHECKPOINT_WAIT = 10.0  # seconds; a snapshot or a short query may hold a checkpoint up
 _SNAPSHOT_AFTER = 128  # changes; as many stay in the log
 _SNAPSHOT_OVERDUE = 2048  # changes; twice as many as libdqlite waits for by itself
 _PATIENCE = 30.0  # seconds for each step, in which a busy machine may also cost an election
@@ -115,6 +118,26 @@ def write_pages(cluster: Sandbox, database: str) -> None:
 
     on_leader(cluster, database, write, "write")
     on_leader(cluster, database, _write_a_page, "write on a new connection")
+    deadline = time.monotonic() + _CHECKPOINT_WAIT
+    while wal_pages(cluster, node := leader(cluster)) >= PAGES:
+        if time.monotonic() > deadline:
+            raise Damage(f"{node.address} makes no checkpoint, so a reader is left on it")
+        time.sleep(0.1)
+        on_leader(cluster, database, _write_a_page, "write until a checkpoint")
+
+
+def wal_pages(cluster: Sandbox, node: SandboxNode) -> int:
+    """The length of a node's longest WAL; 0 for the releases that keep the WAL's index in ordinary memory.
+
+    No request tells it. It is the number mxFrame in the header of that index, which is a file in memory.
+    """
+    lengths = [0]
+    for descriptor in Path(f"/proc/{processes.find(cluster.directory).get(node.home)}/fd").glob("*"):
+        with suppress(OSError):  # it was closed meanwhile
+            if "memfd:dqlite-shm" in os.readlink(descriptor):
+                with descriptor.open("rb") as index:
+                    lengths.append(int.from_bytes(index.read(20)[16:], sys.byteorder))
+    return max(lengths)
 
 
 def _write_a_page(client: Client) -> None:

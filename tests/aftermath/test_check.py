@@ -51,7 +51,7 @@ def test_a_result_that_was_cut_off_is_noticed(nodes: Sandbox) -> None:
     first = leader(nodes)
     with Client(nodes, first.address, DATABASE) as client:
         client.ask(QUERY_SQL, 0, "SELECT * FROM t, t AS u")
-    with pytest.raises(Damage, match=f"{first.address} has ended"):
+    with pytest.raises(Damage, match=f"{first.address} (has ended|makes no checkpoint)"):
         check(nodes, DATABASE)
 
 
