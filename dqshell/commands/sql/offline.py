@@ -47,7 +47,7 @@ from ..prompt.catalog import COMMANDS, ClusterCommand
 from ..recovery.ways_to_members import ways_to_members
 
 _MAX_SHOWN_ROWS = 20  # changed rows that are listed before the question
-_SHRUNK = "dqlite before 1.18.2 (except 1.17.3) never makes a snapshot of a database that has become smaller"
+_SHRUNK = "dqlite before 1.18.2 (except 1.17.3 and 1.17.4) never makes a snapshot of a database that has become smaller"
 
 
 class _NeedsCluster(DotCommandSpec):

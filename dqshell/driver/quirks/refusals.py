@@ -26,7 +26,9 @@ from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSE
 _log = logging.getLogger(__name__)
 
 # Merely opening a second database is enough to cause this (see MIXES_DATABASES in releases.py).
-MIXING = "dqlite 1.17.0 to 1.18.1 (but not 1.17.3) crashes and mixes data up if there is more than one database"
+MIXING = (
+    "dqlite 1.17.0 to 1.18.1 (but not 1.17.3 or 1.17.4) crashes and mixes data up if there is more than one database"
+)
 SEVERAL_DATABASES = f"{MIXING}, and this server may be such a release"
 
 MAX_DATABASE_NAME_BYTES = 500  # from 512 on, servers close the connection or crash (dqlite src/db.c, MAX_PATHNAME)
@@ -38,7 +40,7 @@ _MANAGED = "dqlite manages this itself, and this server would reject the stateme
 # For each dangerous PRAGMA: its safe arguments (None stands for no argument), the releases that it endangers (None
 # stands for all), and the reason for the refusal. The other releases refuse the dangerous forms themselves.
 _DANGEROUS: dict[str, tuple[tuple[str | None, ...], Releases | None, str]] = {
-    "count_changes": ((None, *_OFF), None, "every change would return a row, and the second one crashes the server"),
+    "count_changes": ((None, *_OFF), None, "every change would return a row, which the server rejects or crashes on"),
     "hard_heap_limit": ((None, "0"), None, "it limits the memory of the whole server, which then answers no request"),
     "optimize": (
         (),
