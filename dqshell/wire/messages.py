@@ -348,7 +348,9 @@ def _behind_rows(body: bytes) -> Failure | None:
             if code < 1 << 32:
                 message, behind = decode_text(body, offset + 8, end)
                 if behind == end:
-                    return Failure(code, message, was_behind_rows=True)
+                    failure = Failure(code, message)
+                    failure.was_behind_rows = True
+                    return failure
             _, offset = decode_row(body, offset, end, len(columns))
     except RemoteProtocolError:
         return None
