@@ -1,6 +1,6 @@
 """Our own long reads take no write lock, and hold no checkpoint up.
 
-From 1.18.2 on, a node aborts after 33 MB of writes beside a reader.
+On 1.18.2 to 1.18.7, a node aborts after 33 MB of writes beside a reader.
 """
 
 from __future__ import annotations
@@ -295,7 +295,7 @@ def test_a_dump_leaves_the_session_as_it_was(node, database) -> None:
 
 
 @pytest.mark.servers(since="1.18.3")
-@pytest.mark.parametrize("by_pages", [True, False])
+@pytest.mark.parametrize("by_pages", [pytest.param(True, marks=pytest.mark.servers(before="1.18.8")), False])
 def test_the_lock_is_announced_and_never_taken_if_read_only(by_pages, node, database, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(dump, "sends_pages", lambda _: by_pages)
     words = words_of("backup", fill(node, database, "auto_vacuum"), tmp_path / "out")
@@ -322,6 +322,7 @@ def test_a_copy_that_cannot_get_the_lock_becomes_no_long_reader(node, database, 
 
 
 @pytest.mark.servers(since="1.18.3")
+@pytest.mark.servers(before="1.18.8")
 def test_a_node_that_cannot_write_a_file_stores_nothing_in_memory(launcher, database, tmp_path) -> None:
     """It may use no file above 8 MiB, which is enough for the segments of its log."""
     limited = ["sh", "-c", 'trap "" XFSZ; ulimit -f 16384; exec "$@"', "sh", *launcher]

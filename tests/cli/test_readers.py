@@ -83,13 +83,34 @@ def test_a_closed_pipe(node: Sandbox) -> None:
 
 
 @pytest.mark.sampled(1)
-@pytest.mark.parametrize("script", [ALL, f"BEGIN; {ALL}; COMMIT", f"SELECT 1 WHERE 0; SELECT 2 WHERE 0; {ALL}"])
+@pytest.mark.parametrize(
+    "script",
+    [
+        ALL,
+        pytest.param(f"BEGIN; {ALL}; COMMIT", marks=pytest.mark.servers(before="1.18.8")),
+        f"SELECT 1 WHERE 0; SELECT 2 WHERE 0; {ALL}",
+    ],
+)
 def test_a_stalled_reader_gets_every_row_later(node: Sandbox, script: str) -> None:
     with Running("-s", node.addresses[0], "d", script) as running:
         first = stalled(running)
         write_pages(node, "d")
         done = running.finish()
     assert (done.code, (first.decode() + done.stdout).splitlines()) == (0, LINES)
+
+
+@pytest.mark.servers(since="1.18.8")
+def test_a_reader_keeps_its_view_beside_a_large_load_on_a_node_that_survives_it(node: Sandbox) -> None:
+    notices = Notices()
+    with Session(node.addresses, "d", listener=notices) as reader:
+        reader.run("BEGIN")
+        reader.run("SELECT count(*) FROM t").fetchall()
+        loaded = within("-s", node.addresses[0], "d", stdin=f"INSERT INTO t VALUES (0, '{'x' * 1_000_000}');\n" * 45)
+        time.sleep(2)  # for the rollback that other releases get
+        assert reader.run("SELECT count(*) FROM t").fetchall() == [(ROWS,)]
+        reader.run("COMMIT")
+    assert (loaded.code, loaded.stderr, notices.heard) == (0, "", [])
+    write_pages(node, "d")
 
 
 def test_a_transaction_does_not_write_before_its_reader_has_the_rows(node: Sandbox) -> None:
@@ -101,6 +122,7 @@ def test_a_transaction_does_not_write_before_its_reader_has_the_rows(node: Sandb
     assert within("-s", node.addresses[0], "d", "SELECT count(*) FROM t").stdout == f"{ROWS}\n"
 
 
+@pytest.mark.servers(before="1.18.8")
 def test_beyond_the_limit_of_the_file_the_node_waits(node: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backlog, "MAX_FILE_BYTES", 1 << 20)
     notices = Notices()
@@ -111,6 +133,7 @@ def test_beyond_the_limit_of_the_file_the_node_waits(node: Sandbox, monkeypatch:
     assert notices.heard == [Facts("1,048,576 bytes", node.addresses[0], "Nothing is lost")]
 
 
+@pytest.mark.servers(before="1.18.8")
 def test_a_steady_but_slow_reader_is_overtaken(node: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backlog, "MAX_FILE_BYTES", 1 << 20)  # the warning shows that the file was filled
     notices = Notices()

@@ -67,6 +67,7 @@ def test_a_runaway_statement_blocks_one_voter(fresh_cluster, sql):
 
 
 @pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.8")
 @pytest.mark.parametrize("command", ["import", "restore"])
 def test_a_large_load_stops_with_the_command_that_finishes_it(fresh_cluster, tmp_path, command):
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.aftermath.check import write_pages
+from tests.aftermath.check import on_leader, write_pages
 from tests.cli.program import command
 from tests.cli.test_readers import fill, lasting
 from tests.facts import Facts
@@ -45,6 +45,7 @@ def suspend(shell: Terminal) -> None:
     shell.wait_for(lambda: shell.received.count("Stopped") > before, "a stopped job")
 
 
+@pytest.mark.servers(before="1.18.8")
 def test_a_transaction_that_has_read_goes_on_only_if_nobody_has_written(node: Sandbox, shell: Terminal) -> None:
     shell.type(DQSHELL + ENTER)
     shell.run("BEGIN; SELECT min(n) FROM t;")
@@ -57,6 +58,23 @@ def test_a_transaction_that_has_read_goes_on_only_if_nobody_has_written(node: Sa
     assert " ".join(shell.run("SELECT min(n) FROM t;")) == Facts("suspended", "ROLLBACK")
 
 
+@pytest.mark.servers(since="1.18.8")
+def test_a_node_that_survives_readers_keeps_the_transaction_and_the_result(node: Sandbox, shell: Terminal) -> None:
+    shell.type(DQSHELL + ENTER)
+    shell.run("BEGIN; SELECT min(n) FROM t;")
+    shell.type(lasting(1.5) + ENTER)
+    shell.expect("4800")
+    suspend(shell)
+    on_leader(node, "d", lambda client: client.execute("UPDATE t SET n = -n;" * 3), "write 48 MB")
+    shell.type("fg" + ENTER)
+    shell.wait_for(lambda: shell.lines[-1] == ":", "the pager")
+    shell.type("q")
+    shell.clear()
+    assert shell.run("SELECT min(n) FROM t;") == ["1"]
+    shell.run("COMMIT;")
+    write_pages(node, "d")
+
+
 def test_a_transaction_that_has_written_stays(shell: Terminal) -> None:
     shell.type(DQSHELL + ENTER)
     shell.run("BEGIN; SELECT min(n) FROM t; INSERT INTO t VALUES (0, '');")
@@ -65,6 +83,7 @@ def test_a_transaction_that_has_written_stays(shell: Terminal) -> None:
     assert shell.run("COMMIT; SELECT min(n) FROM t;") == ["0"]
 
 
+@pytest.mark.servers(before="1.18.8")
 def test_in_the_pager(node: Sandbox, shell: Terminal) -> None:
     shell.type(DQSHELL + ENTER)
     shell.run("BEGIN;")
@@ -79,6 +98,7 @@ def test_in_the_pager(node: Sandbox, shell: Terminal) -> None:
     assert shell.run("COMMIT; SELECT min(n) FROM t;") == ["1"]
 
 
+@pytest.mark.servers(before="1.18.8")
 def test_a_script_shows_every_row_afterwards(node: Sandbox, shell: Terminal, tmp_path: Path) -> None:
     rows = tmp_path / "rows"
     shell.type(f"{DQSHELL} {shlex.quote(lasting(1.5))} >rows{ENTER}")
@@ -90,6 +110,7 @@ def test_a_script_shows_every_row_afterwards(node: Sandbox, shell: Terminal, tmp
     assert all(int(line) == number for number, line in enumerate(rows.read_text().split(), 4711))
 
 
+@pytest.mark.servers(before="1.18.8")
 def test_an_endless_result_is_never_suspended(shell: Terminal) -> None:
     shell.type(DQSHELL + ENTER)
     shell.prompt()
@@ -107,6 +128,7 @@ def test_an_endless_result_is_never_suspended(shell: Terminal) -> None:
     assert shell.run("SELECT 6 * 7;") == ["42"]
 
 
+@pytest.mark.servers(before="1.18.8")
 def test_a_script_that_discards_is_not_suspended(shell: Terminal) -> None:
     shell.type(f"{DQSHELL} {shlex.quote(lasting(600))} | head -n 1{ENTER}")
     shell.expect("discarding rows")

@@ -128,6 +128,7 @@ def test_the_limit_is_a_setting_of_connect(other: Session) -> None:
 
 
 @pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.8")
 @pytest.mark.parametrize("then", ["DELETE FROM t", "SELEC 1"])
 def test_a_forgotten_prompt_with_unread_rows_ends_no_node(
     fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch, then: str
@@ -153,6 +154,7 @@ def test_a_forgotten_prompt_with_unread_rows_ends_no_node(
 
 
 @pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.8")
 def test_a_report_keeps_its_snapshot_although_a_row_is_added(other: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(idle_timeout, "USUAL_IDLE_SECONDS", 0.1)
     with closing(driver.connect(other.addresses, other.database, begin="deferred")) as report:
@@ -169,6 +171,7 @@ def is_watching() -> bool:
 
 
 @pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.8")
 @pytest.mark.parametrize(
     ("write", "usual_limit"), [("UPDATE t SET b = randomblob(1e6)", 0.1), ("INSERT INTO t VALUES (zeroblob(1e6))", 600)]
 )
@@ -237,6 +240,7 @@ print(all(one.session.keeper.idle.holds_snapshot for one in second))
 
 
 @pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.8")
 def test_each_process_has_one_watch_for_each_database(fresh_cluster: ClusterFactory) -> None:
     [node] = fresh_cluster(1).addresses
     for name in "ab":

@@ -86,6 +86,7 @@ def test_a_program_sees_and_changes_only_the_old_content_until_the_swap(node, mo
 
 
 @pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.8")
 def test_a_large_file_gets_a_warning(node, monkeypatch):
     assert "warning" not in dqshell(node, *FORCE, "--dry-run", "new.db", "library").stderr
     monkeypatch.setattr("dqshell.driver.sessions.large_loads.LARGE_LOAD_BYTES", 10)
