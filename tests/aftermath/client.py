@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 # The types of requests (dqlite, src/protocol.h).
-LEADER, OPEN, EXEC, EXEC_SQL, QUERY_SQL, DUMP = 0, 3, 5, 8, 9, 15
+LEADER, OPEN, PREPARE, EXEC, FINALIZE, EXEC_SQL, QUERY_SQL, DUMP = 0, 3, 4, 5, 7, 8, 9, 15
 ADD, ASSIGN, REMOVE, CLUSTER, TRANSFER, DESCRIBE, WEIGHT = 12, 13, 14, 16, 17, 18, 19
 VOTER, STANDBY = 0, 1
 BUSY = 5
@@ -31,6 +31,7 @@ class Failure(Exception):
     def __init__(self, code: int, message: str) -> None:
         super().__init__(f"{message} (code {code})")
         self.code = code
+        self.message = message
 
 
 class Answer(BytesIO):
@@ -79,12 +80,12 @@ class Client:
     def __exit__(self, *_: object) -> None:
         self._stack.close()
 
-    def send(self, type: int, *fields: int | str) -> None:
+    def send(self, type: int, *fields: int | str, schema: int = 0) -> None:
         body = b""
         for field in fields:
             data = struct.pack("<Q", field) if isinstance(field, int) else field.encode() + b"\0"
             body += data + bytes(-len(data) % 8)
-        self._socket.sendall(struct.pack("<IB3x", len(body) // 8, type) + body)
+        self._socket.sendall(struct.pack("<IBB2x", len(body) // 8, type, schema) + body)
 
     def receive(self) -> Answer:
         words, type = struct.unpack("<IB3x", self._read(8))
@@ -108,6 +109,10 @@ class Client:
 
     def query(self, sql: str) -> list[Row]:
         self.send(QUERY_SQL, 0, sql)
+        return self.rows()
+
+    def rows(self) -> list[Row]:
+        """Read a result, or the rest of it."""
         rows: list[Row] = []
         while True:
             answer = self.receive()
