@@ -6,8 +6,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.flaws.handovers import lose_a_commit
+from tests.flaws.locks import cut_off_a_result
+
 from .check import Damage, check, leader, newest_snapshot, on_leader, running_cluster
-from .client import QUERY_SQL, Client, Failure
+from .client import Client
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -15,7 +18,7 @@ if TYPE_CHECKING:
     from dqshell.sandbox.local import Sandbox
 
 DATABASE = "shop"
-_FILL = """CREATE TABLE t(v, b); CREATE TABLE other(n);
+_FILL = """CREATE TABLE t(v, b);
     WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 1200)
     INSERT INTO t SELECT 2, zeroblob(4000) FROM s"""
 
@@ -49,8 +52,7 @@ def test_a_row_that_breaks_its_constraint_is_noticed(nodes: Sandbox) -> None:
 @pytest.mark.servers(since="1.18.2")
 def test_a_result_that_was_cut_off_is_noticed(nodes: Sandbox) -> None:
     first = leader(nodes)
-    with Client(nodes, first.address, DATABASE) as client:
-        client.ask(QUERY_SQL, 0, "SELECT * FROM t, t AS u")
+    cut_off_a_result(Client(nodes, first.address, DATABASE))
     with pytest.raises(Damage, match=f"{first.address} (has ended|makes no checkpoint)"):
         check(nodes, DATABASE)
 
@@ -59,19 +61,6 @@ def test_a_result_that_was_cut_off_is_noticed(nodes: Sandbox) -> None:
 @pytest.mark.timing
 @pytest.mark.servers(since="1.18.3")
 def test_a_large_commit_that_lost_its_leader_is_noticed(nodes: Sandbox) -> None:
-    first = leader(nodes)
-    followers = [node for node in nodes.nodes if node is not first]
-    with Client(nodes, first.address, DATABASE) as client:
-        client.execute("BEGIN; UPDATE t SET v = 3")
-        for node in followers:
-            nodes.kill(node.number)
-        with pytest.raises(Failure):
-            client.execute("COMMIT")
-    nodes.pause(first.number)
-    for node in followers:
-        nodes.start(node.number)
-    with Client(nodes, leader(nodes, followers).address, DATABASE) as client:
-        client.execute("INSERT INTO other VALUES (1)")
-    nodes.resume(first.number)
+    lose_a_commit(nodes, DATABASE)
     with pytest.raises(Damage, match=r"differ in t$"):
         check(nodes, DATABASE)

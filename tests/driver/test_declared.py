@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.driver import Connection, Session
+from dqshell.driver import Session
 from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
 from dqshell.driver.routing.leader import Search
 from dqshell.errors import Busy, DatabaseError, IntegrityError
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 SCHEMA = [
     "CREATE TABLE d(id INTEGER PRIMARY KEY, ts DATETIME, ok BOOLEAN, day date, note TEXT)",
@@ -179,18 +178,6 @@ def test_any_query_returns_what_sqlite_returns(session: Session, judge: sqlite3.
 def test_what_is_not_the_same_twice_is_calculated_once(session: Session) -> None:
     rows = session.run("SELECT random() AS r, d.ts FROM d, d AS e ORDER BY r").fetchall()
     assert rows == sorted(rows, key=lambda row: row[0])  # type: ignore[arg-type, return-value]
-
-
-def test_a_plain_query_of_such_a_column_really_ends_the_node(fresh_cluster: ClusterFactory) -> None:
-    cluster = fresh_cluster(1)
-    with Session(cluster.addresses, "declared.db", create=True, unsafe=True) as session:
-        session.run("CREATE TABLE d(ts DATETIME)")
-        session.run("INSERT INTO d VALUES (1.5)")
-    with Connection.connect(cluster.addresses[0]) as bare:
-        bare.open("declared.db")
-        with pytest.raises(DatabaseError, match=r"closed|lost"):
-            bare.query("SELECT ts FROM d")
-    assert cluster.status()[0].state == "killed"
 
 
 @pytest.fixture

@@ -1,13 +1,8 @@
-"""What kills servers: first that it does, on a node that is there to be killed; then that it is not sent.
-
-Which servers die of what was found out with libdqlite 1.11.1, 1.18.1, 1.18.2 and later ones; the tests show it for the
-one at hand. Releases of one kind die in different ways, so only slow tests claim more than that the node is harmed.
-"""
+"""What kills servers is not sent, and the node stays well. tests/flaws shows that such statements do kill them."""
 
 from __future__ import annotations
 
-from contextlib import closing
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
 
@@ -27,8 +22,7 @@ if TYPE_CHECKING:
 
     from dqshell.sandbox.local import Sandbox
 
-OLD, MIDDLE, OF_1_18_2, NEW = map(kind_of, ["1.11.1", "1.18.1", "1.18.2", "1.18.7"])
-ALMOST_ALL = (OLD, MIDDLE, NEW)
+OLD, MIDDLE, OF_1_18_2 = map(kind_of, ["1.11.1", "1.18.1", "1.18.2"])
 
 PATIENT = Limits(busy=0.1)
 # For a node that dies.
@@ -38,27 +32,15 @@ FILL = f"{ROWS} INSERT INTO {{}} SELECT zeroblob(1000) FROM n"
 WRITE = "INSERT INTO t VALUES (1)"
 
 
-class Killer:
+class Killer(NamedTuple):
     """Statements of which `fatal` is the one that should not be sent.
 
-    `after`: what it takes to make the server die of it. `dies`: the servers that do. `refused`: those for which the
-    guard refuses it; for the others it must be harmless, with or without an error.
+    `refused`: the servers for which the guard refuses it. For the others it must be harmless, with or without an error.
     """
 
-    def __init__(
-        self,
-        fatal: str,
-        *,
-        before: tuple[str, ...] = (),
-        after: tuple[str, ...] = (WRITE, WRITE),
-        dies: tuple[Releases, ...] = (OLD,),
-        refused: tuple[Releases, ...] = (OLD, MIDDLE),
-    ) -> None:
-        self.before = before
-        self.fatal = fatal
-        self.after = after
-        self.dies = dies
-        self.refused = refused
+    fatal: str
+    before: tuple[str, ...] = ()
+    refused: tuple[Releases, ...] = (OLD, MIDDLE)
 
 
 KILLERS = [
@@ -66,62 +48,51 @@ KILLERS = [
     Killer("PRAGMA main.journal_mode = 'memory'"),
     Killer('PRAGMA "journal_mode"(off)'),
     Killer("EXPLAIN PRAGMA journal_mode=DELETE"),
-    Killer("PRAGMA synchronous=FULL", dies=(OLD, MIDDLE), refused=(OLD, MIDDLE, OF_1_18_2)),
-    Killer("PRAGMA synchronous=2", dies=(OLD, MIDDLE), refused=(OLD, MIDDLE, OF_1_18_2)),
-    Killer("PRAGMA synchronous=EXTRA", dies=(OLD, MIDDLE), refused=(OLD, MIDDLE, OF_1_18_2)),
-    Killer("EXPLAIN PRAGMA synchronous=FULL", dies=(OLD, MIDDLE), refused=(OLD, MIDDLE, OF_1_18_2)),
+    Killer("PRAGMA synchronous=FULL", refused=(OLD, MIDDLE, OF_1_18_2)),
+    Killer("PRAGMA synchronous=2", refused=(OLD, MIDDLE, OF_1_18_2)),
+    Killer("PRAGMA synchronous=EXTRA", refused=(OLD, MIDDLE, OF_1_18_2)),
+    Killer("EXPLAIN PRAGMA synchronous=FULL", refused=(OLD, MIDDLE, OF_1_18_2)),
     Killer("PRAGMA wal_checkpoint"),
     Killer("PRAGMA wal_checkpoint(PASSIVE)"),
-    Killer("PRAGMA wal_autocheckpoint=1", dies=()),
+    Killer("PRAGMA wal_autocheckpoint=1"),
     Killer("PRAGMA page_size=1024"),
-    Killer("PRAGMA count_changes=1", dies=ALMOST_ALL, refused=KINDS),
-    Killer("PRAGMA hard_heap_limit=10000", dies=ALMOST_ALL, refused=KINDS),
+    Killer("PRAGMA count_changes=1", refused=KINDS),
+    Killer("PRAGMA hard_heap_limit=10000", refused=KINDS),
     Killer(
         "PRAGMA incremental_vacuum(3)",
         before=("PRAGMA auto_vacuum=INCREMENTAL", "VACUUM", FILL.format("t"), "DELETE FROM t"),
-        dies=(OLD, NEW),  # 1.18.1 has no VACUUM, with which an existing database begins to be auto-vacuumed
         refused=KINDS,
     ),
     Killer(
         "PRAGMA optimize",
         before=("CREATE INDEX i ON t (n)", FILL.format("t"), "SELECT * FROM t WHERE n = 1"),
-        dies=(OLD, MIDDLE),  # later ones live on, but keep the database locked
         refused=KINDS,
     ),
     Killer(
         "SELECT optimize(f) FROM f LIMIT 1",
         before=("CREATE VIRTUAL TABLE f USING fts4(x)", "INSERT INTO f VALUES ('a')", "INSERT INTO f VALUES ('b')"),
-        dies=ALMOST_ALL,
         refused=KINDS,
     ),
-    Killer(f"{WRITE} RETURNING n", dies=(OLD, MIDDLE)),
-    Killer("DELETE FROM t RETURNING n", before=(WRITE,), dies=(OLD, MIDDLE)),
-    Killer("ATTACH '{database}' AS same", after=("INSERT INTO same.t VALUES (1)",)),
+    Killer(f"{WRITE} RETURNING n"),
+    Killer("DELETE FROM t RETURNING n", before=(WRITE,)),
+    Killer("ATTACH '{database}' AS same"),
     Killer("VACUUM INTO 'copy'", before=(FILL.format("t"),)),
     Killer("VACUUM", before=(FILL.format("t"),)),
-    Killer("PRAGMA temp_store=FILE", after=("CREATE TEMP TABLE u (a)", FILL.format("u")), dies=(OLD, MIDDLE)),
+    Killer("PRAGMA temp_store=FILE"),
     Killer(
         "UPDATE sqlite_schema SET sql = 'nonsense' WHERE name = 't'",
         before=("PRAGMA writable_schema=ON",),
-        dies=(OLD,),  # later ones live on, but do not start again
         refused=KINDS,
     ),
     Killer(
         """insert or ignore into "main".[sqlite_master] values ('table', 'v', 'v', 0, 'nonsense')""",
         before=("PRAGMA writable_schema=ON",),
-        dies=(OLD,),
         refused=KINDS,
     ),
 ]
 
-# Killers that the session makes harmless beforehand.
-MADE_SAFE = [
-    Killer("CREATE TEMP TABLE u (a)", after=(FILL.format("u"), "DROP TABLE u"), dies=(OLD, MIDDLE)),
-    Killer(
-        f"-- {'a remark ' * 20}\nCREATE TEMP TABLE u (a)", after=(FILL.format("u"), "DROP TABLE u"), dies=(OLD, MIDDLE)
-    ),
-    Killer("CREATE TABLE temp.u (a)", after=(FILL.format("u"), "DROP TABLE u"), dies=(OLD, MIDDLE)),
-]
+# The session makes these tables harmless beforehand.
+MADE_SAFE = ["CREATE TEMP TABLE u (a)", f"-- {'a remark ' * 20}\nCREATE TEMP TABLE u (a)", "CREATE TABLE temp.u (a)"]
 
 HARMLESS = [
     *("PRAGMA journal_mode", "PRAGMA journal_mode=WAL", "PRAGMA synchronous", "PRAGMA synchronous=OFF"),
@@ -211,29 +182,10 @@ def victim(shared_victim: Victim) -> Victim:
     return shared_victim
 
 
-def kill(victim: Victim, killer: Killer, fatal: str, database: str) -> None:
-    """Send it all the same, and see the node die.
-
-    The database's name is not the beginning of another's: servers before 1.15.1 may take the one for the other.
-    """
-    with (
-        pytest.MonkeyPatch.context() as patch,
-        Session(victim.cluster.addresses, database, create=True, limits=LIMITS, unsafe=True) as session,
-    ):
-        patch.setattr("dqshell.driver.node.cut_results.SILENCE", 1.0)  # some of these queries never end
-        session.run("CREATE TABLE t (n)")
-        victim.run(session, (*killer.before, fatal, *killer.after))
-    wait_until(lambda: not victim.is_well, f"{fatal} does not kill the server")
-    victim.revive()
-
-
 @pytest.mark.sampled(4)
 @pytest.mark.parametrize("killer", KILLERS, ids=lambda killer: killer.fatal)
 def test_what_kills_the_server_is_refused_with_a_reason(victim: Victim, killer: Killer, database: str) -> None:
     fatal = killer.fatal.format(database=database)
-    if victim.kind in killer.dies:
-        doomed = f"killed_{database}"
-        kill(victim, killer, killer.fatal.format(database=doomed), doomed)
     pid = victim.pid
     with Session(victim.cluster.addresses, database, create=True, limits=PATIENT) as session:
         victim.run(session, ("CREATE TABLE t (n)", *killer.before))
@@ -252,14 +204,12 @@ def test_what_kills_the_server_is_refused_with_a_reason(victim: Victim, killer: 
     assert victim.pid == pid
 
 
-@pytest.mark.parametrize("killer", MADE_SAFE, ids=lambda killer: killer.fatal)
-def test_what_would_spill_to_a_file_is_kept_in_memory(victim: Victim, killer: Killer, database: str) -> None:
-    if victim.kind in killer.dies:
-        kill(victim, killer, killer.fatal, f"killed_{database}")
+@pytest.mark.parametrize("create", MADE_SAFE)
+def test_what_would_spill_to_a_file_is_kept_in_memory(victim: Victim, create: str, database: str) -> None:
     pid = victim.pid
     with Session(victim.cluster.addresses, database, create=True, limits=PATIENT) as session:
         session.run("CREATE TABLE t (n)")
-        assert victim.run(session, (*killer.before, killer.fatal, *killer.after)) == []
+        assert victim.run(session, (create, FILL.format("u"), "DROP TABLE u")) == []
     victim.assert_well()
     assert victim.pid == pid
 
@@ -289,10 +239,6 @@ def test_a_virtual_table_is_restored_from_a_dump(victim: Victim, database: str) 
 
 @pytest.mark.parametrize("name", ["", ":memory:", "file:x?mode=memory"])
 def test_names_of_databases_that_are_no_files_are_refused(victim: Victim, name: str) -> None:
-    with Session(victim.cluster.addresses, name, create=True, limits=LIMITS, unsafe=True) as session:
-        victim.run(session, ("CREATE TABLE t (n)", WRITE))
-    wait_until(lambda: not victim.is_well, f"a database called {name!r} does not kill the server")
-    victim.revive()
     with pytest.raises(EndangersServer, match=r"first write to .* crashes the server"):
         Session(victim.cluster.addresses, name)
     victim.assert_well()
@@ -327,20 +273,6 @@ def test_a_node_that_crashes_when_it_opens_a_database_is_reported_as_such(victim
     assert isinstance(errors[0], NodeUnreachable)
     assert "when the database" in errors[0].message
     wait_until(lambda: victim.pid is None, "the node has not crashed")  # its connections end before its process does
-
-
-@pytest.mark.slow
-@pytest.mark.servers(since="1.17")
-@pytest.mark.servers(before="1.18.2")
-def test_a_name_that_is_too_long_crashes_the_node(launcher: list[str]) -> None:
-    """It needs a new node, because one that an earlier test has restarted may only close the connection."""
-    with closing(Victim(launcher)) as victim:
-        victim.assert_well()
-        with Session(
-            victim.cluster.addresses, "x" * 600, create=True, limits=Limits(step=1.0, wait=0.5), unsafe=True
-        ) as session:
-            victim.run(session, ("SELECT 1",))
-        wait_until(lambda: victim.pid is None, "the node has not crashed")
 
 
 def test_more_parameters_than_fit_into_a_byte_do_not_become_null(victim: Victim, database: str) -> None:

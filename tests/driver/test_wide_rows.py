@@ -17,34 +17,24 @@ from dqshell.tools.backups.by_sql import copy_rows
 from dqshell.wire.messages import Open, QuerySql
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, running_sandbox
+from tests.flaws.results import PAGE_BYTES, WIDE_COLUMNS, WIDE_TABLE, WIDE_TEXT
 
-COLUMNS = [f"c{number}" for number in range(40)]
-TEXT = "x" * 3415  # with it, the second row starts 8 bytes before the end of the page
-ROWS = [(TEXT, *[None] * 39), ("second", *[None] * 39)]
+ROWS = [(WIDE_TEXT, *[None] * 39), ("second", *[None] * 39)]
 
 
 @pytest.fixture
 def node(fresh_cluster):
     [address] = fresh_cluster(1).addresses
     with Session([address], "wide", create=True) as session:
-        session.run(f"CREATE TABLE t({', '.join(COLUMNS)})")
-        session.run("INSERT INTO t(c0) VALUES (?), ('second')", [TEXT])
+        for sql in WIDE_TABLE:
+            session.run(sql)
     return address
-
-
-@pytest.mark.servers(before="1.18.8")
-def test_a_query_without_room_crashes_the_node(node, monkeypatch):
-    monkeypatch.setattr("dqshell.driver.node.connection.make_room", lambda *_: None)
-    with Connection.connect(node) as connection:
-        connection.open("wide")
-        with pytest.raises(ConnectionLost):
-            connection.query("SELECT * FROM t").fetchall()
 
 
 def test_the_library_and_the_commands_read_such_rows(node):
     for sql in (
         "SELECT * FROM t",
-        f"SELECT {', '.join(COLUMNS)} FROM t",
+        f"SELECT {', '.join(WIDE_COLUMNS)} FROM t",
         "WITH u AS (SELECT * FROM t) SELECT u.* FROM u",
     ):
         with closing(connect(node, "wide")) as connection:
@@ -53,7 +43,7 @@ def test_the_library_and_the_commands_read_such_rows(node):
         assert session.run(f"SELECT {', '.join('1' * 500)}").fetchall() == [(1,) * 500]
     for words in ["wide", "SELECT 1; SELECT 2; SELECT * FROM t"], ["wide", ".dump"], ["export", "wide", "t"]:
         done = within("-s", node, *words)
-        assert (done.code, TEXT in done.stdout, "second" in done.stdout) == (0, True, True), done
+        assert (done.code, WIDE_TEXT in done.stdout, "second" in done.stdout) == (0, True, True), done
 
 
 def test_each_new_connection_gets_room_and_a_transaction_goes_on(node):
@@ -95,10 +85,10 @@ def test_a_copy_by_rows_has_room_wherever_its_second_row_starts(node, tmp_path):
     for length in range(1680, 1720, 4):  # a text travels as hex digits
         with Connection.connect(node) as connection:
             connection.open("wide")
-            connection.exec("UPDATE t SET c0 = ? WHERE rowid = 1", [TEXT[:length]])
+            connection.exec("UPDATE t SET c0 = ? WHERE rowid = 1", [WIDE_TEXT[:length]])
             copy_rows(connection, str(tmp_path / f"{length}.db"), str, with_lock=False)
         with closing(sqlite3.connect(tmp_path / f"{length}.db")) as copy:
-            assert copy.execute("SELECT c0 FROM t").fetchall() == [(TEXT[:length],), ("second",)]
+            assert copy.execute("SELECT c0 FROM t").fetchall() == [(WIDE_TEXT[:length],), ("second",)]
 
 
 def test_only_a_result_that_may_be_wide_costs_a_request():
@@ -142,14 +132,14 @@ def test_a_server_with_larger_pages_has_room(size, launcher, tmp_path, monkeypat
     library = tmp_path / "pages.so"
     build = ["cc", "-shared", "-fPIC", f"-DSIZE={size}", "-o", str(library), "-xc", "-"]
     subprocess.run(build, input=OTHER_PAGE_SIZE, text=True, check=True)
-    text = TEXT + "x" * (size - 4096)
+    text = WIDE_TEXT + "x" * (size - PAGE_BYTES)
     with running_sandbox(1, LATENCY_MS, ["env", f"LD_PRELOAD={library}", *launcher]) as sandbox:
         [node] = sandbox.addresses
         with Session([node], "wide", create=True) as session:
-            session.run(f"CREATE TABLE t({', '.join(COLUMNS)})")
+            session.run(f"CREATE TABLE t({', '.join(WIDE_COLUMNS)})")
             session.run("CREATE VIEW v AS SELECT * FROM t")
             session.run("INSERT INTO t(c0) VALUES (?), ('second')", [text])
-        for sql in "SELECT * FROM t", "SELECT 1; SELECT * FROM v", f"SELECT {', '.join(COLUMNS)} FROM t", ".dump":
+        for sql in "SELECT * FROM t", "SELECT 1; SELECT * FROM v", f"SELECT {', '.join(WIDE_COLUMNS)} FROM t", ".dump":
             done = within("-s", node, "wide", sql)
             assert (done.code, text in done.stdout, "second" in done.stdout) == (0, True, True), done.stderr
 

@@ -63,38 +63,28 @@ def _write_until_a_snapshot(lab: Lab, client: Client) -> None:
     before = check.newest_snapshot(node)
     for _ in range(_SNAPSHOT_AFTER):
         client.execute(WRITE)
-    assert wait_for(lambda: check.newest_snapshot(node) > before or not lab.answers()), "the node takes no snapshot"
+    assert wait_for(lambda: check.newest_snapshot(node) > before), "the node takes no snapshot"
 
 
-def _restart(lab: Lab) -> str:
-    """Start the only node, which was killed. Returns why it does not start, or "" once it leads."""
-    try:
-        lab.revive(lab.cluster.nodes[0])
-    except SandboxError as error:
-        return error.message
-    check.leader(lab.cluster)
-    return ""
-
-
-@flaw(releases.MIXES_DATABASES)
+@flaw(releases.MIXES_DATABASES, tries=3)
 def mixes_databases(lab: Lab) -> str:
-    """At a snapshot, a node with more than one database crashes, or mixes up their pages.
+    """If the first of two databases grows during a snapshot, the node crashes, or mixes up their pages.
 
     v1.18.1:src/fsm.c, freeSnapshotBufs
     """
-    client = lab.with_table(fill(100), snapshot_after=_SNAPSHOT_AFTER)
+    client = lab.with_table(fill(2000), snapshot_after=_SNAPSHOT_AFTER)
     lab.connect("other").execute(f"CREATE TABLE t(v, b); {fill(10)}")
     with lab.expecting_a_crash():
-        for _ in range(3):
-            client.execute(fill(1000))  # a checkpoint gives the database new pages
-            _write_until_a_snapshot(lab, client)
+        for _ in range(10 * _SNAPSHOT_AFTER):
+            client.execute(fill(1))
+    assert check.newest_snapshot(lab.cluster.nodes[0]), "the node takes no snapshot"
     lab.kill(lab.cluster.nodes[0])
-    if problem := _restart(lab):
+    if problem := lab.problem_at_start():
         raise Seen(problem)
     for database in DATABASE, "other":
         if (found := lab.connect(database).query("PRAGMA integrity_check(1)")) != [("ok",)]:
             raise Seen(f"after a restart, SQLite finds: {found}")
-    return "two databases are sound after three snapshots and a restart"
+    return "two databases are sound after snapshots and a restart"
 
 
 def _start_from(lab: Lab, snapshot: Callable[[bytes], bytes]) -> str:
@@ -108,19 +98,19 @@ def _start_from(lab: Lab, snapshot: Callable[[bytes], bytes]) -> str:
     pages = _pages(client)
     lab.kill(node)
     _replace_snapshots(node, compress(snapshot_data(**{DATABASE: (pages, b"")})))
-    assert not (problem := _restart(lab)), problem
+    problem = lab.problem_at_start()
+    assert not problem, problem
     lab.kill(node)
     _replace_snapshots(node, snapshot(pages))
-    return _restart(lab)
+    return lab.problem_at_start()
 
 
 def _pages(client: Client) -> bytes:
     """The database, which must have only the first page and that of the table t."""
     answer = client.ask(DUMP, DATABASE)
-    pages = {}
-    main, log = [(answer.text(), answer.padded(answer.number()))[1] for _ in range(answer.number())]
-    for at in range(0, len(main), 4096):
-        pages[at // 4096 + 1] = main[at : at + 4096]
+    files = {answer.text(): answer.padded(answer.number()) for _ in range(answer.number())}
+    main, log = files.values()
+    pages = {1: main[:4096], 2: main[4096:]}
     for at in range(32, len(log), 24 + 4096):  # each frame begins with the number of its page
         pages[int.from_bytes(log[at : at + 4], "big")] = log[at + 24 : at + 24 + 4096]
     return pages[1] + pages[2]

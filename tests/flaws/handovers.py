@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from dqshell.driver.quirks import releases
 from dqshell.driver.quirks.releases import Releases
-from tests.aftermath import check
+from tests.aftermath import check, stall
 from tests.aftermath.client import DUMP, QUERY_SQL, TRANSFER, Client, Failure
 
 from .lab import DATABASE, SILENCE_SECONDS, WRITE, Lab, Seen, fill, refusal, wait_for
@@ -219,6 +219,21 @@ def _look_for_the_commit(lab: Lab, fate: str) -> str:
         raise Seen(f"the node shows a commit that {fate}")
     assert value == 2, value
     return f"a commit that {fate} is gone"
+
+
+@flaw(releases.STALLS_AFTER_RESTART)
+def stalls_after_restart(lab: Lab) -> str:
+    """A leader that has stopped with an uncommitted entry behind 40 MB of log does not catch up after its restart.
+
+    Probably v1.18.8:src/raft/replication.c, sendAppendEntries
+    """
+    lab.start(3)
+    node = stall.stop_with_lost_write(lab.cluster, DATABASE)
+    lab.cluster.start(node.number)
+    if stall.has_stalled(lab.cluster, node):
+        check.leader(lab.cluster)  # the others have one
+        raise Seen("the former leader answers, but knows no leader")
+    return "the former leader follows the new one"
 
 
 @flaw(Releases("1.18.3", ""), tries=2)

@@ -9,6 +9,7 @@ import time
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING
 
+from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes
 from dqshell.sandbox.local import LAUNCHER_VARIABLE
 from tests import snapshots
@@ -61,10 +62,6 @@ def wait_for(condition: Callable[[], object], seconds: float = 30.0) -> bool:
     return True
 
 
-def launcher() -> list[str]:
-    return shlex.split(os.environ.get(LAUNCHER_VARIABLE, ""))
-
-
 class Lab(ExitStack):
     """At the end of its block, the clients are closed, and the nodes are killed and removed."""
 
@@ -76,7 +73,7 @@ class Lab(ExitStack):
 
     def start(self, voters: int = 1, *, spares: int = 0, snapshot_after: int = 0) -> Sequence[SandboxNode]:
         """Start nodes, of which the first leads. By default, they take snapshots when libdqlite wants to."""
-        words = snapshots.launcher(launcher(), snapshot_after, snapshot_after)
+        words = snapshots.launcher(shlex.split(os.environ.get(LAUNCHER_VARIABLE, "")), snapshot_after, snapshot_after)
         self.cluster = self.enter_context(
             check.cluster_in_memory(voters, words, spares=spares, latency_ms=UNHURRIED_MS)
         )
@@ -106,6 +103,15 @@ class Lab(ExitStack):
     def revive(self, node: SandboxNode) -> None:
         self.cluster.start(node.number)
         self._killed.remove(node.number)
+
+    def problem_at_start(self) -> str:
+        """Start the only node, which was killed. Returns why it does not start, or "" once it leads."""
+        try:
+            self.revive(self.cluster.nodes[0])
+        except SandboxError as error:
+            return error.message
+        check.leader(self.cluster)
+        return ""
 
     def answers(self) -> bool:
         """Whether the first node says in time who leads."""
@@ -155,6 +161,5 @@ class Lab(ExitStack):
 def _cause(node: SandboxNode) -> str:
     """A backtrace may follow the line that matters."""
     lines = node.log.read_text(errors="replace").rpartition("ready\n")[2].strip().splitlines()
-    for line in [*filter(_CAUSE.search, lines), *reversed(lines)]:
-        return f": {line.rpartition('src/')[2]}"
-    return " without a message"
+    telling = [line for line in lines if _CAUSE.search(line)] or lines[-1:]
+    return f": {telling[0].rpartition('src/')[2]}" if telling else " without a message"

@@ -19,6 +19,7 @@ def cut_off_a_result(client: Client) -> None:
     """Close a connection in the middle of a result. The table t must have some hundred large rows."""
     with client:
         client.ask(QUERY_SQL, 0, "SELECT * FROM t, t AS u")
+        time.sleep(0.5)  # the node fills the buffers of the connection, and then waits with a part of the result
 
 
 @flaw(releases.DIES_OF_READERS)
@@ -52,7 +53,7 @@ def _write_and_connect(lab: Lab, writer: Client) -> str:
     return "a new connection reads after 10,000 written pages"
 
 
-@flaw(releases.HANGS_ON_CUT_RESULTS, tries=3)
+@flaw(releases.HANGS_ON_CUT_RESULTS)
 def hangs_on_cut_results(lab: Lab) -> str:
     """If a connection closes in the middle of a result, its transaction never ends, and keeps the write lock.
 

@@ -93,7 +93,7 @@ def crashes_on_memory_names(lab: Lab) -> str:
     return _write_to(lab, ":memory:")
 
 
-@flaw(Releases("", "1.18.1"))
+@flaw(Releases("1.13.0", "1.18.2"))
 def crashes_on_long_names(lab: Lab) -> str:
     """A database's name of 600 bytes crashes the node.
 
@@ -102,7 +102,7 @@ def crashes_on_long_names(lab: Lab) -> str:
     return _write_to(lab, "x" * 600)
 
 
-@flaw(Releases("", "1.18.1"))
+@flaw(Releases("1.15.1", "1.18.2"))
 def crashes_on_wal_names(lab: Lab) -> str:
     """A database's name that ends in -wal crashes the node. So does one that ends in -journal.
 

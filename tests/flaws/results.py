@@ -5,16 +5,16 @@ from __future__ import annotations
 import os
 
 from dqshell.driver.quirks.releases import Releases
-from tests.aftermath.client import QUERY_SQL, Failure
+from tests.aftermath.client import QUERY_SQL
 
-from .lab import Lab, Seen
+from .lab import Lab, Seen, refusal
 from .provocation import ALL, flaw
 
-_PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")  # of memory
+PAGE_BYTES = os.sysconf("SC_PAGE_SIZE")  # of memory
 _NULL = 5  # the type
 
 WIDE_COLUMNS = [f"c{number}" for number in range(40)]
-WIDE_TEXT = "x" * (_PAGE_BYTES - 681)  # with it in the first row, the second starts 8 bytes before the end of the page
+WIDE_TEXT = "x" * (PAGE_BYTES - 681)  # with it in the first row, the second starts 8 bytes before the end of the page
 WIDE_TABLE = f"CREATE TABLE t({', '.join(WIDE_COLUMNS)})", f"INSERT INTO t(c0) VALUES ('{WIDE_TEXT}'), ('second')"
 
 
@@ -73,7 +73,7 @@ def cuts_texts_at_nul(lab: Lab) -> str:
 
 @flaw(ALL, tries=3)
 def crashes_on_wide_rows(lab: Lab) -> str:
-    """The node clears a row's header before its buffer has room for it. With more than 16 columns, it overruns the heap.
+    """The node clears a row's header before it makes room for it. With more than 16 columns, that overruns the heap.
 
     v1.18.6:src/tuple.c, tuple_encoder__init
     """
@@ -92,7 +92,7 @@ def repeats_long_column_names(lab: Lab) -> str:
     v1.18.6:src/query.c, query__batch
     """
     client = lab.with_table()
-    client.send(QUERY_SQL, 0, f"SELECT 'value' AS {'x' * _PAGE_BYTES}")
+    client.send(QUERY_SQL, 0, f"SELECT 'value' AS {'x' * PAGE_BYTES}")
     if not any(b"value" in client.receive().getvalue() for _ in range(100)):
         raise Seen("100 parts of the result have only the name")
     return "the row arrives"
@@ -105,11 +105,8 @@ def hides_errors_behind_rows(lab: Lab) -> str:
     v1.18.6:src/gateway.c, failure
     """
     client = lab.with_table("INSERT INTO t(v) VALUES (1), (-9223372036854775808)")
-    try:
-        client.query("SELECT abs(v) AS name FROM t")
-    except Failure as failure:
-        if failure.message == "name":
-            raise Seen("the failure begins with the name of the column") from failure
-        assert failure.message == "integer overflow", failure
-        return "the failure has only the error"
-    raise AssertionError("the query does not fail")
+    message = refusal(client.query, "SELECT abs(v) AS probe FROM t", "probe", "integer overflow")
+    assert message, "the query does not fail"
+    if message == "probe":
+        raise Seen("the failure begins with the name of the column")
+    return f"the failure has only the error: {message}"

@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from dqshell.driver.quirks import releases
 from dqshell.driver.quirks.releases import Releases
-from tests.aftermath.client import Client, Failure
+from tests.aftermath.client import Failure
 
 from .lab import SILENCE_SECONDS, WRITE, Lab, Seen, fill, refusal
 from .provocation import ALL, flaw
 from .writes import ROWS_IN_EXEC, write_in_a_query
 
-_REFUSED = "not authorized", "unsupported", "changing page size"
+_REFUSED = "not authorized", "not allowed", "not supported", "only WAL"
 
 
-def _set_and_write(lab: Lab, client: Client, *pragmas: str) -> str:
-    refused = 0
+def _set_and_write(lab: Lab, *pragmas: str) -> str:
+    client = lab.with_table()
+    answers = []
     for pragma in pragmas:
         with lab.expecting_harm():
-            refused += bool(refusal(client.query, pragma, *_REFUSED))
+            answers.append(refusal(client.execute, pragma, *_REFUSED, *ROWS_IN_EXEC) or "accepted")
             try:
                 client.execute(WRITE)
             except Failure as failure:
                 raise Seen(f"after {pragma}, a write fails: {failure}") from failure
-    return f"later writes work; {refused} of {len(pragmas)} PRAGMAs are refused"
+    return f"later writes work ({'; '.join(dict.fromkeys(answers))})"
 
 
 @flaw(releases.CRASHES_ON_SETTINGS)
@@ -32,7 +35,7 @@ def crashes_on_settings(lab: Lab) -> str:
     v1.11.1:src/vfs.c, vfsFileControlPragma
     """
     settings = "page_size = 1024", "wal_autocheckpoint = 1", "wal_checkpoint", "journal_mode = DELETE"
-    return _set_and_write(lab, lab.with_table(), *(f"PRAGMA {setting}" for setting in settings))
+    return _set_and_write(lab, *(f"PRAGMA {setting}" for setting in settings))
 
 
 @flaw(Releases("", "1.11.1"))
@@ -41,7 +44,7 @@ def crashes_on_journal_mode(lab: Lab) -> str:
 
     v1.11.1:src/vfs.c, vfsFileControlPragma
     """
-    return _set_and_write(lab, lab.with_table(), "PRAGMA journal_mode = DELETE")
+    return _set_and_write(lab, "PRAGMA journal_mode = DELETE")
 
 
 @flaw(Releases("", "1.16"))
@@ -50,7 +53,7 @@ def crashes_after_checkpoints(lab: Lab) -> str:
 
     v1.11.1:src/vfs.c, vfsWalFrameGet
     """
-    return _set_and_write(lab, lab.with_table(), "PRAGMA wal_checkpoint")
+    return _set_and_write(lab, "PRAGMA wal_checkpoint")
 
 
 @flaw(releases.LOSES_SYNCHRONOUS)
@@ -59,10 +62,10 @@ def loses_synchronous(lab: Lab) -> str:
 
     v1.18.2:src/vfs.c, vfsNoopSync
     """
-    return _set_and_write(lab, lab.with_table(), "PRAGMA synchronous = FULL")
+    return _set_and_write(lab, "PRAGMA synchronous = FULL")
 
 
-@flaw(Releases("", "1.18.7"))
+@flaw(releases.BEGINS_WRITES_WITH_ROWS)
 def breaks_on_count_changes(lab: Lab) -> str:
     """With count_changes, each write has a row, so an EXEC request fails after it has written, as with RETURNING.
 
@@ -74,7 +77,7 @@ def breaks_on_count_changes(lab: Lab) -> str:
     return "another client's writes work"
 
 
-@flaw(ALL)
+@flaw(Releases("", "", but=Releases("1.13.0", "1.18.1")))
 def breaks_on_incremental_vacuum(lab: Lab) -> str:
     """PRAGMA incremental_vacuum has a row for each page, so an EXEC request fails after it has written.
 
@@ -90,9 +93,9 @@ def breaks_on_incremental_vacuum(lab: Lab) -> str:
     return "later writes work"
 
 
-@flaw(ALL)
+@flaw(Releases("", "", but=Releases("1.18.2", "1.18.2")))
 def breaks_on_optimize(lab: Lab) -> str:
-    """PRAGMA optimize counts as a query, but writes. That crashes the node, or leaves the database locked.
+    """PRAGMA optimize counts as a query, but writes. That crashes the node, or never ends.
 
     v1.18.6:src/leader.c, exec_tick
     """
@@ -112,11 +115,12 @@ def shares_the_heap_limit(lab: Lab) -> str:
     """
     client = lab.with_table()
     with lab.expecting_a_crash():
+        with suppress(Failure, ConnectionError):  # the limit may hit this very request
+            client.query("PRAGMA hard_heap_limit = 10000")
         try:
-            refusal(client.query, "PRAGMA hard_heap_limit = 10000", *_REFUSED)
             lab.connect(timeout=SILENCE_SECONDS).execute(WRITE)
         except (Failure, OSError) as error:
-            raise Seen(f"the node serves nobody: {error}") from error
+            raise Seen(f"another client's write fails: {error}") from error
     return "another client's write works"
 
 

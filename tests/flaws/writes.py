@@ -6,8 +6,6 @@ from contextlib import suppress
 
 from dqshell.driver.quirks import releases
 from dqshell.driver.quirks.releases import Releases
-from dqshell.errors.classes import SandboxError
-from tests.aftermath import check
 from tests.aftermath.client import Client, Failure
 
 from .lab import DATABASE, SILENCE_SECONDS, WRITE, Lab, Seen, fill, refusal
@@ -18,12 +16,12 @@ ROWS_IN_EXEC = "rows yielded", "another row available", "not an error"  # what r
 
 @flaw(releases.LOSES_RETURNING)
 def loses_returning(lab: Lab) -> str:
-    """A query with RETURNING gets its rows, but is not applied. The node crashes at the next write.
+    """A query with RETURNING is not applied, even if it gets its rows. The node crashes at the next write.
 
     v1.18.1:src/vfs.c, vfsFileShmLock
     """
     client = lab.with_table()
-    assert client.query(f"{WRITE} RETURNING v") == [(1,)]
+    refusal(client.query, f"{WRITE} RETURNING v", *ROWS_IN_EXEC)
     with lab.expecting_a_crash():
         if client.query("SELECT v FROM t") != [(1,)]:
             client.execute(WRITE)
@@ -32,8 +30,8 @@ def loses_returning(lab: Lab) -> str:
     return "the row is there, and the next write works"
 
 
-@flaw(Releases("", "1.18.7"))
-def breaks_on_returning_in_exec(lab: Lab) -> str:
+@flaw(releases.BEGINS_WRITES_WITH_ROWS)
+def begins_writes_with_rows(lab: Lab) -> str:
     """An EXEC request with RETURNING fails after it has written. The next write crashes the node, or is locked out.
 
     v1.18.6:src/leader.c, exec_tick
@@ -70,7 +68,7 @@ def refuses_checking_alter(lab: Lab) -> str:
     return "a column with CHECK is added"
 
 
-@flaw(ALL)
+@flaw(Releases("", "", but=Releases("1.18.2", "1.18.2")))
 def breaks_on_fts_optimize(lab: Lab) -> str:
     """The function optimize() of a full-text index writes during a SELECT, which crashes the node, or never ends.
 
@@ -91,25 +89,24 @@ def write_in_a_query(lab: Lab, client: Client, sql: str) -> None:
 
 @flaw(ALL)
 def commits_unparsable_schemas(lab: Lab) -> str:
-    """A schema that SQLite cannot parse is committed. It crashes all nodes, or keeps them from starting.
+    """A schema that SQLite cannot parse is committed. The nodes then crash, do not start, or cannot open the database.
 
     v1.11.1:src/fsm.c, maybeCheckpoint
     """
     client = lab.with_table("PRAGMA writable_schema = ON")
-    [node] = lab.cluster.nodes
     with lab.expecting_a_crash():
-        if message := refusal(client.execute, "UPDATE sqlite_master SET sql = 'nonsense'", "not authorized", "modified"):
+        if message := refusal(client.execute, "UPDATE sqlite_master SET sql = 'nonsense'", "authoriz", "modified"):
             return f"the change is refused: {message}"
         with suppress(Failure):
             client.execute(WRITE)
-        lab.kill(node)
-        try:
-            lab.revive(node)
-        except SandboxError as error:
-            raise Seen(error.message) from error
-        check.leader(lab.cluster)
-        lab.connect("other").execute("CREATE TABLE t(v)")
-    return "the node starts again"
+    lab.kill(lab.cluster.nodes[0])
+    if problem := lab.problem_at_start():
+        raise Seen(problem)
+    try:
+        lab.connect()
+    except (Failure, ConnectionError) as error:
+        raise Seen(f"after a restart, the database cannot be opened: {error}") from error
+    return "after a restart, the database can be opened"
 
 
 @flaw(releases.CRASHES_ON_FILES)

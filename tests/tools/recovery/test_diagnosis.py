@@ -19,6 +19,7 @@ from dqshell.tools.recovery.data_places import DataPlace
 from tests.cli.program import within
 from tests.data_directory.build import ONE, Home, entries, flip
 from tests.facts import Facts
+from tests.flaws.files import cut_a_large_commit
 from tests.tools.recovery.test_inspect import THREE, homes, look
 
 
@@ -125,13 +126,7 @@ def test_a_node_that_was_killed_during_a_large_commit_starts_after_the_advice(fr
     home = Path(cluster.nodes[0].home)
     with Session(cluster.addresses, "d", create=True) as session:
         session.run("CREATE TABLE t AS SELECT 'earlier' AS data")
-        session.run("INSERT INTO t VALUES (randomblob(25000000))")
-    cluster.stop(1)
-    # Make the files as they were in the middle of that write.
-    [large] = [file for file in home.glob("0*") if file.stat().st_size > 25_000_000]
-    for later in [file for file in home.glob("0*") if file.name > large.name]:
-        later.unlink()
-    os.truncate(large.rename(home / "open-1"), 9_000_000)
+    cut_a_large_commit(cluster, "d")
     with pytest.raises(SandboxError, match="short read"):
         cluster.start(1)
 
