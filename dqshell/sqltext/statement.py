@@ -20,7 +20,7 @@ from functools import cached_property, lru_cache
 from itertools import pairwise
 
 from ..errors import ProgrammingError
-from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_PRAGMAS, SILENT_PRAGMAS
+from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_PRAGMAS, SILENT_PRAGMAS, WRITING_PRAGMAS
 from .quoting import fold, folded_name
 from .splitter import Splitter, skip_plain_text
 from .target import CHANGING_VERBS, StatementTarget, tables_read, target_of
@@ -129,6 +129,8 @@ class Statement:
         self.reads = True
         if _verb_after_explain(words) == "PRAGMA":
             self._pragma(words)  # some PRAGMAs take effect when they are only compiled
+            if self.pragma is not None and self.pragma[0] in WRITING_PRAGMAS:  # these do not
+                self.reads = True
         self.yields_rows = True
 
     def _pragma(self, words: Iterator[str]) -> None:
