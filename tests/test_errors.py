@@ -113,6 +113,7 @@ FAILURES = [
     # The server does not know it, or forbids it.
     Row(23, "not authorized", "exec", "NotSupportedError"),
     Row(23, "authorization denied", "exec", "NotSupportedError"),
+    Row(10, "changing page size is not supported", "exec", "NotSupportedError"),
     Row(1001, "protocol error", "other", "NotSupportedError"),
     Row(1005, "unrecognized request type", "other", "NotSupportedError"),
     Row(1005, "unrecognized schema version", "query", "NotSupportedError"),

@@ -41,7 +41,8 @@ _TEXTS_OF_SUCCESS = {"not an error", "no more rows available", "another row avai
 # Other texts that `failure_class` looks for. _TELLING_TEXTS has an example of each kind of text that changes what a
 # code means, and `meanings_of` tries them all.
 _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN = "rows yielded", "no statement", "already open"
-_TELLING_TEXTS = ("no more rows available", "not an error", _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN)
+_PAGE_SIZE = "changing page size"
+_TELLING_TEXTS = ("no more rows available", "not an error", _ROWS_YIELDED, _NO_STATEMENT, _ALREADY_OPEN, _PAGE_SIZE)
 
 CORRUPT_VTAB = 267
 """SQLITE_CORRUPT_VTAB, the only code for damaged data after which the connection and its transaction stay usable."""
@@ -82,6 +83,7 @@ def failure_class(code: int, message: str, request: str) -> type[DatabaseError]:
         1 to 99   one of _TEXTS_OF_SUCCESS    the code is one of Raft's, whose 7 means that a handover is under way
         12        "no statement"              the id of the prepared statement is unknown
         5         "already open"              a second database was opened on one connection
+        10        "changing page size"        dqlite 1.18.2 rejects PRAGMA page_size; nothing is wrong with its disk
     """
     if request == "membership":
         return MembershipChanging if code == 5 else _BY_CODE.get(code, AdministrationFailed)
@@ -93,6 +95,8 @@ def failure_class(code: int, message: str, request: str) -> type[DatabaseError]:
         return LeadershipMoving if code == 7 else ServerFailed
     if (code == 12 and _NO_STATEMENT in message) or (code == 5 and _ALREADY_OPEN in message):
         return ProgrammingError
+    if code == 10 and message.startswith(_PAGE_SIZE):
+        return NotSupportedError
     if code in _BY_CODE:
         return _BY_CODE[code]
     return _BY_PRIMARY_CODE.get(code & 0xFF, ServerFailed) if code < 1 << 16 else ServerFailed
