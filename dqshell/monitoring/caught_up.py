@@ -29,6 +29,7 @@ from ..cluster.readiness.roll_call import call_roll
 from ..cluster.status.agreement import about
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.node import View
+from ..cluster.status.stall import probe_for_cure
 from ..cluster.status.target import Target
 from ..data_directory.tail import LogTail
 from ..driver import SPARE, VOTER, Listener
@@ -70,6 +71,7 @@ def who_has_caught_up(
             "Take no other node down until it has caught up. If it has just restarted, repeat this command with a "
             f"longer --wait. Otherwise, {run_health_on([address])}."
         )
+        step = probe_for_cure(address, target, listener, step)
         node = view.find(address)
         kind = findings.problems if node.role == VOTER else findings.warnings
         kind.append(about(node, f"has not caught up within {seconds:g} s: it {why}", step))

@@ -4,7 +4,7 @@
     cluster.start(node.number)
     has_stalled(cluster, node)   # True on a release with the flaw
 
-The cluster needs three voters or more, with a latency of at most 300 ms, and must not have taken a snapshot.
+The cluster needs three voters or more, with a latency of at most 300 ms, and must not take a snapshot meanwhile.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ def check_caught_up(admin: ClusterAdmin, address: str) -> bool:
         target.awaited.add(address)
         roll = roll_call.call_roll([address], 1, target, listener, target.patience)
         if roll.absent:
-            raise not_caught_up(address, target.patience, f"it {roll.absent[address]}")
+            raise not_caught_up(address, f"it {roll.absent[address]}", target, listener)
         return bool(roll.present)
     directory = admin.running_directory(address)
     databases = known_databases(admin.view, target.network, admin.policy) if directory and admin.policy.database else []
@@ -44,7 +44,7 @@ def check_caught_up(admin: ClusterAdmin, address: str) -> bool:
     except OSError as error:
         listener.warning(f"dqshell cannot read {directory}: {reason_of(error)}")
         return False
-    raise not_caught_up(address, target.patience, "it has not stored a test write")
+    raise not_caught_up(address, "it has not stored a test write", target, listener)
 
 
 def not_checked(addresses: Sequence[str], database: str) -> str:

@@ -34,6 +34,7 @@ from ..planning.approval import NotDone
 from ..planning.plan import AddStep, AssignStep
 from ..status.node import Node, View
 from ..status.poller import ClusterPoller
+from ..status.stall import probe_for_cure
 from ..status.target import Target
 from ..status.waiting import roles_of
 
@@ -212,7 +213,9 @@ class MemberChange:
             return  # an earlier request, or somebody else, has done it
         if self._may_happen:
             raise self._unknown(f"Another attempt failed on {leader.address}: {error.message}") from None
-        advice = self._about_the_data() if error.reason == _NO_CONNECTION else None
+        advice = None
+        if error.reason == _NO_CONNECTION:
+            advice = probe_for_cure(self._step.address, self._target, self._listener, self._about_the_data())
         message = (
             f"the leader {leader.address} refused to {self._step} ({error.message}), so the change did not take effect"
         )
@@ -248,9 +251,12 @@ class MemberChange:
             longer = max(_PROMOTION_WAIT_SECONDS, 2 * self._target.patience)
             # `_about_the_data` names rarer causes once the leader gives up. Until then, a removal has to wait, too.
             remove = shell_command("dqshell", "remove", "--wait", f"{_PROMOTION_WAIT_SECONDS:.0f}", self._step.address)
-            return (
+            wait = (
                 f"{self._step.address} may still be catching up, so run the same command again with "
-                f"--wait {longer:.0f}.\n"
+                f"--wait {longer:.0f}."
+            )
+            return (
+                f"{probe_for_cure(self._step.address, self._target, self._listener, wait)}\n"
                 "If that fails, too, the node may have been added with a wrong id. Compare the id in its info.yaml "
                 f"with the id of the member, which is {self._step.id} in decimal. If they differ, remove the node with "
                 f"this command, and add it again:\n  {remove}"

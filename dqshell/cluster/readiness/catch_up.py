@@ -37,6 +37,7 @@ from ...errors import (
 )
 from ...shell_command import shell_command
 from ...system import clock
+from ..status.stall import probe_for_cure
 from ..status.target import Target
 
 _log = logging.getLogger(__name__)
@@ -80,7 +81,7 @@ def wait_until_caught_up(
             said = error.message
         took = clock.monotonic() - begun
         if not countdown.keep_waiting(f"waiting for {address} to catch up"):
-            raise not_caught_up(address, target.patience, said)
+            raise not_caught_up(address, said, target, listener)
         countdown.pause(_PAUSE_TO_COPY_RATIO * took)
 
 
@@ -110,11 +111,14 @@ def has_stored_test_write(address: str, database: str, directory: str, target: T
     return True
 
 
-def not_caught_up(address: str, seconds: float, why: str) -> TimedOut:
+def not_caught_up(address: str, why: str, target: Target, listener: Listener) -> TimedOut:
+    advice = (
+        "If the node has just restarted, run the command again with a longer --wait. "
+        f"Otherwise, {run_health_on([address])}."
+    )
     return TimedOut(
-        f"{address} has not caught up after {seconds:g} s: {why}",
-        advice="Take no other node down. If the node has just restarted, run the command again with a longer --wait. "
-        f"Otherwise, {run_health_on([address])}.",
+        f"{address} has not caught up after {target.patience:g} s: {why}",
+        advice=f"Take no other node down. {probe_for_cure(address, target, listener, advice)}",
     )
 
 

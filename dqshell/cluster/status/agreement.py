@@ -27,6 +27,7 @@ from ...shell_command import remote_command, shell_command
 from ...wire.messages import SPARE, VOTER, ServerInfo, role_name
 from .naming import id_text
 from .node import Node, View, has_own_majority
+from .stall import with_cure
 
 
 def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
@@ -92,9 +93,10 @@ def contradictions(view: View) -> Iterator[Finding]:
             continue  # leaders do not update spares, so their lists may be old
         names_another = view.leader is not None and node.named_leader != view.leader.address
         if node.role == VOTER and names_another and not node.claims_to_lead:  # only voters know the leader
-            yield about(node, node.said)
+            yield about(node, node.said, with_cure(view, node), Fact.NEEDS_RESTART)
         if view.authority is not None and node is not view.authority:
-            difference = _why_it_is_no_member(node, view.authority, view) or _has_other_members(node, view.authority)
+            authority = view.authority
+            difference = _why_it_is_no_member(node, authority, view) or _has_other_members(node, authority, view)
             if difference:
                 yield difference
 
@@ -187,7 +189,7 @@ def _is_not_listed(node: Node, view: View) -> Finding | None:
     )
 
 
-def _has_other_members(node: Node, authority: Node) -> Finding | None:
+def _has_other_members(node: Node, authority: Node, view: View) -> Finding | None:
     """The finding for a node whose list has other members or roles than the authority's; None if the two agree."""
     own = {member.address: f"a {role_name(member.role)}" for member in node.members}
     listed = {member.address: f"a {role_name(member.role)}" for member in authority.members}
@@ -203,4 +205,6 @@ def _has_other_members(node: Node, authority: Node) -> Finding | None:
         node,
         f"disagrees with {authority.address} about the members: it lists {', '.join(differing)}. That is normal for a "
         "moment after a change. If the difference lasts, one of the two nodes is not receiving changes",
+        with_cure(view, node),
+        Fact.NEEDS_RESTART,
     )

@@ -47,7 +47,8 @@ from .agreement import about, about_several_clusters, contradictions, outdated
 from .health_findings import HealthFindings
 from .node import Node, View
 from .quorum import Member, QuorumState, without, without_drained
-from .restart_advice import advise_restart
+from .restart_advice import advise_restart, with_restart_command
+from .stall import with_cure
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 
@@ -407,15 +408,21 @@ def _node_problem(node: Node, view: View, max_latency: float | None) -> Finding 
         )
         return about(node, "is a stand-by, but has not received the cluster's data yet", step)
     if node in view.cut_off and (view.leader or view.unreached_leader):
-        return about(
-            node,
-            f"answers, but {node.said}, so its vote does not count. It may have just started, or be cut off from the "
-            "leader. If this lasts, check the network between the voters, and whether the node has lost its data "
-            "directory",
-        )
+        return _about_cut_off_voter(node, view)
     if node.role == VOTER and max_latency is not None and node.latency is not None and node.latency > max_latency:
         return about(node, f"took {node.latency:.1f} ms to answer, more than your limit of {max_latency:g} ms")
     return None
+
+
+def _about_cut_off_voter(node: Node, view: View) -> Finding:
+    seen = f"answers, but {node.said}, so its vote does not count"
+    if cure := with_cure(view, node):
+        return about(node, seen, cure, Fact.NEEDS_RESTART)
+    return about(
+        node,
+        f"{seen}. It may have just started, or be cut off from the leader. If this lasts, check the network between "
+        "the voters, and whether the node has lost its data directory",
+    )
 
 
 def _how_to_restart(node: Node, view: View) -> str:
@@ -426,10 +433,7 @@ def _how_to_restart(node: Node, view: View) -> str:
     crashes_in_handover = node.is_leader and node.release is not None and node.release.may(KEEPS_TRANSACTIONS)
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT  # a query that was left open damages no data
     advice = how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}"
-    application = view.application
-    if application is not None and application.home:  # `home` tells how the application is installed
-        lead = "The machine needs no reboot. To restart the node, run this on its machine"
-        advice = f"{advice}. {application.service(application.home).restart_advice(lead)}".rstrip()
+    advice = with_restart_command(view, advice)
     if len(_to_restart(view)) > 1:
         advice = f"Take only one node down at a time. {advice}"
 
@@ -464,8 +468,8 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
     roles = {member.role for member in members}
     if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
         yield Finding("there is no stand-by that could replace a voter immediately", is_minor=True)
-    cut_off = [about(node, node.said) for node in view.cut_off]  # these are already reported as problems
-    yield from (finding for finding in contradictions(view) if finding not in cut_off)
+    cut_off = [about(node, node.said).text for node in view.cut_off]  # these are already reported as problems
+    yield from (finding for finding in contradictions(view) if finding.text not in cut_off)
     if view.authority is not None:
         yield from map(Finding, outdated(view.authority.members, listed))
     for node in view.nodes:

@@ -52,6 +52,15 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
     )
 
 
+def with_restart_command(view: View, advice: str) -> str:
+    """The `advice` to restart a node, followed by the application's command for that if it is known."""
+    application = view.application
+    if application is None or not application.home:  # `home` tells how the application is installed
+        return advice
+    lead = "The machine needs no reboot. To restart the node, run this on its machine"
+    return f"{advice.removesuffix('.')}. {application.service(application.home).restart_advice(lead)}".rstrip()
+
+
 def _stops_the_cluster(view: View, node: Node | None) -> bool:
     """Whether too few voters are left without this node, or without any one voter if `node` is None.
 

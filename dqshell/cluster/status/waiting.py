@@ -22,6 +22,7 @@ from .agreement import leaders, several_clusters
 from .node import Node, View
 from .poller import ClusterPoller
 from .probe import all_heard, probe
+from .stall import StallWarning, probe_for_cure
 from .target import Target
 
 _REFILL_WAIT_SECONDS = 5.0  # seconds in which a leader may fill an empty node that has kept its id
@@ -96,11 +97,12 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
     address. It is refused only after _REFILL_WAIT_SECONDS, because the leader may still send it the data.
 
     A node that is down gets `target.wait` seconds. One that answers gets `target.patience`, which is long enough for a
-    healthy cluster even if --wait is short.
+    healthy cluster even if --wait is short. A long wait names the cure for a stall as soon as that is due.
     """
     target.awaited.add(address)
     poller = ClusterPoller(target, listener)
     refill = Deadline(_REFILL_WAIT_SECONDS)  # begins anew at each probe in which the node does not look wiped
+    stall = StallWarning(target, listener)
     while True:
         view = poller.probe_with_leader()
         node = next((found for found in view.nodes if found.address == address), None)
@@ -121,7 +123,10 @@ def wait_until_followed(address: str, target: Target, listener: Listener, had_da
             advice = "To wait longer for the node, use --wait. To wait longer for each of its answers, use --timeout."
             if node.refuses_connections:
                 advice = "Start the node, unless it is starting already. To wait longer for it, use --wait."
+            elif node.is_online:
+                advice = probe_for_cure(address, target, listener, advice)
             raise TimedOut(f"after {limit:g} s {address} is not back: {problem}", advice=advice)
+        stall.warn_if_due(node, problem)
 
 
 def must_be_replaced(address: str, view: View) -> Refused:

@@ -41,6 +41,7 @@ from ...readiness.application import wait_until_online
 from ...status.absences import how_a_vote_returns
 from ...status.elections_result import IF_CUT_OFF
 from ...status.quorum import Member, QuorumState
+from ...status.stall import probe_for_cure
 from ..drain import check_certain, perhaps_shutting_down
 from ..undrain import Undrain, has_lent_vote
 from .state import RunState, TurnPhase
@@ -99,7 +100,7 @@ class Planner:
         self._skips_absent = skips_absent
         others = self._others(members)
         if not skips_absent:
-            _demand_all_up(others, "--force skips nodes that are down or drained, as long as the quorum holds.")
+            _demand_all_up(others, admin, "--force skips nodes that are down or drained, as long as the quorum holds.")
         self._doubts = perhaps_shutting_down(others) if checks and not skips_absent else {}
         self.absent = {one.address for one in others if not one.online or one.drained}
         online = [one.address for one in members if one.online]
@@ -147,7 +148,7 @@ class Planner:
         # Roles may have changed since the start, because each drain has a plan of its own.
         assumptions = Assumptions(named=pending, ignored=[DifferenceKind.ROLE])
         Approval(self._at_start, scope=assumptions).check(self._admin.view)
-        _demand_all_up([one for one in self._others(members) if one.address not in self.absent])
+        _demand_all_up([one for one in self._others(members) if one.address not in self.absent], self._admin)
         self._notice_other_leader()
         members = self._admin.known_members()
         by_address = {one.address: one for one in members}
@@ -188,9 +189,10 @@ class Planner:
             self._admin.probe_with_leader()
         for member in await_restarted(self._admin, self.absent):
             if not member.online and member.address not in self.absent:
-                raise Refused(
-                    f"{member.absence}, so {address} must not go down", advice=f"Wait until {member.address} is back."
-                )
+                advice = f"Wait until {member.address} is back."
+                if member.answers:
+                    advice = probe_for_cure(member.address, self._admin.target, self._admin.listener, advice)
+                raise Refused(f"{member.absence}, so {address} must not go down", advice=advice)
 
     def _others(self, members: Members) -> list[Member]:
         """The members but for the one whose turn it is."""
@@ -225,7 +227,7 @@ class Planner:
         state.order = []
 
 
-def _demand_all_up(members: Members, last_resort: str = "") -> None:
+def _demand_all_up(members: Members, admin: ClusterAdmin, last_resort: str = "") -> None:
     for member in members:
         if member.drained_by_others:
             problem = f"another maintenance is under way: {member.maintenance}"
@@ -234,13 +236,16 @@ def _demand_all_up(members: Members, last_resort: str = "") -> None:
                 advice += " If that rolling restart has stopped, continue it on the machine where it was started."
         elif not member.online:
             problem = member.absence
-            advice = IF_CUT_OFF if member.answers else member.how_to_get_back
+            advice = member.how_to_get_back
+            if member.answers:
+                advice = probe_for_cure(member.address, admin.target, admin.listener, IF_CUT_OFF)
         elif member.drained:
             problem = f"{member.address} is drained"
             advice = f"When {member.address} has restarted, undrain it on this machine."
         else:
             continue
-        raise Refused(f"not done: {problem}", advice=f"{advice} {last_resort}".rstrip())
+        end = "\n" if "\n" in advice else " "  # a command has a line of its own
+        raise Refused(f"not done: {problem}", advice=f"{advice}{end}{last_resort}".rstrip())
 
 
 def _after_return(address: str, members: Members) -> list[Member]:

@@ -242,6 +242,7 @@ class RollingRestart:
             restart.keep_drained()
             problem = why_unsteady(address, options.stable, admin.target.network, admin.listener)
             if not problem:
+                wait_until_back(admin, report.node)  # a node that stalls follows the leader for a moment first
                 if with_application:
                     self._wait_for_application(report)
                 problem = restart.keep_drained()
