@@ -93,12 +93,17 @@ def contradictions(view: View) -> Iterator[Finding]:
             continue  # leaders do not update spares, so their lists may be old
         names_another = view.leader is not None and node.named_leader != view.leader.address
         if node.role == VOTER and names_another and not node.claims_to_lead:  # only voters know the leader
-            yield about(node, node.said, with_cure(view, node), Fact.NEEDS_RESTART)
+            yield about_named_leader(node, view)
         if view.authority is not None and node is not view.authority:
             authority = view.authority
             difference = _why_it_is_no_member(node, authority, view) or _has_other_members(node, authority, view)
             if difference:
                 yield difference
+
+
+def about_named_leader(node: Node, view: View) -> Finding:
+    """The finding for a voter that names no leader, or another one than the majority."""
+    return about(node, node.said, with_cure(view, node), Fact.NEEDS_RESTART)
 
 
 def outdated(members: Sequence[ServerInfo], listed: Mapping[int, str]) -> list[str]:

@@ -43,11 +43,11 @@ from .absences import (
     how_to_stop,
     how_to_wait_for_a_vote,
 )
-from .agreement import about, about_several_clusters, contradictions, outdated
+from .agreement import about, about_named_leader, about_several_clusters, contradictions, outdated
 from .health_findings import HealthFindings
 from .node import Node, View
 from .quorum import Member, QuorumState, without, without_drained
-from .restart_advice import advise_restart, with_restart_command
+from .restart_advice import advise_restart, restart_command
 from .stall import with_cure
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
@@ -433,7 +433,8 @@ def _how_to_restart(node: Node, view: View) -> str:
     crashes_in_handover = node.is_leader and node.release is not None and node.release.may(KEEPS_TRANSACTIONS)
     may_be_damaged = node.restart_mark is not RestartMark.CUT_RESULT  # a query that was left open damages no data
     advice = how_to_mend(node.address) if may_be_damaged else f"Restart {node.address}"
-    advice = with_restart_command(view, advice)
+    if command := restart_command(view):
+        advice = f"{advice}. {command}"
     if len(_to_restart(view)) > 1:
         advice = f"Take only one node down at a time. {advice}"
 
@@ -468,8 +469,8 @@ def _warnings(view: View, listed: Mapping[int, str]) -> Iterator[Finding]:
     roles = {member.role for member in members}
     if VOTER in roles and len(roles) > 1 and STANDBY not in roles:
         yield Finding("there is no stand-by that could replace a voter immediately", is_minor=True)
-    cut_off = [about(node, node.said).text for node in view.cut_off]  # these are already reported as problems
-    yield from (finding for finding in contradictions(view) if finding.text not in cut_off)
+    cut_off = [about_named_leader(node, view) for node in view.cut_off]  # these are already reported as problems
+    yield from (finding for finding in contradictions(view) if finding not in cut_off)
     if view.authority is not None:
         yield from map(Finding, outdated(view.authority.members, listed))
     for node in view.nodes:

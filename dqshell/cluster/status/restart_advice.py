@@ -52,13 +52,13 @@ def advise_restart(view: View, node: Node | None, advice: str, *, is_fault_seen:
     )
 
 
-def with_restart_command(view: View, advice: str) -> str:
-    """The `advice` to restart a node, followed by the application's command for that if it is known."""
+def restart_command(view: View) -> str:
+    """Sentences that end with the application's command to restart a node; "" if that is not known."""
     application = view.application
     if application is None or not application.home:  # `home` tells how the application is installed
-        return advice
+        return ""
     lead = "The machine needs no reboot. To restart the node, run this on its machine"
-    return f"{advice.removesuffix('.')}. {application.service(application.home).restart_advice(lead)}".rstrip()
+    return application.service(application.home).restart_advice(lead)
 
 
 def _stops_the_cluster(view: View, node: Node | None) -> bool:

@@ -17,7 +17,7 @@ from ...driver.quirks.releases import STALLS_AFTER_RESTART
 from ...system.deadline import Deadline
 from .node import Node, View
 from .poller import ClusterPoller
-from .restart_advice import advise_restart, with_restart_command
+from .restart_advice import advise_restart, restart_command
 from .target import Target
 
 _STALL_SECONDS = 60.0  # the "minute" of the advice
@@ -41,13 +41,13 @@ def with_cure(view: View, node: Node, advice: str = "") -> str:
     restart = "may have stalled, so restart it on its machine"
     if node.role != VOTER:
         cure = f"If {node.address} still does not catch up, it {restart}. The quorum does not need that node."
-        return with_restart_command(view, f"{advice} {cure}".lstrip())
+        return f"{advice} {cure} {restart_command(view)}".strip()
     cure = (
         f"A node that has just started may still be catching up. If this has lasted for a minute, {node.address} "
         f"{restart}. The other voters keep the quorum. If the restart does not help, check the network between the "
         "voters, and whether the node has lost its data directory."
     )
-    return advise_restart(view, node, with_restart_command(view, cure), is_fault_seen=True)
+    return advise_restart(view, node, f"{cure} {restart_command(view)}".rstrip(), is_fault_seen=True)
 
 
 def probe_for_cure(address: str, target: Target, listener: Listener, advice: str = "") -> str:

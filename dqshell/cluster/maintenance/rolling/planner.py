@@ -228,6 +228,7 @@ class Planner:
 
 
 def _demand_all_up(members: Members, admin: ClusterAdmin, last_resort: str = "") -> None:
+    end = " "
     for member in members:
         if member.drained_by_others:
             problem = f"another maintenance is under way: {member.maintenance}"
@@ -239,12 +240,12 @@ def _demand_all_up(members: Members, admin: ClusterAdmin, last_resort: str = "")
             advice = member.how_to_get_back
             if member.answers:
                 advice = probe_for_cure(member.address, admin.target, admin.listener, IF_CUT_OFF)
+                end = "\n"  # the cure may end with a command
         elif member.drained:
             problem = f"{member.address} is drained"
             advice = f"When {member.address} has restarted, undrain it on this machine."
         else:
             continue
-        end = "\n" if "\n" in advice else " "  # a command has a line of its own
         raise Refused(f"not done: {problem}", advice=f"{advice}{end}{last_resort}".rstrip())
 
 
