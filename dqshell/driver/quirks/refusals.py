@@ -128,6 +128,12 @@ def check_statement(statement: Statement, kind: Releases) -> None:
             "ATTACH is refused: a write to an attached database fails on this server, or crashes it",
             instead_of_attach(),
         )
+    elif statement.verb == "ATTACH" and not _attached_file(statement).startswith(("'", '"')):
+        raise _refusal(
+            "ATTACH is refused: with a parameter or an expression, it can open another database of this server, and a "
+            "write to that one crashes the server",
+            instead_of_attach(),
+        )
     elif statement.verb == "VACUUM" and kind.may(CANNOT_SHRINK):
         raise _refusal(
             "VACUUM is refused: after it, this server may be unable to make backups or snapshots, and you could lose "
@@ -195,12 +201,15 @@ def _restores_virtual_table(statement: Statement) -> bool:
     return False
 
 
+def _attached_file(statement: Statement) -> str:
+    """The one token between ATTACH [DATABASE] and AS; "" for an expression, which may give any name."""
+    words = [word for word in islice(tokens(statement.sql), 1, 4) if word != "DATABASE"]
+    return words[0] if words[1:2] == ["AS"] else ""
+
+
 def _attaches_memory(statement: Statement) -> bool:
     """Whether it is ATTACH [DATABASE] ':memory:' AS name, or the same with a URI."""
-    words = [word for word in islice(tokens(statement.sql), 1, 4) if word != "DATABASE"]
-    if words[1:2] != ["AS"]:  # an expression may give any name
-        return False
-    file = unquoted(words[0])
+    file = unquoted(_attached_file(statement))
     return file == ":memory:" or file.startswith("file::memory:")
 
 
@@ -217,7 +226,8 @@ def spills(statement: Statement, kind: Releases) -> bool:
     is open. So every statement that opens that database counts, even if it only reads.
     """
     creates = statement.makes_temporary and statement.verb == "CREATE"
-    if creates or statement.pragma_schema == "temp":
+    is_check = statement.pragma is not None and statement.pragma[0] in ("integrity_check", "quick_check")
+    if creates or is_check or statement.verb == "ALTER" or statement.pragma_schema == "temp":
         return kind.may(CRASHES_ON_FILES)
     return statement.mentions("sqlite_") and kind.may(CRASHES_ON_FILES) and _uses_temporary_schema(statement)
 

@@ -251,7 +251,11 @@ class Sender:
                 return result
         if self._is_checked and spills(statement, state.link.kind):
             _log.debug("setting temp_store=MEMORY, because a temporary file would crash this server")
-            connection.exec("PRAGMA temp_store=MEMORY")
+            try:
+                connection.exec("PRAGMA temp_store=MEMORY")
+            except ProgrammingError:  # it is too late for this transaction, which matters only for a new object
+                if statement.makes_temporary:
+                    raise
         is_open = state.transaction.is_open
         self._behind = state.declared.prepare(connection, statement, self._behind, is_open)
         if isinstance(params, BulkWork) and params.updates:
@@ -278,8 +282,7 @@ class Sender:
             VACUUM                                     is treated as a large commit (large_commits.py)
             anything else                              is sent as it is
 
-        `commits_apart`: the COMMIT needs a request of its own (see `_commit`). `goes_alone`: the statement must not
-        share a request with the commit token or the COMMIT.
+        `commits_apart`: the COMMIT needs a request of its own (see `_commit`).
         """
         state, statement = self._state, self.statement
         transaction = state.transaction
@@ -303,8 +306,7 @@ class Sender:
             state.counters.before_token(statement)
             self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
-            goes_alone = commits_apart or self._measured is not None or self._goes_as_query
-            result = self.once.run(connection, statement, params, transaction, send, commit, goes_alone)
+            result = self.once.run(connection, statement, params, transaction, send, commit, self._goes_alone())
             if leaves_doubt:
                 self.phase = Phase.COMMITTING  # whatever goes wrong from here on must not report "not applied"
             return result
@@ -323,6 +325,14 @@ class Sender:
             if statement.yields_rows:
                 return Result.of_value(connection.address, name, value)
             return Result(connection.address)
+
+    def _goes_alone(self) -> bool:
+        """Whether the statement must not share a request with the commit token or the COMMIT."""
+        statement = self.statement
+        if statement.changes_rows and self._state.declared.has_virtual_tables:
+            return True
+        # SQLite would store what follows CREATE INDEX, or WITHOUT ROWID, as a part of the object's SQL.
+        return statement.verb == "CREATE" or self._measured is not None or self._goes_as_query
 
     def _send_before_commit(self, connection: Connection, params: Params) -> Result:
         """Send a write with RETURNING in our own transaction, and read its rows.
