@@ -20,6 +20,7 @@ from dqshell.errors.server_codes import from_failure
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups import dump, followers, restore
 from dqshell.wire import messages
+from tests.aftermath import check
 from tests.aftermath.client import Client
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory, running_sandbox
@@ -119,6 +120,16 @@ def test_a_backup_after_vacuum_needs_no_dump(by_pages, nodes, database, dumps, t
     assert run(nodes, "backup", "--verify", f"{tmp_path}/copy.db").code == 0
     done = run(nodes, "dump", "--leader", database, "-o", str(tmp_path))
     assert (done.code, dumps) == (0 if by_pages else 7, []), done
+
+
+@pytest.mark.servers(since="1.18.2")
+@pytest.mark.servers(before="1.18.3")
+def test_the_nodes_survive_a_snapshot_right_after_our_vacuum(database) -> None:
+    with check.running_cluster() as cluster:
+        as_a_program(cluster, database, FILL, "DELETE FROM t WHERE rowid > 2", "INSERT INTO t VALUES (zeroblob(99000))")
+        assert run(cluster, database, "DELETE FROM t; VACUUM").code == 0
+        as_a_program(cluster, database, *["INSERT INTO t VALUES (1)"] * 300)
+        check.check(cluster, database)
 
 
 @crashing

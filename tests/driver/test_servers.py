@@ -10,7 +10,6 @@ import pytest
 
 from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.releases import (
-    CANNOT_SHRINK,
     KEEPS_TRANSACTIONS,
     KINDS,
     MIXES_DATABASES,
@@ -65,19 +64,19 @@ def test_a_session_tells_1_18_8_from_the_releases_before_it(cluster: Sandbox, da
 @pytest.mark.parametrize(
     ("version", "flaws"),
     [
-        ("1.16.0", [CANNOT_SHRINK]),
-        ("1.17.2", [CANNOT_SHRINK, MIXES_DATABASES]),
+        ("1.16.0", []),
+        ("1.17.2", [MIXES_DATABASES]),
         ("1.17.3", []),
         ("1.17.4", [REFUSES_LARGE_MESSAGES]),
         ("1.17.10", [REFUSES_LARGE_MESSAGES]),
-        ("1.18.0", [CANNOT_SHRINK, MIXES_DATABASES]),
+        ("1.18.0", [MIXES_DATABASES]),
         ("1.18.6", []),
         ("1.18.7", [REFUSES_LARGE_MESSAGES]),
     ],
 )
 def test_the_series_1_17_has_changes_of_later_releases(version: str, flaws: list[Releases]) -> None:
     release = Releases(version, version)
-    assert [flaw for flaw in (CANNOT_SHRINK, MIXES_DATABASES, REFUSES_LARGE_MESSAGES) if release.may(flaw)] == flaws
+    assert [flaw for flaw in (MIXES_DATABASES, REFUSES_LARGE_MESSAGES) if release.may(flaw)] == flaws
 
 
 @pytest.mark.parametrize(

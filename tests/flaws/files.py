@@ -58,6 +58,23 @@ def crashes_on_dump(lab: Lab) -> str:
     return "DUMP works right after VACUUM"
 
 
+@flaw(releases.CRASHES_ON_SHRUNK_SNAPSHOTS)
+def crashes_on_shrunk_snapshots(lab: Lab) -> str:
+    """A snapshot crashes the node while the WAL has pages beyond the end of a database that VACUUM has shrunk.
+
+    v1.18.2:src/vfs.c, vfsWalShallowSnapshot
+    """
+    client = lab.with_table(fill(100), "DELETE FROM t", snapshot_after=_SNAPSHOT_AFTER)
+    if message := refusal(client.execute, "VACUUM", _NO_VACUUM):
+        return f"VACUUM fails: {message}"
+    node = lab.cluster.nodes[0]
+    with lab.expecting_a_crash():
+        for _ in range(2 * _SNAPSHOT_AFTER):
+            client.execute(WRITE)
+        assert wait_for(lambda: check.newest_snapshot(node)), "the node takes no snapshot"
+    return "the node takes a snapshot right after VACUUM"
+
+
 def _write_until_a_snapshot(lab: Lab, client: Client) -> None:
     node = lab.cluster.nodes[0]
     before = check.newest_snapshot(node)

@@ -62,6 +62,6 @@ def _await_followers(session: Session, console: Console) -> None:
         doubt = f"dqshell could not check that all nodes have received these pages ({error.reason})"
     check = shell_command("dqshell", "health", "--write", "--", session.database)
     console.warning(
-        f"VACUUM was applied, but {doubt}. A node without them may crash if another program asks it for a copy. To "
+        f"VACUUM was applied, but {doubt}. A node without them may crash when it copies the database. To "
         f"see when all have caught up, run:\n  {check}"
     )

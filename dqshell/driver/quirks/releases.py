@@ -99,9 +99,9 @@ CRASHES_ON_LATE_READERS = Releases("", "1.14.0")
 follows (gateway.c, gateway__resume: g->stmt). A reader that pauses is enough, or a very large row."""
 
 LOSES_RETURNING = Releases("", "1.18.1")
-"""They return the rows of RETURNING without applying the change, and crash at the next write."""
+"""They do not apply a write with RETURNING, although the oldest return its rows, and crash at the next write."""
 
-CRASHES_ON_SETTINGS = Releases("", "1.18.1")
+CRASHES_ON_SETTINGS = Releases("", "1.16")
 """They crash on some PRAGMAs that change the journal, or at a later write."""
 
 LOSES_SYNCHRONOUS = Releases("", "1.18.2")
@@ -110,8 +110,8 @@ LOSES_SYNCHRONOUS = Releases("", "1.18.2")
 CRASHES_ON_FILES = Releases("", "1.18.1")
 """They crash when more than about 2 MB of a TEMP table leave the cache, and on writes to attached databases (vfs.c)."""
 
-CANNOT_SHRINK = Releases("", "1.18.1", but=Releases("1.17.3", "1.17"))
-"""Up to 1.13, they never again make a snapshot of a database that VACUUM has shrunk, so their log grows until no node
+CANNOT_SHRINK = Releases("", "1.18.1")
+"""Up to 1.12, they never again make a snapshot of a database that VACUUM has shrunk, so their log grows until no node
 can lead. Later ones have no VACUUM."""
 
 CANNOT_DELETE = Releases("", "1.18.2")
@@ -151,6 +151,10 @@ MIXES_PAGES = Releases("1.18.2", "1.18.2")
 one table for those of another. The second commit repairs that. If the node leads again before, it spreads the damage.
 """
 
+CRASHES_ON_SHRUNK_SNAPSHOTS = Releases("1.18.2", "1.18.2")
+"""A node crashes if it takes a snapshot while its WAL has pages that a VACUUM has cut off the database (vfs.c,
+vfsWalShallowSnapshot). The next checkpoint ends the danger, as it does for CRASHES_ON_DUMP."""
+
 FORGETS_RESULTS = Releases("", "1.18.1")
 """A node that loses and regains the leadership while it sends a result never sends the rest."""
 
@@ -188,8 +192,9 @@ REFUSES_CHECKING_ALTER = Releases("1.18.8", "")
 a column to an ALTER TABLE that must check the old rows, although it never returns a row."""
 
 STALLS_AFTER_RESTART = Releases("1.18.8", "")
-"""A leader that has stopped with an uncommitted entry, behind more than 32 MiB of log without a snapshot, may not catch
-up after its restart. It answers requests, but knows no leader. A second restart cures it."""
+"""A leader that has stopped with an uncommitted entry, more than 32 MiB of log after its last snapshot, may not catch
+up after its restart. It answers requests, but knows no leader. Another restart cures it, unless the leadership has
+moved meanwhile (see cluster/status/stall.py)."""
 
 
 KINDS = Releases("", "1.11.1"), Releases("1.12.0", "1.18.1"), Releases("1.18.2", "1.18.2"), Releases("1.18.3", "")

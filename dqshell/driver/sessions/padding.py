@@ -1,9 +1,11 @@
 """Add free pages to a small database after a VACUUM, so that a copy of it cannot crash a node.
 
 From dqlite 1.18.3 on, a node can crash if any program asks it for a copy between a VACUUM and its next checkpoint (see
-quirks/shrinking.py). No request brings a checkpoint about, but a commit of CHECKPOINT_PAGES does. So one transaction
-fills a table with that many pages, and drops it again. No other client ever sees the table. The pages stay in the
-database as free ones, by which later commands can tell that the danger is over.
+quirks/shrinking.py). A node of 1.18.2 crashes if it takes a snapshot in that time (CRASHES_ON_SHRUNK_SNAPSHOTS).
+
+No request brings a checkpoint about, but a commit of CHECKPOINT_PAGES does. So one transaction fills a table with that
+many pages, and drops it again. No other client ever sees the table. The pages stay in the database as free ones, by
+which later commands can tell that the danger is over.
 """
 
 from __future__ import annotations
@@ -68,7 +70,7 @@ def after_vacuum(error: Error) -> Error:
     return failure.amended(
         Effect.APPLIED,
         context=f"VACUUM has run, but dqshell could not add {PADDING} afterwards",
-        advice="Run VACUUM again. Until then, a node may crash if another program asks it for a copy.",
+        advice="Run VACUUM again. Until then, a node may crash when it copies the database.",
         statement=None,
         stays=True,
     )

@@ -35,7 +35,13 @@ from ...wire.values import Params, Value
 from ..node.cut_results import may_never_end
 from ..quirks.declared_types import FIRST_LOOK
 from ..quirks.refusals import check_database
-from ..quirks.releases import CRASHES_ON_DUMP, DIES_OF_READERS, KEEPS_TRANSACTIONS, Releases
+from ..quirks.releases import (
+    CRASHES_ON_DUMP,
+    CRASHES_ON_SHRUNK_SNAPSHOTS,
+    DIES_OF_READERS,
+    KEEPS_TRANSACTIONS,
+    Releases,
+)
 from ..routing.cluster_cache import Databases
 from ..routing.countdown import Countdown
 from ..routing.known_cluster import KnownCluster
@@ -446,7 +452,10 @@ class Session:
 
     def _pad_after_vacuum(self) -> None:
         try:
-            has_flaw = not self.unsafe and some_member_runs(CRASHES_ON_DUMP, self.kind, self.members, self.network)
+            flaws = CRASHES_ON_DUMP, CRASHES_ON_SHRUNK_SNAPSHOTS
+            has_flaw = not self.unsafe and any(
+                some_member_runs(flaw, self.kind, self.members, self.network) for flaw in flaws
+            )
             self.was_padded = has_flaw and self.pad()
         except Error as error:
             raise padding.after_vacuum(error) from error.__cause__

@@ -16,6 +16,7 @@ from dqshell.cluster.leadership.transfer_guards import is_stuck, must_not_lead_a
 from dqshell.cluster.membership.member_change import MemberChange
 from dqshell.cluster.planning.plan import AssignStep
 from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status.stall import with_cure
 from dqshell.cluster.status.target import Target
 from dqshell.driver import VOTER, Limits
 from dqshell.driver.quirks.releases import KINDS, NARROW_KINDS, identify
@@ -179,6 +180,14 @@ def names_the_limit_for_a_new_node(sim):
     )
 
 
+@guard(NEWEST, "STALLS_AFTER_RESTART")
+def advises_the_restart_of_a_stalled_voter(sim):
+    cluster = voters(3)
+    node = cluster.nodes[1]
+    node.named_leader, node.release = "", sim.kind
+    return with_cure(cluster.view, node)
+
+
 def is_unfit(**snapshot):
     return any(is_here for _, is_here in check_format(SimpleNamespace(file="s", **snapshot), "1.18.3", True))
 
@@ -211,6 +220,11 @@ def checks_a_new_leader_for_what_it_has_kept(sim):
 @guard(V1_18_2, "KEEPS_TRANSACTIONS")
 def advises_no_transfer_against_a_lock(sim):
     return needs_restart(sim.members, sim.kind)
+
+
+@guard(V1_18_2, "CRASHES_ON_SHRUNK_SNAPSHOTS")
+def pads_after_vacuum(sim):
+    return sim.session("VACUUM").was_padded
 
 
 @guard(V1_18_2, "CANNOT_DELETE")
