@@ -348,9 +348,9 @@ def _behind_rows(body: bytes) -> Failure | None:
             if code < 1 << 32:
                 message, behind = decode_text(body, offset + 8, end)
                 if behind == end:
-                    failure = Failure(code, message)
-                    failure.was_behind_rows = True
-                    return failure
+                    found = Failure(code, message)
+                    found.was_behind_rows = True
+                    return found
             _, offset = decode_row(body, offset, end, len(columns))
     except RemoteProtocolError:
         return None

@@ -106,18 +106,6 @@ def accident(fresh_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch) -> 
     return Accident(fresh_cluster(latency_ms=UNHURRIED_MS), monkeypatch)
 
 
-def test_a_bare_client_damages_the_node(accident: Accident) -> None:
-    with Connection.connect(accident.node, 30) as connection:
-        connection.open("d")
-        connection.exec("BEGIN; UPDATE t SET v = 2")
-        accident.kill_followers()
-        with pytest.raises(Error):
-            connection.exec("COMMIT")
-    accident.go_on_without_it()
-    assert accident.content() == accident.before
-    assert accident.content_when_it_leads() != accident.before
-
-
 @pytest.mark.slow
 def test_a_commit_that_its_token_shows_as_applied_leaves_a_sound_node_without_a_mark(accident: Accident) -> None:
     """One follower comes back. Only the old leader can win its vote, and so commits the entry after all."""

@@ -279,7 +279,7 @@ class MemberChange:
         except Error:
             return text
         if may_refuse:
-            text += " With dqlite 1.18.7 or later, a node refuses more than 500 MiB of data."
+            text += " With dqlite 1.17.4, and from 1.18.7 on, a node refuses more than 500 MiB of data."
         return text
 
     def _unknown(self, why: str, advice: str = "") -> OutcomeUnknown:
