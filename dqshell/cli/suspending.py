@@ -2,12 +2,13 @@
 
 On dqlite 1.18.2 to 1.18.7, the leader crashes if a read stays open while other clients write about 33 MB (see
 DIES_OF_READERS in driver/quirks/releases.py). A user who presses Ctrl-Z in the middle of a long result would cause just
-that. So main.py installs this handler:
+that. On later releases, too, the query stays open for good if the suspended program is then killed
+(HANGS_ON_CUT_RESULTS). So main.py installs this handler:
 
     what is open                        before the program stops
-    nothing, or another release         nothing
+    nothing, or an older server         nothing
     a result                            its rest is read into a temporary file, and is shown after `fg`
-    a transaction that has only read    it is rolled back, and begins again later if nobody has written meanwhile
+    a transaction that has only read    up to 1.18.7, it is rolled back, and begins again later if nobody has written
     a transaction that has written      a notice says that it blocks other writers
     a result that is being discarded    the program does not stop, and says so
 
@@ -24,7 +25,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
-from ..driver.node.cut_results import discarding_may_crash_node
+from ..driver.node.cut_results import is_discarding
 from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors.classes import Cancelled, reason_of
 from ..system import clock, interrupts
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from subprocess import Popen
 
 _NOTICE_AFTER_SECONDS = 0.5
-_HARM = "a query that stays open can crash the node"
+_HARM = "a query that stays open can harm the node"
 
 
 class SuspendHandler:
@@ -92,7 +93,7 @@ class SuspendHandler:
 
     def _end_reads(self, keepers: list[Keeper]) -> str:
         """Store the open results, and end the transactions that only read. Returns why that failed, or ""."""
-        if discarding_may_crash_node():
+        if is_discarding():
             return "the rest of a result is still being discarded"
         try:
             for keeper in keepers:

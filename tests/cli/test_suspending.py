@@ -98,7 +98,6 @@ def test_in_the_pager(node: Sandbox, shell: Terminal) -> None:
     assert shell.run("COMMIT; SELECT min(n) FROM t;") == ["1"]
 
 
-@pytest.mark.servers(before="1.18.8")
 def test_a_script_shows_every_row_afterwards(node: Sandbox, shell: Terminal, tmp_path: Path) -> None:
     rows = tmp_path / "rows"
     shell.type(f"{DQSHELL} {shlex.quote(lasting(1.5))} >rows{ENTER}")
@@ -110,7 +109,6 @@ def test_a_script_shows_every_row_afterwards(node: Sandbox, shell: Terminal, tmp
     assert all(int(line) == number for number, line in enumerate(rows.read_text().split(), 4711))
 
 
-@pytest.mark.servers(before="1.18.8")
 def test_an_endless_result_is_never_suspended(shell: Terminal) -> None:
     shell.type(DQSHELL + ENTER)
     shell.prompt()
@@ -128,7 +126,6 @@ def test_an_endless_result_is_never_suspended(shell: Terminal) -> None:
     assert shell.run("SELECT 6 * 7;") == ["42"]
 
 
-@pytest.mark.servers(before="1.18.8")
 def test_a_script_that_discards_is_not_suspended(shell: Terminal) -> None:
     shell.type(f"{DQSHELL} {shlex.quote(lasting(600))} | head -n 1{ENTER}")
     shell.expect("discarding rows")

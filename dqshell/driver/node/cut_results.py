@@ -122,7 +122,6 @@ class _Rest:
         self._failure = failure
         self._has_lock = cleanup.has_lock()  # now, because the session goes on to other transactions
         self._is_check = connection.is_checking or cleanup.listener.is_checking
-        self.may_crash_node = cleanup.dies_of_readers
         self._is_timed = may_never_end(connection) or self._is_small  # whether the limit counts more than silence
         self._begun = self._seen_alive = clock.monotonic()
         self._is_explained = False  # whether `_show_progress` has given its notice, which it does only once
@@ -337,13 +336,13 @@ class _Rest:
     @property
     def _harm_meanwhile(self) -> str:
         """What a running query does to its node, which makes no checkpoint until that query ends."""
-        if self.may_crash_node:
+        if self._cleanup.dies_of_readers:
             return "the node may crash if other clients write more than 30 MB"
         return "the node's memory grows with each write of other clients"
 
     @property
     def _lasting_harm(self) -> str:
-        later = "crash the node later" if self.may_crash_node else "fill the node's memory"
+        later = "crash the node later" if self._cleanup.dies_of_readers else "fill the node's memory"
         return f"The query stays open, and may keep the database locked, or {later}"
 
     def _show_progress(self, limit: float) -> None:
@@ -438,11 +437,6 @@ os.register_at_fork(after_in_child=_unfinished.clear)  # they are the parent's
 def is_discarding() -> bool:
     """Whether a result is being discarded."""
     return bool(_unfinished)
-
-
-def discarding_may_crash_node() -> bool:
-    """Whether a result is being discarded whose node may crash if that takes long."""
-    return any(rest.may_crash_node for rest in list(_unfinished))
 
 
 def harmless_end() -> str:

@@ -159,7 +159,7 @@ class Keeper:
     @property
     def is_reading(self) -> bool:
         """Whether the session has an open read that endangers its node: an unread result, or a snapshot."""
-        return (self._has_unread_results and self._state.link.kind.may(DIES_OF_READERS)) or self.idle.holds_snapshot
+        return self._has_unread_results or self.idle.holds_snapshot
 
     @property
     def blocks_writers(self) -> bool:

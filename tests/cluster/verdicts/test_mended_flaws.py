@@ -119,7 +119,7 @@ def watches_an_idle_reader(sim):
     return sim.session("BEGIN", SELECT, limits=Limits()).keeper.idle.may_expire
 
 
-@guard(NEWEST, "DIES_OF_READERS")
+@guard(NEWEST, *OPEN_QUERIES)
 def ends_a_query_before_it_is_suspended(sim):
     session = sim.session()
     _kept = session.run(MANY_ROWS)
@@ -334,7 +334,7 @@ def test_the_guards_stay_if_the_node_does_not_run_the_question(sim, monkeypatch)
     assert watches_an_idle_reader(sim)
 
 
-@pytest.mark.parametrize("is_on", [watches_an_idle_reader, ends_a_query_before_it_is_suspended, warns_of_a_large_load])
+@pytest.mark.parametrize("is_on", [watches_an_idle_reader, warns_of_a_large_load])
 def test_readers_get_no_guard_from_1_18_8_on(sim, is_on):
     sim.kind = V1_18_8
     assert not is_on(sim)
