@@ -43,9 +43,9 @@ def with_cure(view: View, node: Node, advice: str = "") -> str:
         cure = f"If {node.address} still does not catch up, it {restart}. The quorum does not need that node."
         return f"{advice} {cure} {restart_command(view)}".strip()
     cure = (
-        f"A node that has just started may still be catching up. If this has lasted for a minute, {node.address} "
-        f"{restart}. The other voters keep the quorum. If the restart does not help, check the network between the "
-        "voters, and whether the node has lost its data directory."
+        f"If this has lasted for a minute, {node.address} {restart}. That is safe, because the other voters keep the "
+        "quorum. If two restarts do not help, check the network between the voters, and whether the node has lost its "
+        "data directory."
     )
     return advise_restart(view, node, f"{cure} {restart_command(view)}".rstrip(), is_fault_seen=True)
 

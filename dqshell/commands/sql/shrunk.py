@@ -30,8 +30,8 @@ def after_shrinking(statement: Statement, session: Session, console: Console) ->
     """Call it after a VACUUM, or a PRAGMA that sets auto_vacuum. It raises nothing, because those are applied."""
     if statement.verb == "VACUUM" and session.was_padded:
         console.notice(
-            f"VACUUM was applied. dqshell then added {PADDING}, without which a node of this release can crash when "
-            "it copies the database. Leave them: new rows will use them, and another VACUUM would add them again"
+            f"VACUUM was applied. dqshell then added {PADDING}, without which a node of this release can crash "
+            "later. Leave them: new rows will use them, and another VACUUM would add them again"
         )
         _await_followers(session, console)
     elif some_member_runs(CRASHES_ON_DUMP, session.kind, session.members, session.network):
@@ -62,6 +62,6 @@ def _await_followers(session: Session, console: Console) -> None:
         doubt = f"dqshell could not check that all nodes have received these pages ({error.reason})"
     check = shell_command("dqshell", "health", "--write", "--", session.database)
     console.warning(
-        f"VACUUM was applied, but {doubt}. A node without them may crash when it copies the database. To "
+        f"VACUUM was applied, but {doubt}. A node without them may crash later. To "
         f"see when all have caught up, run:\n  {check}"
     )

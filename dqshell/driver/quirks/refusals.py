@@ -132,7 +132,7 @@ def check_statement(statement: Statement, kind: Releases) -> None:
         raise _refusal(
             "ATTACH is refused: with a parameter or an expression, it can open another database of this server, and a "
             "write to that one crashes the server",
-            instead_of_attach(),
+            f"For a temporary database, write `ATTACH '' AS name`. {instead_of_attach()}",
         )
     elif statement.verb == "VACUUM" and kind.may(CANNOT_SHRINK):
         raise _refusal(

@@ -63,8 +63,8 @@ _SQLITE_BUSY = 5
 _NO_DATABASE_CODE = 1002  # dqlite's code
 _NEEDS_MEMORY = "To send a copy, a node needs free memory of the size of the database."
 _OTHER_WAYS = (
-    "To copy the node's data safely from its files, run `backup --directory DIR` on its machine. To accept the risk "
-    "of a crash, use `dump --unsafe`."
+    "To copy the node's data from its files, which cannot crash it, run `backup --directory DIR` on its machine. To "
+    "accept the risk of a crash, use `dump --unsafe`."
 )
 
 
