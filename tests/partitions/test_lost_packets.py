@@ -222,7 +222,7 @@ def test_an_answer_that_only_this_connection_loses(one: Site) -> None:
 
 
 def test_an_import_whose_requests_are_lost(one: Site) -> None:
-    one.switch.rule(f"ip saddr {CLIENT} ip length > 1400 drop")  # opening the database still works
+    one.switch.rule(f"ip saddr {CLIENT} ip length > 1480 drop")  # opening the database still works
     records = "".join(f"{number}\n" for number in range(2000))
     with soon():
         done = dqshell("-s", one.servers, *QUICKLY, "import", DB, "-", "--table", "t", stdin=records)
@@ -279,7 +279,7 @@ def test_a_long_read_on_a_node_that_answers_others_is_waited_for(one: Site) -> N
         with pytest.raises(TimedOut):
             session.run(f"{COUNTING} SELECT count(*) FROM c")
     one.kill(1)
-    assert told.heard == [Facts("may crash", "Until the query ends")]  # and nothing about the network
+    assert told.heard == [Facts("may still be running", "Until the query ends")]  # and nothing about the network
 
 
 # Our own lock.
