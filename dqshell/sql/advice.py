@@ -17,7 +17,7 @@ from __future__ import annotations
 import re
 
 from ..driver import Session
-from ..driver.quirks.refusals import instead_of_attach
+from ..driver.quirks.refusals import ATTACH_TEMPORARY, instead_of_attach
 from ..driver.quirks.releases import CANNOT_DELETE
 from ..driver.sessions.transaction import RUN_AGAIN
 from ..errors import DatabaseError, Error, IntegrityError, Interrupted, ProgrammingError, Refused
@@ -88,7 +88,9 @@ def _habit_advice(error: Error, session: Session) -> str:
         return instead_of_function(reason, session.database)
     verb = Statement(error.statement or "").verb
     if verb == "ATTACH" and reason == "not authorized":
-        return f"No privilege is missing: dqlite allows nobody to attach a file. {instead_of_attach()}"
+        return (
+            f"No privilege is missing: dqlite allows nobody to attach a file. {ATTACH_TEMPORARY} {instead_of_attach()}"
+        )
     if verb == "DROP" and reason == _NEAR_DATABASE:
         if session.kind.may(CANNOT_DELETE):  # `kind` is the range of releases that the server may have
             return "This server cannot drop a database, which needs dqlite 1.18.3. You can only drop its tables."

@@ -31,6 +31,8 @@ MIXING = (
 )
 SEVERAL_DATABASES = f"{MIXING}, and this server may be such a release"
 
+ATTACH_TEMPORARY = "For a temporary database, write `ATTACH '' AS name`."  # which works from 1.18.2 on
+
 MAX_DATABASE_NAME_BYTES = 500  # from 512 on, servers close the connection or crash (dqlite src/db.c, MAX_PATHNAME)
 
 _OFF = ("0", "off", "no", "false")
@@ -132,7 +134,7 @@ def check_statement(statement: Statement, kind: Releases) -> None:
         raise _refusal(
             "ATTACH is refused: with a parameter or an expression, it can open another database of this server, and a "
             "write to that one crashes the server",
-            f"For a temporary database, write `ATTACH '' AS name`. {instead_of_attach()}",
+            f"{ATTACH_TEMPORARY} {instead_of_attach()}",
         )
     elif statement.verb == "VACUUM" and kind.may(CANNOT_SHRINK):
         raise _refusal(
@@ -145,7 +147,9 @@ def check_statement(statement: Statement, kind: Releases) -> None:
 
 def instead_of_attach() -> str:
     command = exact_command("dqshell", "--directory", "FILE")
-    return f"Open the other database in a separate session. For a backup or another SQLite file, run `{command}`."
+    return (
+        f"To use another database, open it in a separate session. For a backup or another SQLite file, run `{command}`."
+    )
 
 
 def _check_change(statement: Statement, kind: Releases) -> None:
