@@ -135,7 +135,8 @@ OTHER_OBJECTS = """
 CREATE INDEX i ON t (a)
 ! CREATE INDEX i ON t (a)
 CREATE UNIQUE INDEX IF NOT EXISTS main.j ON t (a COLLATE NOCASE DESC, b + id ASC) WHERE b > 0
-CREATE INDEX commented ON child (note) -- and a comment
+CREATE INDEX commented ON child (note) /* and a comment */
+CREATE TABLE remarked (a) -- and a comment
 ! CREATE UNIQUE INDEX bad ON t (b)
 ! CREATE INDEX bad ON t (missing)
 REINDEX
@@ -599,7 +600,7 @@ PRAGMA vdbe_trace = OFF
 PRAGMA missing
 PRAGMA missing = 1
 ! PRAGMA missing.user_version
-! PRAGMA temp_store_directory = '/nowhere'
+! PRAGMA temp_store_directory = '/dev/null/nowhere'
 ! PRAGMA user_version = (1)
 PRAGMA writable_schema = ON
 UPDATE sqlite_schema SET sql = sql WHERE name = 't'

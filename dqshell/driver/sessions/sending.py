@@ -282,7 +282,8 @@ class Sender:
             VACUUM                                     is treated as a large commit (large_commits.py)
             anything else                              is sent as it is
 
-        `commits_apart`: the COMMIT needs a request of its own (see `_commit`).
+        `commits_apart`: the COMMIT needs a request of its own (see `_commit`). `goes_alone`: the statement must not
+        share a request with the commit token or the COMMIT.
         """
         state, statement = self._state, self.statement
         transaction = state.transaction
@@ -306,7 +307,8 @@ class Sender:
             state.counters.before_token(statement)
             self.phase = Phase.HARMLESS  # `once` knows by itself that a COMMIT is in doubt
             send = partial(self._send, connection, params, Phase.HARMLESS)
-            result = self.once.run(connection, statement, params, transaction, send, commit, self._goes_alone())
+            goes_alone = commits_apart or self._measured is not None or self._goes_as_query
+            result = self.once.run(connection, statement, params, transaction, send, commit, goes_alone)
             if leaves_doubt:
                 self.phase = Phase.COMMITTING  # whatever goes wrong from here on must not report "not applied"
             return result
@@ -325,14 +327,6 @@ class Sender:
             if statement.yields_rows:
                 return Result.of_value(connection.address, name, value)
             return Result(connection.address)
-
-    def _goes_alone(self) -> bool:
-        """Whether the statement must not share a request with the commit token or the COMMIT."""
-        statement = self.statement
-        if statement.changes_rows and self._state.declared.has_virtual_tables:
-            return True
-        # SQLite would store what follows CREATE INDEX, or WITHOUT ROWID, as a part of the object's SQL.
-        return statement.verb == "CREATE" or self._measured is not None or self._goes_as_query
 
     def _send_before_commit(self, connection: Connection, params: Params) -> Result:
         """Send a write with RETURNING in our own transaction, and read its rows.
@@ -490,6 +484,8 @@ class Sender:
             return messages.Result(0, 0)  # it has no last_insert_id and no changed rows
         if then_commit:
             first = before + terminated(statement.sql)
+            if statement.verb == "CREATE" and "--" not in statement.sql.rpartition("\n")[2]:
+                first = f"{before}{statement.sql}; "  # SQLite would store the line end as a part of an index's SQL
             if statement.deletes_database:  # nothing may read the database after that
                 return connection.exec(first + COMMIT, params, meanwhile, limit)
             return state.commits.commit(connection, first, COMMIT, params, meanwhile, limit)
