@@ -38,6 +38,7 @@ EXEMPT = {
     "commands/framework/help.py:_write_paragraphs",
     "driver/routing/advice/next_steps.py:choose",  # it only leaves out a repetition
     "errors/base.py:_beginning_with",
+    "errors/server_codes.py:failure_class",  # the text is the server's
 }
 
 

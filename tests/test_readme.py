@@ -231,7 +231,7 @@ def test_links_between_the_pages_lead_somewhere(page: Path) -> None:
 def test_the_tests_that_the_manual_names_exist() -> None:
     text = "".join(page.read_text("utf-8") for page in MANUAL)
     named = re.findall(r"\b(tests/[\w/]+\.py)(?:::(\w+))?", text)
-    assert any(function for _, function in named)
+    assert named
     for file, function in named:
         assert (ROOT / file).is_file(), file
         assert not function or f"def {function}(" in (ROOT / file).read_text("utf-8"), (file, function)

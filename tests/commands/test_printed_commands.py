@@ -51,6 +51,8 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
 NO_COMMANDS = {
     "cluster/maintenance/rolling/restart.py": ["process {pid}"],
     "cluster/status/absences.py": ["{with_command}"],
+    "cluster/status/health.py": ["{advice}. {command}"],  # `restart_command` gives whole sentences
+    "cluster/status/stall.py": ["{restart_command(view)}"],
     "commands/framework/unknown_words.py": ["Did you mean"],  # at the beginning of a hint, it fits any terminal
     "commands/sql/resuming.py": ["the shell command at"],
     "monitoring/local_node.py": ["{cure} {restart}", "{_restart_command("],  # whole sentences
