@@ -475,7 +475,7 @@ ATTACH '' AS scratch
 ATTACH DATABASE ':memory:' AS memory
 ATTACH ':mem' || 'ory:' AS computed
 ATTACH '' AS encrypted KEY ''
-! ATTACH '/nowhere/other.db' AS bad
+! ATTACH '/dev/null/other.db' AS bad
 ! ATTACH '' AS main
 CREATE TABLE scratch.x AS SELECT * FROM t
 CREATE TABLE memory.y (a)
@@ -492,7 +492,7 @@ DROP TABLE child
 VACUUM
 VACUUM main
 ! VACUUM missing
-! VACUUM INTO '/nowhere/copy.db'
+! VACUUM INTO '/dev/null/copy.db'
 VACUUM main INTO ':memory:'
 VACUUM INTO ''
 """
