@@ -88,8 +88,8 @@ def test_only_a_create_in_an_empty_database_is_announced(
 def test_a_database_is_created_unasked_only_where_servers_survive_a_second_one(
     server: Releases, cluster: Sandbox, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in link, member_releases:
-        monkeypatch.setattr(module, "identify", lambda connection: server)
+    for module, function in (link, "identify"), (link, "narrow"), (member_releases, "identify"):
+        monkeypatch.setattr(module, function, lambda connection: server)
     refusal = pytest.raises(Refused, match="could crash") if server.may(MIXES_DATABASES) else nullcontext()
     monkeypatch.setattr(creation, "look_up", lambda *_: "")  # the nodes are of another kind, and would answer otherwise
     with Session(cluster.addresses, database) as session, refusal:
