@@ -70,7 +70,7 @@ def after_vacuum(error: Error) -> Error:
     return failure.amended(
         Effect.APPLIED,
         context=f"VACUUM has run, but dqshell could not add {PADDING} afterwards",
-        advice="Run VACUUM again. Until then, a node is in danger of crashing.",
+        advice="Run VACUUM again. Until then, a node may crash.",
         statement=None,
         stays=True,
     )
