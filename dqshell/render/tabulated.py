@@ -3,11 +3,10 @@
 tabulate takes the whole result at once, and much memory for it, so larger results are refused.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
-from typing import Any
+
+lazy import tabulate
 
 from ..errors import InterfaceError
 from .renderer import Page, Renderer, Write
@@ -50,18 +49,6 @@ class Tabulated(Renderer):
     def finish(self) -> None:
         if not self._rows:
             return
-        try:
-            import tabulate
-        except ImportError:
-            raise InterfaceError(f"mode {self._settings.mode} needs the Python package tabulate") from None
-        if self._settings.mode not in tabulate.tabulate_formats:
-            version = tabulate.__version__
-            raise InterfaceError(f"mode {self._settings.mode} is not known to tabulate {version}, which is installed")
-        keeps_blanks: dict[str, Any] = {}  # the option depends on tabulate's version
-        if "preserve_whitespace" in tabulate.tabulate.__code__.co_varnames:
-            keeps_blanks["preserve_whitespace"] = True
-        else:
-            tabulate.PRESERVE_WHITESPACE = True
         alignments = ["right" if are_numbers(kinds) else "left" for kinds in self._kinds]
         text = tabulate.tabulate(
             self._rows,
@@ -69,7 +56,7 @@ class Tabulated(Renderer):
             tablefmt=self._settings.mode,
             disable_numparse=True,
             colalign=alignments,
-            **keeps_blanks,
+            preserve_whitespace=True,
         )
         if self._settings.mode.startswith("latex"):  # a [ or * that begins a row would belong to the \\ before it
             text = re.sub(r"(?m)^ (?=[\[*])", " {}", text)

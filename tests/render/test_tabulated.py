@@ -1,9 +1,5 @@
 """The formats of tabulate: all that it has, for small results only, and with nothing altered."""
 
-from __future__ import annotations
-
-import sys
-
 import pytest
 import tabulate
 
@@ -54,9 +50,3 @@ def test_what_is_too_much_is_refused_and_nothing_of_it_shown(monkeypatch: pytest
     monkeypatch.setattr(tabulated, "MAX_RESULT_CHARACTERS", 100)
     with pytest.raises(InterfaceError, match="100 characters"):
         render("grid", ["a"], [("x" * 101,)])
-
-
-def test_without_the_package_its_name_is_in_the_message(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "tabulate", None)
-    with pytest.raises(InterfaceError, match="needs the Python package"):
-        render("grid", ["a"], [(1,)])
