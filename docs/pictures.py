@@ -1,23 +1,18 @@
 """Draws the README's picture: a real run on a real terminal, as SVG. `./dev pictures` makes it anew."""
 
-from __future__ import annotations
-
 import sys
 import tempfile
+from collections.abc import Iterator, Sequence
 from html import escape
 from itertools import groupby
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+from pyte.screens import Char
 
 ROOT = Path(__file__).parent.parent
 sys.path.insert(0, str(ROOT))
 
 from tests.repl.terminal import ENTER, Terminal  # noqa: E402
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from pyte.screens import Char
 
 COLUMNS = 100
 PORT = "9001"

@@ -9,8 +9,6 @@ to the old table. So foreign keys are turned off on a connection that migrates. 
 - The connection is discarded afterwards, because the pool must not hand it out with its foreign keys off.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 from typing import Any

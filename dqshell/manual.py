@@ -8,9 +8,8 @@ dqshell.pyz has them inside. So a message must not simply say `man dqshell`:
     dqshell.pyz          unzip -p /usr/local/bin/dqshell man/dqshell.1 | man -l -
 """
 
-from __future__ import annotations
-
 import os
+lazy from shlex import quote
 
 _SECTIONS = {"dqshell-config": 5, "dqshell-outcomes": 7}  # all others are in section 1
 _SYSTEM_PREFIXES = ("/usr", "/usr/local")
@@ -19,8 +18,6 @@ _MAX_PREFIX_LEVELS = 4  # from PREFIX/lib/python3.11/site-packages/dqshell up to
 
 def man_command(page: str) -> str:
     """The shell command that shows a page such as "dqshell-data"."""
-    from shlex import quote
-
     section = _SECTIONS.get(page, 1)
     if archive := getattr(__spec__.loader, "archive", ""):  # only the importer of zip files has that
         return f"unzip -p {quote(os.path.abspath(archive))} man/{page}.{section} | man -l -"

@@ -9,8 +9,6 @@ program that uses the library, that is the plain one below, which adds nothing. 
 put a subclass in its place while they run, with `using`: see commands/framework/writer.py and repl/writer.py.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

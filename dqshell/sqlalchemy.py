@@ -3,8 +3,6 @@
 This is SQLAlchemy's own dialect for SQLite over `dqshell.driver`. What differs is listed in docs/reference/library.md.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from importlib import import_module
 from types import ModuleType

@@ -4,14 +4,16 @@ Importing the rest takes a moment, in which Ctrl-C would print a traceback. So t
 program silently, until cli/main.py installs the real handlers. It also answers --version without those imports.
 """
 
-from __future__ import annotations
-
 import codecs
 import gc
 import os
 import signal
 import sys
 from contextlib import suppress
+lazy import locale
+
+lazy from .cli.main import main as run_program
+lazy from .cli.versions import version_line
 
 
 def main() -> None:
@@ -21,16 +23,12 @@ def main() -> None:
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # shells let background jobs ignore SIGINT
         signal.signal(signal.SIGINT, lambda *_: os._exit(130))
     if sys.argv[1:] == ["--version"]:  # this needs no command and no driver
-        from .cli.versions import version_line
-
         with suppress(OSError):  # if the output fails, the program below reports that
             os.write(1, version_line().encode())
             return
     if sys.flags.utf8_mode:
         _follow_locale()
-    from .cli.main import main
-
-    main()
+    run_program()
 
 
 def _follow_locale() -> None:
@@ -39,8 +37,6 @@ def _follow_locale() -> None:
     In that mode, which is the default from Python 3.15 on, Python ignores the locale when it decodes arguments and file
     names. An é would reach the database as a byte that is not UTF-8. The mode cannot be changed while Python runs.
     """
-    import locale
-
     with suppress(LookupError):  # Python does not know the encoding, and could not start with it
         if codecs.lookup(locale.nl_langinfo(locale.CODESET)).name not in ("utf-8", "ascii"):
             os.execv(sys.executable, [sys.executable, "-X", "utf8=0", *sys.orig_argv[1:]])

@@ -4,10 +4,8 @@ It is no node, so each reader of a list of members leaves it out: that of a node
 cluster.yaml, into which an application may have copied it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 ADDRESS = "127.0.0.1:1"  # nothing listens there, and a leader sends nothing to a spare
 
@@ -22,12 +20,9 @@ class _Listed(Protocol):
     def role(self) -> int: ...
 
 
-_AnyListed = TypeVar("_AnyListed", bound=_Listed)
-
-
 def is_temporary(address: object, role: object) -> bool:
     return address == ADDRESS and role == _SPARE
 
 
-def without_temporary_spare(members: Iterable[_AnyListed]) -> list[_AnyListed]:
+def without_temporary_spare[AnyListed: _Listed](members: Iterable[AnyListed]) -> list[AnyListed]:
     return [member for member in members if not is_temporary(member.address, member.role)]

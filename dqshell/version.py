@@ -4,8 +4,6 @@ A built package has the commit in a file, and in a clone, git tells it. The buil
 so it uses only the standard library.
 """
 
-from __future__ import annotations
-
 import pkgutil
 import subprocess
 from pathlib import Path
@@ -30,7 +28,7 @@ def commit_of(root: Path) -> str:
     try:
         head = subprocess.run([*git, "rev-parse", "--short=10", "HEAD"], capture_output=True, check=True)
         changes = subprocess.run([*git, "status", "--porcelain", "-uno"], capture_output=True, check=True)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return ""
     name = head.stdout.decode().strip()
     if changes.stdout:

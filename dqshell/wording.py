@@ -1,10 +1,9 @@
 """Put numbers, sizes, durations and lists into words, in the same way in every message."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+lazy from difflib import get_close_matches
 
 _SIZE_UNITS = (("GB", 1000**3), ("MB", 1000**2), ("KB", 1000))
 _TIME_UNITS = (("day", 86400), ("hour", 3600), ("minute", 60))
@@ -71,8 +70,6 @@ def on_one_line(text: str, may_wrap: bool = False) -> str:
 
 def similar(word: str, known: Iterable[str], most: int = 1, similarity: float = 0.6) -> list[str]:
     """The known words of which this one may be a misspelling, the likeliest first."""
-    from difflib import get_close_matches  # only a mistake needs it
-
     return get_close_matches(word, known, most, similarity)
 
 

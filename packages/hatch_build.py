@@ -9,8 +9,6 @@ Without a compiler, Python's headers or mypy the package is complete all the sam
 error.
 """
 
-from __future__ import annotations
-
 import os
 import runpy
 import shlex

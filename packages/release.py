@@ -7,8 +7,6 @@ others. build/release/COMMIT/ has the output of each attempt, and lists them all
 
 # This runs outside .venv, which some checks make anew. So it uses only the standard library.
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os

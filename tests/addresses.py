@@ -1,7 +1,5 @@
 """Addresses for tests that need one at which nothing answers. Hosts that need not exist are named under .invalid."""
 
-from __future__ import annotations
-
 import atexit
 import socket
 

@@ -1,12 +1,8 @@
 """Certificates of every kind, made by the openssl program."""
 
-from __future__ import annotations
-
 import subprocess
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from pathlib import Path
+from pathlib import Path
+from typing import NamedTuple
 
 _CONFIGURATION = """\
 [ca]

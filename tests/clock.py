@@ -1,15 +1,11 @@
 """A simulated clock, which takes the place of dqshell/system/clock.py for the whole program."""
 
-from __future__ import annotations
-
 import threading
 import time
-from typing import TYPE_CHECKING
+
+import pytest
 
 from dqshell.system import clock, interrupts
-
-if TYPE_CHECKING:
-    import pytest
 
 _MAX_PAUSES = 20_000
 _MAX_THREAD_WORK_SECONDS = 5.0  # real ones; a thread that takes longer is blocked, for example by a lock of the test

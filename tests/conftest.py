@@ -5,8 +5,6 @@ DQSHELL_TEST_LAUNCHER runs the nodes on another libdqlite: it is put before thei
 @pytest.mark.servers(before="1.12", since="1.18.2").
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import re
@@ -15,27 +13,24 @@ import signal
 import socket
 import subprocess
 import sys
+from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from functools import cache, wraps
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from dqshell.errors import Error
+from dqshell.sandbox.local import Sandbox
 from tests import marks, summary
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.interrupt import listening
 from tests.isolation import is_isolated
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.memory import Shell
+from tests.memory import Shell
 
 ROOT = Path(__file__).parent.parent
 
@@ -201,7 +196,7 @@ def launcher() -> list[str]:
     return shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
 
 
-Version = tuple[int, ...]
+type Version = tuple[int, ...]
 
 
 def _version(text: str) -> Version:

@@ -1,7 +1,5 @@
 """What a message has to tell, whatever its words are."""
 
-from __future__ import annotations
-
 import re
 
 from dqshell.driver.routing.advice.finding import Finding

@@ -1,18 +1,13 @@
 """Ctrl-C at any moment of the program, one after another."""
 
-from __future__ import annotations
-
 import os
 import signal
+from collections.abc import Iterator
 from contextlib import contextmanager
 from threading import get_ident
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from dqshell.system import interrupts
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 @contextmanager

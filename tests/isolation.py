@@ -4,8 +4,6 @@ These must be on loopback, or the test must run in a network namespace, as with 
 in tests/cli/program.py check that. As a program, this module is dqshell with that check.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -5,8 +5,6 @@ slow        it starts nodes of its own, or is in tests/tools, or is not among th
 exhaustive  it is not among three times as many cases of a `sampled` test, which CI runs
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from random import Random
 

@@ -1,16 +1,11 @@
 """Consoles and interpreters whose input and output are in memory."""
 
-from __future__ import annotations
-
 from io import BytesIO, StringIO
-from typing import TYPE_CHECKING
 
+from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.output.console import Console
 from dqshell.render.settings import Settings
 from dqshell.system.environment import Environment
-
-if TYPE_CHECKING:
-    from dqshell.commands.sql.interpreter import Interpreter
 
 
 class Terminal(StringIO):

@@ -1,14 +1,9 @@
 """The program as a user has it: a command on the PATH."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from tests.cli.program import command, surroundings
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def with_dqshell(directory: Path, before: str = "", **variables: str) -> dict[str, str]:

@@ -1,7 +1,5 @@
 """Choose the tests of `./dev test --quick`: those of `./dev test` that need no nodes."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """Tables with random keys, and the size of the commits that a node has written to its log."""
 
-from __future__ import annotations
-
 import csv
 import re
 import sqlite3

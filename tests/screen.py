@@ -1,20 +1,14 @@
 """A terminal with a program on it: keys go in, and what stands on the screen is looked at."""
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
+from pathlib import Path
 
 import pexpect
 import pyte
+from pyte.screens import Char
 
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from pathlib import Path
-
-    from pyte.screens import Char
 
 # So tall that nothing scrolls away.
 LINES = 240
@@ -91,7 +85,7 @@ class Screen:
         """Whether there was something."""
         try:
             text = self._child.read_nonblocking(1 << 16, limit)
-        except (pexpect.TIMEOUT, pexpect.EOF):
+        except pexpect.TIMEOUT, pexpect.EOF:
             return False
         self.received += text
         self._stream.feed(text)

@@ -6,15 +6,11 @@ A snapshot is made after THRESHOLD entries; TRAILING ones before it stay in the 
 for both, libdqlite decides, also on the releases for which a sandbox postpones snapshots.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import sys
+from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+from typing import Any
 
 
 def launcher(before: Sequence[str], threshold: int = 0, trailing: int = 0) -> list[str]:

@@ -3,8 +3,6 @@
 `.ci/run` names a file in DQSHELL_TEST_SUMMARY, prints it at its end, and fails if a line begins with NOT RUN.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Alembic does on a cluster what it does on SQLite, with the env.py that it writes itself."""
 
-from __future__ import annotations
-
 import io
 import logging.config
 

@@ -1,7 +1,5 @@
 """Applications with SQLAlchemy's mapper, threads and processes give the same result on a cluster as on SQLite."""
 
-from __future__ import annotations
-
 import multiprocessing
 import uuid
 from concurrent.futures import ThreadPoolExecutor

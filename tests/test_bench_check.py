@@ -1,7 +1,5 @@
 """`./dev bench --check` reads the figure that a benchmark has printed, however it is aligned."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.bench.big import compared

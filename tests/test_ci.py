@@ -1,7 +1,5 @@
 """What decides whether a run of the tests passes, tried on a small suite in a folder of its own."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

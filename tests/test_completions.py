@@ -1,16 +1,14 @@
 """What Tab offers: asked of the program itself, and typed in real shells."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import socket
 import subprocess
 import time
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,18 +16,14 @@ from dqshell.cli import completion
 from dqshell.cli.main import run
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.render.settings import MODE_NAMES
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
 from tests.on_path import with_dqshell
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 SCRIPTS = Path(__file__).parent.parent / "completions"
 FILES = {"bash": "dqshell.bash", "zsh": "_dqshell", "fish": "dqshell.fish"}

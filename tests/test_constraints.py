@@ -1,7 +1,5 @@
 """constraints.txt pins all that ./dev installs, so that no later release of a tool can fail an unchanged commit."""
 
-from __future__ import annotations
-
 from importlib.metadata import requires
 from pathlib import Path
 

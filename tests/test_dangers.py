@@ -1,7 +1,5 @@
 """No option hides that a node may crash or be damaged: such a text goes to `danger`, `caveat` or `warning`."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator
@@ -29,7 +27,7 @@ HARMLESS = (
     "You still see results, errors, and warnings that data may be lost or that a node may crash",
 )
 
-Definitions = dict[str, list[ast.AST]]
+type Definitions = dict[str, list[ast.AST]]
 
 
 def name_of(node: ast.AST) -> str:

@@ -1,7 +1,5 @@
 """A copy of an error keeps all that was known, and draws the right conclusions from what is added."""
 
-from __future__ import annotations
-
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 

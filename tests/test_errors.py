@@ -1,7 +1,5 @@
 """The tree of errors: what servers answer, which class it becomes, and what that class says of the statement."""
 
-from __future__ import annotations
-
 import inspect
 import pickle
 import re

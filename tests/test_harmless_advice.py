@@ -1,7 +1,5 @@
 """No message or help text tells the user to delete data or backups. It says to move them aside."""
 
-from __future__ import annotations
-
 import ast
 import re
 

@@ -1,23 +1,19 @@
 """The house rules: arrows between rooms point down, rooms keep their privacy, modules stay small.
 
 A room is a package or a module directly under dqshell/. The rules are checked by parsing the
-imports, those inside functions and those only for the type checker included.
+imports, the lazy ones included.
 """
-
-from __future__ import annotations
 
 import ast
 import graphlib
 import re
 from collections import Counter
+from collections.abc import Iterable, Iterator
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
 
 ROOT = Path(__file__).parent.parent
 PACKAGE = "dqshell"
@@ -446,7 +442,7 @@ def test_an_arrow_that_points_up_is_seen_however_it_is_written(tmp_path: Path) -
         sql__splitter="",
         wire__rows="def late():\n    import dqshell.driver.dial\n",
         driver__dial="from ..sql import splitter\n",
-        driver__leader="if TYPE_CHECKING:\n    from dqshell.cluster import Node\n",
+        driver__leader="import os\nlazy from dqshell.cluster import Node\n",
         cluster__probe="from dqshell import sql, __version__\nfrom dqshell.driver import dial\n",
         render__table="from dqshell.errors import Error\nfrom . import modes\nimport json\n",
     )

@@ -1,7 +1,5 @@
 """A message names a man page with a command that finds it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

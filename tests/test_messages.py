@@ -1,7 +1,5 @@
 """docs/reference/messages.md quotes messages as the program has them. Other tests look for Facts in them."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -9,8 +9,6 @@ Code *reads* a text if it searches, cuts or compares it. The text counts as one 
 The texts of servers and libraries may be read, and so may the user's SQL.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping

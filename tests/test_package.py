@@ -1,7 +1,5 @@
 """What a packager gets: a wheel for all Pythons with all that belongs to it, and a source archive; reproducible."""
 
-from __future__ import annotations
-
 import platform
 import re
 import shutil

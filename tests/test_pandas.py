@@ -1,9 +1,7 @@
 """pandas reads and writes tables through both: a connection, and an engine of SQLAlchemy."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from datetime import date, time
-from typing import TYPE_CHECKING
 
 import numpy as np
 import pandas as pd
@@ -13,11 +11,7 @@ import sqlalchemy as sa
 from dqshell import driver
 from dqshell.driver.pep249.adapting import sql_values
 from dqshell.errors import Outcome, ProgrammingError
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:pandas only supports SQLAlchemy:UserWarning")]
 

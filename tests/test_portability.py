@@ -5,8 +5,6 @@ whatever the machine has. The names here were found by comparing `dir()` of thei
 Debian 12.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 

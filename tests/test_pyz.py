@@ -1,23 +1,18 @@
 """dqshell.pyz: the program as one file, which runs where nothing of it is installed."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
 import sys
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import surroundings
 from tests.data_directory.build import Home
 from tests.repl.terminal import Terminal
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -6,15 +6,13 @@ so may widths of tables. So may ports, and it is open which of two followers bec
 nodes to the ports in the text will do, as long as it is the same everywhere in a block.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 from itertools import permutations
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -24,14 +22,9 @@ from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.routing.member_releases import USE_ONLY_ONE
 from dqshell.errors.facts import EXIT_CODE_MEANINGS
 from dqshell.render.settings import MODE_NAMES
+from dqshell.sandbox.local import Sandbox
 from tests.on_path import with_dqshell
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
-
 
 ROOT = Path(__file__).parent.parent
 README = ROOT / "README.md"

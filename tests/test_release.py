@@ -1,7 +1,5 @@
 """`./dev release`, in a small repository whose chores only write down that they were called."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

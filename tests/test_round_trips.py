@@ -1,33 +1,27 @@
 """Hostile values of every type, sent through every way in and out. Each comes back as it was, with its type."""
 
-from __future__ import annotations
-
 import json
 import random
 import struct
+from collections.abc import Sequence
 from math import inf, isfinite
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.commands.data.exporting import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from dqshell.tools.import_export.exporting import TableExport, export_to_file
 from dqshell.tools.import_export.importing.plan import ImportPlan, form_of
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.source import ImportSource
+from dqshell.wire.values import Value
 from tests.cli.program import within
 from tests.memory import Shell, console, said
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from dqshell.wire.values import Value
-
-    Row = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 pytestmark = pytest.mark.slow
 

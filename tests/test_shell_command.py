@@ -1,13 +1,10 @@
 """Commands that we suggest do what they say, whatever the names in them contain."""
 
-from __future__ import annotations
-
 import ast
 import random
 import re
 import subprocess
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -16,9 +13,7 @@ from dqshell.commands.framework.words import quoted, split_words
 from dqshell.shell_command import shell_command
 from tests.cli.program import within
 from tests.data_directory.build import Home, RaftConfiguration, StoredMember, flip
-
-if TYPE_CHECKING:
-    from tests.memory import Shell
+from tests.memory import Shell
 
 pytestmark = pytest.mark.slow
 

@@ -1,10 +1,8 @@
 """SQLAlchemy works on a cluster as it does on SQLite, and its pools survive a failover."""
 
-from __future__ import annotations
-
 import gc
+from collections.abc import Iterator
 from datetime import date, datetime
-from typing import TYPE_CHECKING
 from unittest.mock import Mock
 
 import pytest
@@ -15,11 +13,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 from dqshell import __version__
 from dqshell.driver import ServerInfo
 from dqshell.errors import BusySnapshot, Outcome, TransactionLost
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 
 class Base(DeclarativeBase):

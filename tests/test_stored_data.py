@@ -7,8 +7,6 @@ The releases worked on three voters and a spare at ADDRESSES, whose ids are in i
 table `t`, for which the first release has printed ROWS as in rows.txt. An archive is of a cluster of one node.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Rules for readable code that ruff cannot check."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 from pathlib import Path
@@ -13,6 +11,7 @@ PACKAGE = Path(__file__).parent.parent / "dqshell"
 MOST_DECISIONS = 20  # in one function; unlike ruff, this also counts `and`, `or` and conditional expressions
 FACTS_OF_ERRORS = {"message", "reason", "advice", "stays", "contact", "exit_code", "asks_for_rollback"}
 CLOCK_FUNCTIONS = {"monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns", "sleep"}
+CLASSES_WITH_FIELDS = ("dataclass", "NamedTuple", "TypedDict", "Protocol")
 OUR_CLOCK = {"monotonic", "sleep", "sleep_uninterrupted", "wait"}
 
 
@@ -75,12 +74,32 @@ def decides_too_much(node):
     return isinstance(node, ast.FunctionDef) and decisions(node) > MOST_DECISIONS
 
 
+def loads_a_lazy_name_in_a_field(node):
+    """A dataclass, a NamedTuple and their like evaluate the types of their fields when they are defined."""
+    if not isinstance(node, ast.Module):
+        return False
+    lazy = {name.asname or name.name for one in node.body if getattr(one, "is_lazy", False) for name in one.names}
+    types = [field.annotation for one in node.body if has_fields(one) for field in one.body if is_field(field)]
+    return any(isinstance(name, ast.Name) and name.id in lazy for kind in types for name in ast.walk(kind))
+
+
+def has_fields(node):
+    if not isinstance(node, ast.ClassDef):
+        return False
+    return any(ast.unparse(one).startswith(CLASSES_WITH_FIELDS) for one in [*node.bases, *node.decorator_list])
+
+
+def is_field(node):
+    return isinstance(node, ast.AnnAssign)
+
+
 RULES = [
     nests_conditional_expressions,
     multiplies_by_a_flag,
     edits_an_error,
     decides_too_much,
     takes_its_own_clock,
+    loads_a_lazy_name_in_a_field,
 ]
 EXEMPT = {
     edits_an_error: {"errors/base.py"},  # it makes the copies
@@ -101,7 +120,7 @@ def violations(rule):
     for path in sorted(PACKAGE.rglob("*.py")):
         if path.relative_to(PACKAGE).as_posix() in EXEMPT.get(rule, ()):
             continue
-        yield from (f"{path}:{node.lineno}" for node in nodes(path) if rule(node))
+        yield from (f"{path}:{getattr(node, 'lineno', 1)}" for node in nodes(path) if rule(node))
 
 
 @pytest.mark.parametrize("rule", RULES)
@@ -121,6 +140,11 @@ def test_the_source_keeps_the_rule(rule):
         (takes_its_own_clock, "time.sleep(1)", "clock.sleep(1)"),
         (takes_its_own_clock, "from ..system.clock import sleep", "from ..system import clock"),
         (takes_its_own_clock, "from .clock import monotonic", "from .clock import RevisionClock"),
+        (
+            loads_a_lazy_name_in_a_field,
+            "lazy from a import B\n@dataclass(frozen=True)\nclass C: b: B | None",
+            "lazy from a import B\ntype D = B\n@dataclass(frozen=True)\nclass C: b: D | None",
+        ),
     ],
 )
 def test_a_rule_notices_what_it_forbids(rule, wrong, right):

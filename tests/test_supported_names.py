@@ -3,8 +3,6 @@
 An item of the page lists the names with which it begins. An indented item lists members of the class above it.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re
@@ -34,7 +32,7 @@ def is_ours(value: object) -> bool:
 def exports(module: ModuleType) -> Iterator[tuple[str, Any]]:
     """What is in `__all__` or could be: not submodules, nor what the module imports from the standard library."""
     for name in dir(module):
-        if name.startswith("_") or name == "TYPE_CHECKING":
+        if name.startswith("_"):
             continue
         value = getattr(module, name)
         is_constant = not (hasattr(value, "__module__") or inspect.ismodule(value))

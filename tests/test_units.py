@@ -1,7 +1,5 @@
 """The units for systemd do what they say. tests/deb has them in the installed package."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

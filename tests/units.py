@@ -1,7 +1,5 @@
 """The units for systemd, and the commands that it would run for them."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

@@ -13,8 +13,6 @@ commands that start and stop an application. A family is a group of applications
 Incus. Each has a module: lxd.py (with local_db.py), kubernetes.py, microcluster.py, juju.py. None talks to a node.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Mapping
 

@@ -13,8 +13,6 @@ class, "it" is the application. A lost member is one whose machine is gone for g
 `variables` are the environment variables. A patch is a change that an application applies to its data only once.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

@@ -13,21 +13,16 @@ For example, a row of LXD's table `nodes` with the state 2 becomes a ListedMembe
 "Evacuated" is LXD's word for a member whose workloads were moved away or stopped, usually for maintenance.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ..wording import listed
+lazy from ..data_directory.configuration import StoredMember
 
-if TYPE_CHECKING:
-    from ..data_directory.configuration import StoredMember
-
-
-Tables = Mapping[str, Collection[str]]
+type Tables = Mapping[str, Collection[str]]
 """The columns of a database's tables, by table."""
 
 
@@ -210,14 +205,17 @@ class Patch(NamedTuple):
     is_missing_sql: str  # the query that tells whether a database lacks the change
 
 
+type StoredMembers = Sequence[StoredMember]
+
+
 @dataclass(frozen=True)
 class RecoveryFacts:
     """What an application must know about a recovery, which rewrites the members after the majority was lost."""
 
     directory: str  # the data directory that is written
-    kept: Sequence[StoredMember]  # the remaining members with their new addresses and roles; the first one leads
-    lost: Sequence[StoredMember]  # the members that are left out
-    moved: Sequence[StoredMember]  # the remaining members that have a new address
+    kept: StoredMembers  # the remaining members with their new addresses and roles; the first one leads
+    lost: StoredMembers  # the members that are left out
+    moved: StoredMembers  # the remaining members that have a new address
     names: Mapping[int, str]  # the application's names for all of them, by id
     former_directory: str = ""  # where the data stays as it was before the recovery
 

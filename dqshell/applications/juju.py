@@ -9,12 +9,13 @@ certificate and its key are inside a YAML file: an agent's agent.conf or, since 
 The methods override those of `Application`, which documents them. See Juju's source: internal/database, domain/schema.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
+lazy import ipaddress
+
+lazy import yaml
 
 from ..config import servers
 from ..config.profiles import AccessDenied, NotInstalled, demand, exists
@@ -160,8 +161,6 @@ class Juju(Application):
 
 
 def _is_loopback(address: str) -> bool:
-    import ipaddress  # slow to import
-
     host = address.rpartition(":")[0].strip("[]")
     try:
         return ipaddress.ip_address(host).is_loopback
@@ -189,14 +188,12 @@ def _find_key_pair(directory: str) -> dict[str, Setting]:
 
 def _key_pair_in(path: str) -> dict[str, Setting]:
     """The settings for the certificate and the key in this file; empty unless it has both. Raises AccessDenied."""
-    import yaml
-
     if not exists(path):
         return {}
     demand(path)
     try:
         content = yaml.safe_load(small_files.read(path, small_files.MAX_YAML_BYTES))
-    except (OSError, yaml.YAMLError):
+    except OSError, yaml.YAMLError:
         return {}
     if not isinstance(content, dict):
         return {}

@@ -12,8 +12,6 @@ without the `needed` files. The `lasting` files need not exist on every member, 
 `elsewhere` tells the user what an archive does not hold (see member_files.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

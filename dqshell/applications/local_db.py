@@ -6,17 +6,16 @@ machine's copy of the list of members. lxd.py reads that table to find the serve
 Every `health` imports this module, so the functions import the slow modules that only they need.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import shutil
+lazy import sqlite3
+lazy from urllib.parse import quote
 
 from ..data_directory.files import Folder, neighbour
-
-if TYPE_CHECKING:
-    import sqlite3
+lazy from ..system.scratch_folder import scratch_folder
 
 NAME = "local.db"
 
@@ -32,10 +31,6 @@ def opened(files: Folder) -> Iterator[str]:
     if files.path:
         yield path_of(files.path)
         return
-    import shutil
-
-    from ..system.scratch_folder import scratch_folder
-
     with files.open(f"../{NAME}") as packed, scratch_folder() as folder:
         path = os.path.join(folder, NAME)
         with open(path, "wb") as copy:
@@ -57,8 +52,6 @@ def replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) -> 
 
 def keep_copy(path: str, suffix: str) -> None:
     """Copy the file to its name with `suffix` at the end. Raises OSError."""
-    import shutil
-
     if os.path.exists(_journal_of(path)):
         with _connect(path, "rw") as local:
             local.execute("SELECT count(*) FROM sqlite_master")  # rolls back what a killed application has left
@@ -75,10 +68,6 @@ def query(path: str, sql: str) -> list[Any]:
     except OSError as error:
         if "readonly database" not in str(error) or not os.path.exists(_journal_of(path)):
             raise
-    import shutil
-
-    from ..system.scratch_folder import scratch_folder
-
     # The application was killed during a write. SQLite must roll that back before it can read, so it gets a copy.
     with scratch_folder() as folder:
         copy = shutil.copyfile(path, os.path.join(folder, NAME))
@@ -94,9 +83,6 @@ def _journal_of(path: str) -> str:
 @contextmanager
 def _connect(path: str, mode: str) -> Iterator[sqlite3.Connection]:
     """Open an SQLite file that exists. Turns SQLite's errors into OSError."""
-    import sqlite3
-    from urllib.parse import quote
-
     try:
         uri = f"file:{quote(os.fsencode(os.path.realpath(path)))}?mode={mode}"
         with closing(sqlite3.connect(uri, uri=True, timeout=1.0)) as local:

@@ -16,8 +16,6 @@ It acts as the leader only if that copy says voter (gateway.go, isLeader). Other
 why a recovery corrects local.db, too. See the source of LXD: lxd/cluster, lxd/db.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from time import time

@@ -11,8 +11,6 @@ wildcard only in a folder that the application fills itself. The other patterns 
 missing.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from fnmatch import filter as matching

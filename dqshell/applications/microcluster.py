@@ -14,14 +14,15 @@ truststore follows the table with each heartbeat, but nothing reconciles the tab
 all these places.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any, ClassVar
+lazy import shutil
+
+lazy import yaml
 
 from ..config.profiles import NotInstalled, demand, exists, member_pair
 from ..config.schema import Setting
@@ -188,8 +189,6 @@ class Microcluster(Application):
         `recovery.kept` are the members that stay, of which the first is the one whose directory is recovered.
         `recovery.moved` are those with a new address. The old version of each path is kept with `suffix` added.
         """
-        import shutil  # slow to import
-
         if not recovery.moved:
             return []
         daemon, truststore, patch = (_state_file(recovery.directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
@@ -208,8 +207,6 @@ class Microcluster(Application):
         return [daemon, truststore, patch]
 
     def restore_files(self, directory: str, suffix: str) -> None:
-        import shutil  # slow to import
-
         daemon, truststore, patch = (_state_file(directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
         if os.path.exists(patch + suffix):  # the last copy that `correct_files` makes
             shutil.copyfile(daemon + suffix, daemon)
@@ -336,15 +333,13 @@ def _truststore_files(directory: str) -> list[str]:
 
 def _read_member(path: str) -> ListedMember:
     """The name and the address in daemon.yaml, or in a file of the truststore. Raises OSError."""
-    import yaml
-
     try:
         # A name such as 007 is text.
         content = yaml.load(small_files.read(path, small_files.MAX_YAML_BYTES), yaml.BaseLoader)
         return ListedMember(
             str(content["name"]), str(content["address"]), certificate=str(content.get("certificate", ""))
         )
-    except (yaml.YAMLError, KeyError, TypeError):
+    except yaml.YAMLError, KeyError, TypeError:
         raise OSError(errno.EINVAL, "it has no name and address", path) from None
 
 

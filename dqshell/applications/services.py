@@ -5,8 +5,6 @@ soon even if the cluster has no quorum. For example, a plain `snap restart lxd` 
 machine, so the restart is `snap restart --reload lxd`.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass, replace
 

@@ -10,8 +10,6 @@ With --trace-values, all texts are kept. reporter.py passes the exceptions in, a
 of the user's state directory.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import platform

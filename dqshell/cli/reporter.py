@@ -10,15 +10,12 @@ The log shows the steps of dqshell, from Python's `logging`. The level `debug` i
 that are exchanged with the nodes. It shows a server's text only if sqltext/masking.py lists it.
 """
 
-from __future__ import annotations
-
 import errno
 import logging
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from .. import __version__
 from ..commands.framework.call import Call
@@ -29,9 +26,8 @@ from ..errors.bugs import unforeseen
 from ..errors.classes import Cancelled, reason_of
 from ..output.console import Console
 from ..system.interrupts import note
-
-if TYPE_CHECKING:
-    from .bug_report import BugReports
+lazy from ..driver.node.trace import TraceFile
+lazy from .bug_report import BugReports
 
 _MAX_REMEMBERED_MESSAGES = 1000
 
@@ -72,8 +68,6 @@ class Reporter:
 
     @cached_property
     def _bugs(self) -> BugReports:
-        from .bug_report import BugReports
-
         return BugReports(self._command, self._show_traceback, self._with_values)
 
     def _thread_failed(self, failure: threading.ExceptHookArgs) -> None:
@@ -159,8 +153,6 @@ def _tracing(path: str, with_values: bool, is_option: bool, warn: Callable[[str]
     `is_option` is False if the path comes from the environment variable, which may have been set for other runs. If
     that file cannot be opened, or if the disk is full, `warn` is called, and the command runs without a trace.
     """
-    from ..driver.node.trace import TraceFile  # most runs have no trace
-
     file = TraceFile(path, with_values, warn)
     try:
         if path == "-":  # from the variable; the option has refused it

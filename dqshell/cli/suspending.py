@@ -17,21 +17,16 @@ middle of anything. So if it has interrupted a use of a connection, it returns, 
 use has ended (`when_free`). For the same reason, the handler writes its messages without the console's buffers.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Callable
 from contextlib import ExitStack
-from typing import TYPE_CHECKING
+lazy from subprocess import Popen
 
 from ..driver.node.cut_results import is_discarding
 from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors.classes import Cancelled, reason_of
 from ..system import clock, interrupts
-
-if TYPE_CHECKING:
-    from subprocess import Popen
 
 _NOTICE_AFTER_SECONDS = 0.5
 _HARM = "a query that stays open can harm the node"

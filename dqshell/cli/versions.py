@@ -1,7 +1,5 @@
 """Make the line that `dqshell --version` prints."""
 
-from __future__ import annotations
-
 import sys
 
 from .. import __version__

@@ -9,11 +9,9 @@ Problems are collected, not raised, so that `dqshell config check` can show all 
 and [queries]. Python's TOML parser tells no positions, so `lines` finds the line of each key.
 """
 
-from __future__ import annotations
-
 import os
 import re
-import sys
+import tomllib
 from collections.abc import Iterator, Mapping
 from functools import cached_property
 from typing import Any
@@ -25,14 +23,8 @@ from ..system.interrupts import raise_if_interrupted
 from ..wording import similar
 from .schema import CLUSTER, SHELL, Setting, SettingKey, from_directory
 
-if sys.version_info >= (3, 11):
-    import tomllib
-else:
-    import tomli as tomllib
-
-
 # What is wrong, and its place. A place is a line number, or the full name of a key: ("clusters", "prod", "timeout").
-Problem = tuple[str, tuple[str, ...] | int]
+type Problem = tuple[str, tuple[str, ...] | int]
 
 # Strings, comments, punctuation and line ends in TOML. Up to two more quotes may precede those that end a long string.
 # A string without an end matches, too, because a new search from each of its quotes would take quadratic time.

@@ -12,8 +12,6 @@ and `cert`:
 settings.py loads the files, and asks the Configuration which of them apply.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from ..errors import ConfigurationError

@@ -7,8 +7,6 @@ This module has the interface, the profile of the sandbox (the throw-away cluste
 functions with which profiles check for files. All other profiles are in `dqshell.applications`.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Mapping
@@ -98,7 +96,7 @@ def exists(path: str) -> bool:
     """Whether the file exists. Raises AccessDenied if we may not check."""
     try:
         os.stat(path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return False
     except OSError as error:
         raise AccessDenied(f"{path}: {reason_of(error)}") from None
@@ -112,7 +110,7 @@ def demand(*paths: str) -> None:
             descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)  # do not wait for a pipe
             is_file = stat.S_ISREG(os.fstat(descriptor).st_mode)
             os.close(descriptor)
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             raise NotInstalled(f"{path}: no such file") from None
         except OSError as error:
             raise AccessDenied(f"{path}: {reason_of(error)}") from None

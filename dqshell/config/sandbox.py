@@ -5,8 +5,6 @@ or address, after it has lost its disk or has moved. The package `sandbox` runs 
 and imports little, because every command without a cluster name checks for the user's sandbox.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from dataclasses import dataclass
@@ -103,7 +101,7 @@ def read(directory: str | Path) -> SandboxRecord:
         state = json.loads(text)
         nodes = [SandboxNode(**node) for node in state["nodes"]]
         return SandboxRecord(home, nodes, state["latency_ms"], state["launcher"], state["tls"])
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         raise SandboxError(
             f"there is no sandbox in {home}", advice=f"To start one:\n  {sandbox_command('up', home)}"
         ) from None

@@ -9,16 +9,15 @@ there; its `SettingType` checks and converts the values. A key in CLUSTER can be
     in a DSN, the URL of a database       dqlite://10.0.0.1:9001/shop?read_only=true
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import TypeGuard
+lazy import json
 
-Setting = str | float | bool
+type Setting = str | float | bool
 
 
 _SECONDS_IN = {"s": 1, "m": 60, "h": 3600}
@@ -83,8 +82,6 @@ class SettingType:
 
     def _commands(self, value: object) -> str:
         """A list of commands as one text, from which `commands_in` gets them back."""
-        import json
-
         if isinstance(value, str):
             value = [value]
         if value == [] or _is_list_of_texts(value):
@@ -109,8 +106,6 @@ class SettingType:
 
 def commands_in(setting: Setting | None) -> list[str]:
     """The commands in a setting of the type COMMANDS."""
-    import json
-
     return list(json.loads(str(setting or "[]")))
 
 

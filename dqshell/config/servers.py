@@ -7,11 +7,12 @@
 The setting `servers` in config.toml and DQSHELL_SERVERS have the same forms. settings.py calls these functions.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from typing import Any
+lazy from urllib.parse import unquote
+
+lazy import yaml
 
 from ..errors.classes import ConfigurationError
 from ..system import small_files
@@ -98,7 +99,6 @@ def _read_entries(path: str) -> list[dict[str, Any]]:
 
 def _read_yaml(path: str) -> Any:
     """The content of a YAML file. Raises ConfigurationError."""
-    import yaml  # slow to import
 
     class Loader(yaml.SafeLoader):
         def flatten_mapping(self, node: yaml.MappingNode) -> None:
@@ -115,7 +115,7 @@ def _read_yaml(path: str) -> Any:
         raise ConfigurationError(f"{place}: not YAML: {problem}") from None
     except RecursionError:
         raise ConfigurationError(f"{path}: not YAML: it is nested too deeply") from None
-    except (ValueError, LookupError, AttributeError, OverflowError):  # PyYAML raises these, as for the date 2027-99-99
+    except ValueError, LookupError, AttributeError, OverflowError:  # PyYAML raises these, as for the date 2027-99-99
         raise ConfigurationError(f"{path}: not YAML: a value does not fit its type") from None
 
 
@@ -124,8 +124,6 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
 
     Raises ConfigurationError, which names the `origin` of the text.
     """
-    from urllib.parse import unquote
-
     rest, _, query = text[len(SCHEME) :].partition("?")
     hosts, _, database = rest.partition("/")
     if "@" in hosts:
@@ -148,8 +146,6 @@ def read_dsn(text: str, origin: str) -> dict[str, Setting]:
 
 def _read_parameters(query: str, origin: str) -> dict[str, Setting]:
     """The settings after the question mark of a DSN. A name without a value switches a flag on."""
-    from urllib.parse import unquote
-
     settings: dict[str, Setting] = {}
     for pair in query.split("&"):
         name, equals, value = pair.partition("=")

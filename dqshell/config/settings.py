@@ -14,14 +14,12 @@ takes the timeout from the option, and the servers from the file.
 `load` reads the files, `cluster` returns the settings of the chosen cluster, and `Preferences` has those of the prompt.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ..errors import ConfigurationError, InterfaceError
 from ..shell_command import exact_command
@@ -31,12 +29,10 @@ from ..wording import did_you_mean, similar
 from . import servers
 from .schema import CLUSTER, SHELL, Setting, SettingKey, commands_in, from_directory
 from .servers import GivenServers
-
-if TYPE_CHECKING:
-    from .file import ConfigFile
-    from .merged import Configuration
-    from .profiles import Profile
-
+lazy from ..system.ownership import why_others_can_change
+lazy from .file import ConfigFile, read
+lazy from .merged import Configuration
+lazy from .profiles import AccessDenied, NotInstalled, Profile
 
 CONFIG = "DQSHELL_CONFIG"
 NAME = "DQSHELL_CLUSTER"
@@ -205,9 +201,6 @@ def load(variables: Mapping[str, str]) -> Configuration | None:
     own_path, system_path = _own_path(variables), locate_system(variables)
     if own_path is None and system_path is None:
         return None
-    from .file import read  # a run without the files needs no TOML parser
-    from .merged import Configuration
-
     own = _read_own(own_path) if own_path else None
     if CONFIG in variables and os.path.isfile(_system_path(variables)):
         with suppress(ConfigurationError):
@@ -219,8 +212,6 @@ def load(variables: Mapping[str, str]) -> Configuration | None:
 
 
 def _read_own(path: str) -> ConfigFile:
-    from .file import read
-
     if path in _pipes:
         return _pipes[path]
     is_pipe = False
@@ -348,8 +339,6 @@ def _of_profile(profile: Profile, variables: Mapping[str, str], has_servers: boo
     If the user has given servers, the files need not be here. Then only the settings that need no files (`static`)
     apply.
     """
-    from .profiles import AccessDenied, NotInstalled
-
     try:
         return profile.find(variables)
     except (NotInstalled, AccessDenied) as error:
@@ -377,8 +366,6 @@ def _drop_foreign_commands(file: ConfigFile, variables: Mapping[str, str]) -> li
     The user's own file is always trusted. A file below DQSHELL_ROOT never is, because it belongs to a container or
     another disk. Returns a notice if anything was dropped.
     """
-    from ..system.ownership import why_others_can_change
-
     if file.path == locate(variables):
         return []
     reason = "the file belongs to another system"

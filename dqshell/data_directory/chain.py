@@ -16,8 +16,6 @@ With a snapshot up to entry 100, `chain` sorts these files into the fields of a 
 The snapshot "covers" the entries up to its index: their effect is in it, so the log does not need them.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress

@@ -10,8 +10,6 @@ are those of dqlite's src/raft/configuration.c and uv_snapshot.c:
               u64 length; the members. Its own term and index are only in its name
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import Struct
 

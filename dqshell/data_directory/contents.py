@@ -9,8 +9,6 @@ If only the data of a batch is damaged, its entries become None, and the later o
     SegmentContents.sound    a
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import takewhile

@@ -11,8 +11,6 @@ LeftOut counts transactions outside the log, such as those in a segment that som
 tools/recovery/diagnosis.py explains the findings to the user.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Mapping
 from dataclasses import dataclass

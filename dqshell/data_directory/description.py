@@ -6,8 +6,6 @@ LogPosition, as an election does: the term counts first, so LogPosition(term=5, 
 LogPosition(term=4, index=120).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -14,8 +14,6 @@ An open segment is "stale" if it was left from an older copy of the directory. I
 entries do: if open-1 has entries of term 3 after the log has reached term 5, everything is read again without open-1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -10,24 +10,19 @@ are:
 The subclasses for tar files and for dqshell's archives are in tools/recovery.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import os
 import resource
 import stat
-from collections.abc import Iterator, Sequence
+from collections.abc import Buffer, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 from ..system.interrupts import raise_if_interrupted
 from .names import is_our_copy, is_read_by_nodes, open_segments
 from .source import ByteSource
-
-if TYPE_CHECKING:
-    from _typeshed import WriteableBuffer
-
+lazy from .segments import end_of_batches
 
 _MAX_LISTING_ATTEMPTS = 1000  # to see all files at one moment
 _MAX_SEARCHED_PATHS = 10_000  # files and subfolders to search; a program may keep many of its own there
@@ -130,8 +125,6 @@ class HeldFolder(Folder):
     """
 
     def __init__(self, path: str) -> None:
-        from .segments import end_of_batches  # most users of a Folder read no log
-
         super().__init__(path)
         self._held: dict[str, int] = {}  # the descriptor of each file, by name
         self._ends: dict[str, int] = {}  # where the complete batches of each open segment end
@@ -204,7 +197,7 @@ class _Part(VirtualFile):
         self._start = start
         self._size = size
 
-    def readinto(self, buffer: WriteableBuffer) -> int:
+    def readinto(self, buffer: Buffer) -> int:
         room = memoryview(buffer)[: max(self._size - self._position, 0)]
         count = os.preadv(self._descriptor, [room], self._start + self._position) if room else 0
         self._position += count

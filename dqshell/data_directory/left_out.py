@@ -11,8 +11,6 @@ has an equal one at the same index, or if the log has no entry there, but its sn
 If the name of the file does not tell its indexes, as with open-1, an equal entry anywhere in the log counts.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 

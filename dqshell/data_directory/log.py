@@ -11,8 +11,6 @@ damaged entry that is needed. Later ones are only counted, to tell the user what
 Within a segment, entries are stored in batches, each of which has its own checksums (see segments.py).
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Callable
@@ -39,7 +37,7 @@ from .segments import (
 )
 from .source import ByteSource
 
-Take = Callable[[ByteSource, Entry], None]
+type Take = Callable[[ByteSource, Entry], None]
 
 
 @dataclass(frozen=True)

@@ -4,8 +4,6 @@ libdqlite, apt and systemd need that library, too. It is loaded with ctypes, bec
 be a part of dqshell.pyz. pages.py calls `decompress` for each compressed snapshot.
 """
 
-from __future__ import annotations
-
 import ctypes
 from collections.abc import Iterator
 from ctypes import POINTER, byref, c_char_p, c_size_t, c_uint, c_void_p

@@ -8,8 +8,6 @@ version is valid. So if metadata1 has version 7 and term 3, and metadata2 has ve
 Both files have 32 bytes and no checksum: u64 format, u64 version, u64 term, u64 id of the node that got the vote.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import Struct
 

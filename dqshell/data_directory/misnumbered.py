@@ -13,8 +13,6 @@ that name skips these 20 entries. Two signs give such a segment away:
 `read_directory` reports such segments as damage, and reads the log without them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -16,8 +16,6 @@ The last kind may be another node's data, so it is never damage.
 log. A `fingerprint` is the term and the checksum of an entry, and `directory.entries` has one for each index.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from posixpath import basename, dirname
@@ -119,7 +117,7 @@ class MisplacedFiles:
         try:
             with self._files.source(name) as source:
                 return is_compressed(source) or int.from_bytes(source.read(0, FIRST_BATCH_OFFSET), "little") == FORMAT
-        except (Damaged, OSError):
+        except Damaged, OSError:
             return False
 
     def _check_copy(self, folder: str, other: DataDirectory) -> None:

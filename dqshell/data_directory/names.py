@@ -14,8 +14,6 @@ The names tell most of what a directory has, without any file being read. Somebo
     tmp-NAME                  incomplete
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass

@@ -16,8 +16,6 @@ The format of a snapshot is that of dqlite's src/fsm.c:
               after a commit, 16 bytes more, the page. Numbers are big-endian here, as in the main file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from io import BytesIO
 

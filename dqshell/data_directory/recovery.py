@@ -17,8 +17,6 @@ with the same term and index are equal. If the terms met, the leader of those me
 and so mix the pages of two databases. TERM_STEP is the distance that we keep.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -16,8 +16,6 @@ log.py reports a repeat as damage, and skips its entries.
 A *batch* is a group of entries that a node has written at once, with one checksum.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress

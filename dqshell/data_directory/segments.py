@@ -17,8 +17,6 @@ of type 2 change anything: they have the pages of one transaction, which dqlite 
 the pages 1 and 5 of the database shop is read as Frames with `database` "shop" and `numbers` [1, 5].
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence

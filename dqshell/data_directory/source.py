@@ -4,8 +4,6 @@ All decoders of this package read through a ByteSource. A damaged file may claim
 beyond the end raises CutOff before any memory is allocated. Each read from the disk also checks for Ctrl-C.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import BinaryIO
 from zlib import crc32

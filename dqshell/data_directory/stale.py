@@ -8,8 +8,6 @@ away by going back in time: an entry of term 3 follows one of term 5, or a datab
 only the log. So it shows each entry to a StaleWatch, which calls `read_directory` only after such a sign.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

@@ -11,8 +11,6 @@ For a log with the closed segments 1-100 and 101-200, and no snapshot:
     101-200 has a wrong checksum    the node renames that file, tries again, and starts: `last` is 100
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 

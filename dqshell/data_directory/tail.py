@@ -12,8 +12,6 @@ A segment is followed by its inode, because the node renames it when it is full,
 restart. A closed segment that was never followed is not read, because it may be a shortened copy with old entries.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import suppress
@@ -90,7 +88,7 @@ class LogTail:
         """Returns False if this closed segment was never followed."""
         try:
             self._followed.pop(os.stat(os.path.join(self._files.path, name)).st_ino).file.close()
-        except (KeyError, FileNotFoundError):
+        except KeyError, FileNotFoundError:
             return False
         return True
 

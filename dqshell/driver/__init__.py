@@ -21,8 +21,7 @@ docs/reference/api.md lists the supported names. `connect` returns a `DatabaseCo
 low-level one to a single node.
 """
 
-from importlib import import_module
-from typing import TYPE_CHECKING
+lazy from sqlite3 import Row
 
 from ..errors import (
     DatabaseError,
@@ -37,44 +36,25 @@ from ..errors import (
 from ..wire.messages import SPARE, STANDBY, VOTER, Server, ServerInfo
 from .node.connection import Connection
 from .routing.network import Limits, Listener, Network
-
-# Any other name that is not imported above comes from pep249/interface.py.
-_IMPORTED_WHEN_USED = {"Result": ".routing.reply", "Row": "sqlite3", "Session": ".sessions.session"}
-_IMPORTED_WHEN_USED |= dict.fromkeys(("Cursor", "DatabaseConnection", "InternalError", "Warning"), ".pep249.connection")
-
-if TYPE_CHECKING:
-    from sqlite3 import Row
-
-    from .pep249.connection import Cursor, DatabaseConnection, InternalError, Warning
-    from .pep249.interface import (
-        BINARY,
-        DATETIME,
-        NUMBER,
-        ROWID,
-        STRING,
-        Binary,
-        Date,
-        DateFromTicks,
-        Time,
-        TimeFromTicks,
-        Timestamp,
-        TimestampFromTicks,
-        connect,
-        run_transaction,
-    )
-    from .routing.reply import Result
-    from .sessions.session import Session
-else:
-
-    def __getattr__(name: str) -> object:
-        """Import sessions, and the interface of PEP 249, when they are used. Many commands do without them."""
-        if name not in __all__:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module(_IMPORTED_WHEN_USED.get(name, ".pep249.interface"), __name__), name)
-
-    def __dir__() -> list[str]:
-        return sorted({*globals(), *__all__})
-
+lazy from .pep249.connection import Cursor, DatabaseConnection, InternalError, Warning
+lazy from .pep249.interface import (
+    BINARY,
+    DATETIME,
+    NUMBER,
+    ROWID,
+    STRING,
+    Binary,
+    Date,
+    DateFromTicks,
+    Time,
+    TimeFromTicks,
+    Timestamp,
+    TimestampFromTicks,
+    connect,
+    run_transaction,
+)
+lazy from .routing.reply import Result
+lazy from .sessions.session import Session
 
 apilevel, threadsafety, paramstyle = "2.0", 1, "qmark"
 

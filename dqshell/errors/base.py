@@ -11,35 +11,27 @@ The message is made from the facts: "line 12: the connection was reset; the tran
 applied". Code decides by the facts, and never by that text. facts.py defines them, and classes.py has the subclasses.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, TypedDict, TypeVar
+from typing import Self, TypedDict, Unpack
 
 from .code_names import sqlite_name
 from .facts import NOTHING_OF_TRANSACTION_APPLIED, Contact, Effect, ExitCode, Outcome, Partial, describe
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
-
-    from .short_form import Mismatch
-
-    class _Replaced(TypedDict, total=False):
-        """The facts that `Error.amended` can replace. The outcome is not among them."""
-
-        reason: str
-        advice: str
-        caution: str
-        code: int | None
-        node: str | None
-        statement: str | None
-        exit_code: ExitCode
-        stays: bool
-        contact: Contact
-        asks_for_rollback: bool
-        mismatch: Mismatch | None
+from .short_form import Mismatch
 
 
-_AnyError = TypeVar("_AnyError", bound="Error")
+class _Replaced(TypedDict, total=False):
+    """The facts that `Error.amended` can replace. The outcome is not among them."""
+
+    reason: str
+    advice: str
+    caution: str
+    code: int | None
+    node: str | None
+    statement: str | None
+    exit_code: ExitCode
+    stays: bool
+    contact: Contact
+    asks_for_rollback: bool
+    mismatch: Mismatch | None
 
 
 def _beginning_with(caution: str, text: str) -> str:
@@ -112,13 +104,13 @@ class Error(Exception):
         return self.message
 
     def amended(
-        self: _AnyError,
+        self,
         *effects: Effect,
         context: str = "",
         detail: str = "",
         partial: Partial | None = None,
         **replaced: Unpack[_Replaced],
-    ) -> _AnyError:
+    ) -> Self:
         """A copy with more facts, or with some facts replaced.
 
             raise error.amended(Effect.INCOMPLETE_RESULT, statement=sql) from None
@@ -144,7 +136,7 @@ class Error(Exception):
         copy._draw_conclusions()
         return copy.with_traceback(self.__traceback__)
 
-    def converted(self, kind: type[_AnyError], advice: str | None = None) -> _AnyError:
+    def converted[AnyError: Error](self, kind: type[AnyError], advice: str | None = None) -> AnyError:
         """An error of another class about the same event. It has the outcome and exit code of that class, and also its
         advice, unless other `advice` is given."""
         other = kind(self.reason, code=self.code, node=self.node, statement=self.statement, advice=advice)

@@ -4,8 +4,6 @@ The user must still learn what became of the statement, so the caller of `unfore
 exception is never the server's fault: an answer that is not in the protocol raises RemoteProtocolError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from .base import Error

@@ -11,8 +11,6 @@ overrides the `outcome`, the `exit_code`, the `default_advice`, or what is left 
 Names such as ProgrammingError are those of PEP 249. Users see the docstrings of these classes in `dqshell errors`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..shell_command import shell_command, writer

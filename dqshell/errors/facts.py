@@ -9,8 +9,6 @@ For an import that has failed halfway, that may be:
     the connection was reset. Work done before: 1,200 rows imported into t. Work not done: 3 rejected rows
 """
 
-from __future__ import annotations
-
 from enum import Enum, IntEnum, auto
 from typing import NamedTuple
 

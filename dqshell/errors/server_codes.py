@@ -11,8 +11,6 @@ Some codes have two meanings, which only the server's text tells apart. The driv
 `dqshell errors` shows `meanings_of` a code. See dqlite's src/gateway.c, src/leader.c and src/translate.c.
 """
 
-from __future__ import annotations
-
 from .classes import (
     AdministrationFailed,
     Busy,

@@ -9,8 +9,6 @@ together, or to replace all answers by one sentence:
 An error has them as `Error.mismatch` and `NoLeader.answers`, which are not part of the library's interface.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ..wording import plural

@@ -19,8 +19,6 @@ This check has one limit. If the write of an earlier run reaches a lagging node 
 taken for ours.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from .. import temporary_spare
@@ -130,7 +128,7 @@ class LocalWrite:
         try:
             if self._tail is not None:
                 self.is_stored = _arrives_promptly(self._tail) or self._stores_another(seconds)
-        except (Interrupted, Abandoned):
+        except Interrupted, Abandoned:
             raise
         except Error as error:
             self._why_unchecked = error.message

@@ -4,18 +4,14 @@ Commands pass their `Call` (see commands/framework/call.py), which has the setti
 package must not import from commands/, so it names the parts that it uses in a protocol.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from ..cluster.status.target import Target
 from ..config.settings import ChosenSettings
 from ..driver.routing.cluster_cache import Databases
 from ..output.console import Console
-
-if TYPE_CHECKING:
-    from ..cluster.planning.policy import Policy
+lazy from ..cluster.planning.policy import Policy
 
 
 class CommandContext(Protocol):

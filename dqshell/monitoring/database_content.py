@@ -9,12 +9,9 @@ does not exist would create it, so `why_not_open` is asked first. What cannot be
 `report` and the metrics measure databases with `open_database` and `pages_of`, and do not wait long for a busy leader.
 """
 
-from __future__ import annotations
-
 import os
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from .. import applications
 from ..cluster.planning.known_databases import is_there, needs_copy
@@ -33,9 +30,8 @@ from ..errors.classes import ConfigurationError, DatabaseError, EndangersServer,
 from ..shell_command import shell_command
 from ..tools.backups import unfinished
 from .context import CheckScope, CommandContext
-
-if TYPE_CHECKING:
-    from ..driver import Session
+lazy from ..driver import Session
+lazy from ..tools.kube.health import health_findings
 
 
 def read_database(
@@ -149,8 +145,6 @@ def _can_remember_names() -> bool:
 
 def _check_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:
     if "kine" in membership.tables:
-        from ..tools.kube.health import health_findings
-
         found.extend(health_findings(lambda sql, *params: connection.query(sql, params).fetchall(), view))
 
 

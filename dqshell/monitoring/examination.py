@@ -9,8 +9,6 @@ how much time it has, but not what is checked:
     Examination(context, view, gathered).health.state   # such as "green" or "degraded"
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -29,6 +27,8 @@ from ..driver.routing.advice.finding import Finding
 from ..wording import on_one_line
 from .context import CheckScope, CommandContext
 from .local_node import add_local_causes, add_local_faults
+lazy from .database_content import read_database
+lazy from .local_certificates import add_certificate_faults
 
 
 @dataclass
@@ -52,8 +52,6 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     # Read the database that the user has named, or else the application's. Without an application, read the configured
     # database, or else the one for the test write.
     if database := scope.database or (application.database if application else (context.database or scope.write_to)):
-        from .database_content import read_database  # it needs much of the driver
-
         membership, content = read_database(database, context, view, scope, network)
     add_states(view, membership.members)
     names = names_in(view, membership)
@@ -66,8 +64,6 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     findings.extend(members)
     findings.extend(content)
     if view.application is not None:
-        from .local_certificates import add_certificate_faults  # loads OpenSSL
-
         add_certificate_faults(findings, context, view, members)
     if scope.reads_stopped_node:
         add_local_causes(findings, context, view, scope.directory)

@@ -7,12 +7,9 @@ Monitoring runs `health` every few seconds, mostly without --write or --prove. S
 needs sessions and moves the leadership, is imported only when one is requested.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import GREEN, UNKNOWN, Health
@@ -31,9 +28,10 @@ from ..system import clock
 from ..wording import listed, plural
 from .context import CheckScope, CommandContext
 from .examination import Examination, gather
-
-if TYPE_CHECKING:
-    from .caught_up import LocalWrite
+lazy from ..cluster.readiness import roll_call
+lazy from ..cluster.readiness.write_probe import prove_write
+lazy from .caught_up import LocalWrite, who_has_caught_up
+lazy from .prove import prove_quorum
 
 _LOCAL_WRITE_WAIT_SECONDS = 2.0
 
@@ -64,6 +62,9 @@ class HealthOptions:
     until_green: bool = False
 
 
+type _LocalWrite = LocalWrite  # a field of that type would load the roll call
+
+
 @dataclass
 class WriteTest:
     """The result of --write.
@@ -73,7 +74,7 @@ class WriteTest:
     """
 
     milliseconds: float | None = None
-    local: LocalWrite | None = None
+    local: _LocalWrite | None = None
     caught_up: dict[str, bool | None] | None = None
 
     def nodes(self, has_caught_up: bool) -> list[str]:
@@ -122,8 +123,6 @@ def check(context: CommandContext, target: Target, options: HealthOptions) -> He
     write = _test_write(context, view, target, options, findings) if scope.write_to else WriteTest()
     proof = None
     if options.prove and view.leader_is_confirmed:
-        from .prove import prove_quorum
-
         proof = prove_quorum(context, view)
         findings.problems[:0] = proof.problems  # first, because `health -q` shows only one problem
         view, leaderless = _probe_past_an_election(console, target, target.wait)  # the leadership has moved
@@ -142,10 +141,6 @@ def _test_write(
 
     If only the verdict is shown, no roll call is made, because nobody would see that its spare was left behind.
     """
-    from ..cluster.readiness import roll_call
-    from ..cluster.readiness.write_probe import prove_write
-    from .caught_up import LocalWrite, who_has_caught_up
-
     database = options.scope.write_to
     assert database
     console, known = context.console, context.known_databases()

@@ -8,8 +8,6 @@ Only the member's own machine can see these faults, because all nodes show the c
 So `health` checks these files wherever it runs with an application's settings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..applications import Application

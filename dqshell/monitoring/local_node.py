@@ -10,8 +10,6 @@ online, or if some node `stands_alone`. Such a node lists itself as the only vot
 leader, so it has probably lost its data.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -41,6 +39,9 @@ from ..tools.recovery.local_directories import (
     why_left_behind_at,
 )
 from .context import CheckScope, CommandContext
+lazy from ..sandbox.node import installed_version
+lazy from ..tools.recovery.causes import causes
+lazy from ..tools.recovery.data_places import find_data
 
 _MAX_JOIN_SECONDS = 60.0
 
@@ -84,8 +85,6 @@ def _named_directories(view: View, directory: str | None) -> list[str]:
         return [directory]
     if os.path.isfile(directory):  # a tar file, which no running node uses
         return []
-    from ..tools.recovery.data_places import find_data  # slow to import
-
     with find_data([directory]) as places:
         return [place.path for place in places if place.path]
 
@@ -273,10 +272,6 @@ def _causes_in_directory(
 
     `find_data` gives a `place` for each of them. One inside a tar file has no `path`, and is skipped.
     """
-    from ..sandbox.node import installed_version  # a healthy cluster needs none of these
-    from ..tools.recovery.causes import causes
-    from ..tools.recovery.data_places import find_data
-
     progress = context.console.progress
     ask = partial(_ask, context) if view else None  # without a view, the settings are unusable
     found: list[Finding] = []

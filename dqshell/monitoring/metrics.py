@@ -9,8 +9,6 @@
 https://prometheus.io/docs/practices/naming/ has the rules for names and units.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from time import time
 from typing import NamedTuple
@@ -26,8 +24,8 @@ from .context import CommandContext
 from .database_content import open_database, pages_of
 from .health_check import HealthResult
 
-Labels = dict[str, str]
-Samples = Sequence[tuple[Labels, float]]
+type Labels = dict[str, str]
+type Samples = Sequence[tuple[Labels, float]]
 
 _ESCAPED = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 

@@ -8,8 +8,6 @@ included. There are three forms:
     a given format  always the same columns, those of `_row`
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 
@@ -30,7 +28,7 @@ from ..shell_command import shell_command
 from ..wire.messages import SPARE, role_name
 from ..wording import listed_by_role, rank_of_role
 
-Row = dict[str, Cell]
+type Row = dict[str, Cell]
 
 # The columns for a person, and the groups of them that are dropped on a narrow terminal, in this order.
 _COLUMNS = ("name", "id", "address", "role", "state", "latency_ms", "failure_domain", "weight", "release")

@@ -7,8 +7,6 @@ What was seen last is kept in a file, so that a watch that is started again neit
 happened in the meantime. The file is written before the command starts.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -4,8 +4,6 @@ A voter that answers us may still be unable to commit, for example if a firewall
 Only a voter that a majority follows can become the leader, so passing the leadership to each voter in turn shows that.
 """
 
-from __future__ import annotations
-
 from ..cluster.leadership import elections
 from ..cluster.leadership.old_leader import no_database
 from ..cluster.leadership.transfer import consequences, without_database

@@ -5,8 +5,6 @@ is still described. `Report.sections` lists the sections. The page must come qui
 directories are not read in full. After five seconds, the remaining databases and directories are only named.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re
@@ -40,7 +38,7 @@ from .context import CheckScope, CommandContext
 from .database_content import open_database, pages_of
 from .examination import Examination, gather
 
-Lines = Iterator[str]
+type Lines = Iterator[str]
 
 _TIME_LIMIT_SECONDS = 5.0  # seconds after which no further database is asked, and no further directory read
 _MAX_DIRECTORY_BYTES = 1 << 28  # bytes in a data directory that is read
@@ -149,7 +147,7 @@ class Report:
                 return not any(map(_too_large, places))
         except Interrupted:
             raise
-        except (Error, OSError):
+        except Error, OSError:
             return True
 
     def _versions(self) -> Lines:

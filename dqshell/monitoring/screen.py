@@ -4,8 +4,6 @@ This is for `nodes --watch`. watch.py decides what the lines say. This module dr
 and a change of the window's size.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import termios

@@ -8,8 +8,6 @@ The loop in `watch` probes all nodes at each interval, and gets their answers as
     ClusterScreen  keeps the latencies, leaders and events, and lays them out as lines, which screen.py draws
 """
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence

@@ -5,11 +5,8 @@ from --yes or from a person at a terminal, and refuses if there is neither. The 
 `creates_at_risk` before it makes a new database, as its `Listener` documents.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from ..errors import Refused
 from ..shell_command import UserChoices
@@ -17,9 +14,8 @@ from ..system import clock
 from ..system.environment import Environment
 from ..system.keyboard import END_OF_INPUT
 from .messages import MessageConsole, Verbosity
-
-if TYPE_CHECKING:
-    from ..driver import Session
+lazy from ..driver import Session
+lazy from ..driver.routing.database_names import which_databases
 
 YES = ("y", "yes")
 NO = ("n", "no")
@@ -162,8 +158,6 @@ class AskingConsole(MessageConsole):
 
     def other_databases(self, missing: str) -> str:
         """The hint for an error that has already said that a database does not exist."""
-        from ..driver.routing.database_names import which_databases  # only a mistake needs it
-
         hint = which_databases(self._known_databases(), missing)
         return f"{hint} This cluster's usual database is {self.usual_database!r}." if self.usual_database else hint
 

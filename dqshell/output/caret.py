@@ -6,8 +6,6 @@
 A line that is too long for the terminal is cut on both sides of the caret.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

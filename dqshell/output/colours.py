@@ -4,8 +4,6 @@ A colour takes characters, but no room on the screen. So it is added last, to a 
 wrapped. `Console.has_colours` tells whether a terminal may get it.
 """
 
-from __future__ import annotations
-
 import re
 
 RED, PLAIN = "\x1b[1;38;5;167m", "\x1b[0m"  # unlike the scheme's own red, it is readable on dark and light

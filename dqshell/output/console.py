@@ -10,13 +10,10 @@ layers, of which each uses those below it:
 The prompt uses a subclass (repl/console.py), which fills in the methods that are empty here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from ..config.settings import Preferences
 from ..driver import ServerInfo
@@ -31,15 +28,14 @@ from .asking import AskingConsole
 from .colours import in_red
 from .messages import Verbosity, safe
 from .report import json_line
+lazy from ..cluster.status.agreement import outdated
+lazy from ..driver import Session
+lazy from .fitting import fitted, table_width
+lazy from .output_file import OutputFile
+lazy from .recent import RecentStatement
 
-if TYPE_CHECKING:
-    from ..driver import Session
-    from .output_file import OutputFile
-    from .recent import RecentStatement
-
-
-Fields = dict[str, str | int | None]  # a nested object
-Cell = str | int | float | bool | None | list[str] | list[Fields]
+type Fields = dict[str, str | int | None]  # a nested object
+type Cell = str | int | float | bool | list[str] | list[Fields] | None
 
 MODES_FOR_PEOPLE = ("auto", "table", "box", "column", "line", "vertical")  # the others are copied, or read by programs
 
@@ -86,8 +82,6 @@ class Console(AskingConsole):
     def joined(self, members: Sequence[ServerInfo]) -> None:
         """Report once where the given cluster.yaml differs from the members that the leader knows."""
         if self.listed:
-            from ..cluster.status.agreement import outdated
-
             listed, self.listed = self.listed, {}
             for sentence in outdated(members, listed):
                 self.notice(sentence)
@@ -228,8 +222,6 @@ class Console(AskingConsole):
         if not (self.has_colours and self.settings.mode in MODES_FOR_PEOPLE):
             red = ""
         if self.fits_tables and rows:
-            from .fitting import fitted, table_width
-
             cells = [[safe(str(cell)) for cell in row] for row in (columns, *texts)]
             if table_width(cells) > self.environment.width:
                 lines = fitted(cells, self.environment.width, names, optional)
@@ -259,7 +251,7 @@ class Console(AskingConsole):
             if self._renderer is not None:
                 self._renderer.rows(())  # a table may have waited long enough for the widths of its columns
             self.pass_on()
-        except (OSError, SeenEnough):
+        except OSError, SeenEnough:
             pass  # it will fail again at the end, when the outcome of the statement is known
 
     @property

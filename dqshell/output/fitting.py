@@ -9,13 +9,11 @@ A table with a frame is unreadable once the terminal wraps its lines. Here, only
 The results of SQL do not come here: the package `render` lays them out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from .wrapping import wrapped
 
-Rows = Sequence[Sequence[str]]
+type Rows = Sequence[Sequence[str]]
 
 _MIN_WRAPPED_COLUMNS = 20
 _MIN_NAME_COLUMNS = 20

@@ -11,8 +11,6 @@ The method decides when a message is shown:
 The driver calls methods such as `waiting` and `stuck`, which its `Listener` documents.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Container

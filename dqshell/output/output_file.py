@@ -10,15 +10,14 @@ The name decides how the text is stored:
 The console writes to an `OutputFile` while one is set. `export` also uses `kind_of` and `packer` for its files.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
 from signal import SIGINT
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any
+lazy from subprocess import Popen
 
 from ..errors import Error, InterfaceError
 from ..errors.classes import reason_of
@@ -26,9 +25,6 @@ from ..render.settings import Settings
 from ..system import compression
 from ..system.environment import OutputStream
 from ..system.interrupts import wait_for_end
-
-if TYPE_CHECKING:
-    from subprocess import Popen
 
 _BUFFER_BYTES = 1 << 16
 
@@ -40,8 +36,6 @@ def start_command(
 
     `is_pressed` is explained at `OutputFile`.
     """
-    from subprocess import Popen
-
     reading, writing = os.pipe()
     process = Popen(command, shell=True, stdin=reading, env=variables)
     os.close(reading)
@@ -161,7 +155,7 @@ def is_regular_file(stream: Any) -> bool:
     """Whether a stream is an open file on a disk, and not a pipe or a device."""
     try:
         return stat.S_ISREG(os.fstat(stream.fileno()).st_mode)
-    except (AttributeError, OSError, ValueError):  # a stream in memory has no descriptor, nor has a closed one
+    except AttributeError, OSError, ValueError:  # a stream in memory has no descriptor, nor has a closed one
         return False
 
 

@@ -9,8 +9,6 @@ Results that go to a file show its size, because nobody knows how much will foll
     writing books.csv: 48.2 MB so far
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

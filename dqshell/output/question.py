@@ -10,8 +10,6 @@ refused if the difference matters:
 A `View` is the state of all nodes at one time, and a `Target` says how to reach them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import nullcontext
 

@@ -10,8 +10,6 @@ returns to an earlier savepoint:
     COMMIT;                                  the first INSERT gets the outcome of this COMMIT
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from time import time

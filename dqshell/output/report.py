@@ -13,11 +13,10 @@ of the statement was done, and is not undone.
 The console prints these lines. It also passes every message through `without_keys`, so that none shows a private key.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import NamedTuple
+lazy import json
 
 from ..errors import Error, Interrupted, NoLeader, Outcome, ProgrammingError, TimedOut, TransactionLost
 from ..errors.classes import Unavailable
@@ -25,6 +24,8 @@ from ..errors.facts import Effect, describe
 from ..errors.short_form import NodeAnswer
 from ..wording import MAX_LISTED_NODES, listed_by_role, rank_of_role
 from .wrapping import wrapped
+lazy from ..sqltext.statement import Statement
+lazy from .caret import pointed_out
 
 _BLOB = r"(?i)\bx'[0-9a-f]{17,}'"
 _KEY_MARKS = ("PRIVATE", "MI", "MHcC", "MC4C")  # a quick test for _PRIVATE_KEY; the last three begin a key in base64
@@ -64,8 +65,6 @@ def explain(
     if error.statement is not None and _needs_statement(error, place):
         lines.append(f"  {shortened(error.statement)}")
     if width and isinstance(error, ProgrammingError):
-        from .caret import pointed_out  # it needs the module sqlite3
-
         first_line = place.line if place is not None and place.file is not None else 1
         excerpt = pointed_out(error, first_line, width, _without_secrets)
         lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
@@ -151,8 +150,6 @@ def _without_doubt(error: Error) -> str:
 
 
 def _is_query(sql: str) -> bool:
-    from ..sqltext.statement import Statement  # commands that run no SQL start faster without it
-
     try:
         statement = Statement(sql)
     except ProgrammingError:  # the text has several statements
@@ -191,8 +188,6 @@ def _how_to_resume(error: Error, place: InputPlace) -> str:
 
 def json_line(fields: Mapping[str, object]) -> str:
     """An object as JSON, on one line."""
-    import json  # slow to import, and most runs do without it
-
     return json.dumps(fields)
 
 

@@ -7,8 +7,6 @@
 That is the form for a terminal. In a pipe or a file, each step has one line: "1. Start the node: snap start lxd".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ..system.next_step import NextStep

@@ -5,9 +5,8 @@ author of a message marks each command, by putting it in backticks or on an inde
 ever wrapped. The console passes all messages for a terminal through `between_words`.
 """
 
-from __future__ import annotations
-
 import re
+lazy from textwrap import TextWrapper
 
 _IN_BACKTICKS = r"(?<![^ (])`.+?`(?=[.,:;?)]*(?: |$))"  # a backtick within a word belongs to a name
 _LABEL = r"[a-z ]+: |\d+\. |\[|-"  # begins a message or an item of a list, whose further lines are indented
@@ -29,8 +28,6 @@ def between_words(text: str, width: int) -> str:
 
 def wrapped(sentences: str, width: int, first: str = "", further: str = "") -> list[str]:
     """Sentences as lines that are shorter than `width`. The `first` line and the `further` ones begin as given."""
-    from textwrap import TextWrapper  # most runs do without it
-
     wrapper = TextWrapper(max(width - 1, 1), first, further, break_long_words=False, break_on_hyphens=False)
     glued = re.sub(_IN_BACKTICKS, lambda command: command[0].replace(" ", _GLUE), sentences)
     return [line.replace(_GLUE, " ") for line in wrapper.wrap(glued)]

@@ -16,8 +16,6 @@ As in the base class (table.py), the first rows are held back as a sample, until
 the widths. A negative width means that the column is aligned to the right.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from .cell_lines import lines, wrapped
@@ -179,5 +177,5 @@ class FittedTable(TableRenderer):
 
     def _head(self) -> str:
         heading, _ = self._break_into_lines([self._names])
-        names = [self._separator.join(map(self._centre, line, self._widths)) for line in heading]
+        names = [self._separator.join(map(self._centre, line, self._widths, strict=False)) for line in heading]
         return self._rule() + "".join(self._start + line + self._end for line in names) + self._rule()

@@ -10,8 +10,6 @@ does the same, so it works on bytes. For the text "one two three" and a width of
 table.py uses `lines`, so that its tables equal those of sqlite3. The mode auto (auto.py) also uses `wrapped`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from itertools import islice

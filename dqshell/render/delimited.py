@@ -12,8 +12,6 @@ With the setting `lossless`, as in `export`, the file is meant to be read back. 
 so that a reader which guesses the format from the content guesses right.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from .formulas import marked

@@ -8,8 +8,6 @@
 tools/import_export/formula_marks.py takes the mark off again.
 """
 
-from __future__ import annotations
-
 import re
 
 # A spreadsheet may drop blanks and double quotes before the sign, and also knows the wide forms of the signs.

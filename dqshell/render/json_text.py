@@ -9,8 +9,6 @@ The output is always valid UTF-8, and no object has a key twice, because readers
 The classes fill in the attributes and hooks that `Renderer` (renderer.py) explains.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from json.encoder import encode_basestring as _string
@@ -19,7 +17,7 @@ from .renderer import Page, Renderer, Write
 from .settings import Settings
 from .values import Value, is_utf_8, json_escape, sanitize
 
-Nested = Value | dict[str, Value] | tuple[Value, ...]
+type Nested = Value | dict[str, Value] | tuple[Value, ...]
 
 _MAX_EXACT_INTEGER = 2**53  # beyond this, readers that keep numbers as doubles round integers
 

@@ -11,8 +11,6 @@ a table:
 Both build `_row`, a template with %s for each value, which is then filled for each row (see renderer.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from .renderer import Page, Renderer

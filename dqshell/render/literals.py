@@ -8,8 +8,6 @@ expression is written: a text with a NUL becomes 'a'||char(0)||'b' under the set
 tiny REAL becomes a product. Other packages use `expression` and `identifier` to write a single value or name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from itertools import count

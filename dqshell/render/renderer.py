@@ -8,19 +8,17 @@ A result may be larger than the memory, so it is written while it arrives. A pag
     renderer.finish()
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cache
 from importlib import import_module
-from typing import Any, TypeAlias
+from typing import Any
 
 from .settings import MODES, Settings
 from .values import Value, blob_text, reals, safe_rows, sanitize, without_nul
 
-Page: TypeAlias = "Sequence[tuple[Value, ...]]"
-Write: TypeAlias = "Callable[[str], object]"
-Texts: TypeAlias = "Callable[[Sequence[Any]], Sequence[str]]"
+type Page = Sequence[tuple[Value, ...]]
+type Write = Callable[[str], object]
+type Texts = Callable[[Sequence[Any]], Sequence[str]]
 
 
 class Renderer:

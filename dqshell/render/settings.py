@@ -6,8 +6,6 @@ output. For example, `.mode csv` also sets the separators, and `.mode column` tu
 chosen with `.headers`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -10,8 +10,6 @@ Gnumeric ignores a cell without a reference such as A1. The hooks for values ret
 The caller packs this XML into the ZIP archive that an .xlsx file is.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import islice, product
@@ -61,7 +59,7 @@ class Sheet(Renderer):
         if self._count > _MAX_SHEET_ROWS:
             message = f"a spreadsheet has at most {_MAX_SHEET_ROWS:,} rows"
             raise InterfaceError(message, advice="Write csv, or fewer rows.")
-        return "".join(map(self._row.format, range(first, self._count + 1), *self._cells(page)))
+        return "".join(map(self._row.format, range(first, self._count + 1), *self._cells(page), strict=False))
 
     def _integers(self, column: Sequence[int]) -> Sequence[str]:
         return [f"><v>{value}</v></c>" if abs(value) < MIN_ROUNDED_INTEGER else _TEXT % value for value in column]

@@ -17,13 +17,12 @@ screen is.
 In the code, a rule is the horizontal line between two rows, and a negative width means alignment to the right.
 """
 
-from __future__ import annotations
-
 import marshal
 import re
 from collections.abc import Sequence
 from io import BytesIO
 from typing import IO
+lazy from tempfile import TemporaryFile
 
 from ..sqltext.quoting import text_literal
 from ..system import clock
@@ -32,7 +31,7 @@ from .renderer import Page, Renderer, Write
 from .settings import Settings
 from .values import are_numbers, is_narrow, markdown_cells
 
-Row = Sequence[str]
+type Row = Sequence[str]
 
 SAMPLE_BYTES = 4 << 20
 SAMPLE_SECONDS = 1.0
@@ -109,8 +108,6 @@ class ColumnRenderer(Renderer):
 
     def _add_to_sample(self, rows: Sequence[Row]) -> None:
         if self._settings.exact_widths and not self._sample.tell():
-            from tempfile import TemporaryFile
-
             self._sample = TemporaryFile()  # noqa: SIM115  # it disappears with this object
         data = marshal.dumps(self._measure(rows))  # type: ignore[arg-type]  # lists of tuples
         marshal.dump(data, self._sample)  # a second time, as one bytes object, which is faster to read from a file
@@ -221,7 +218,7 @@ class ColumnRenderer(Renderer):
         return list(map(self._template.__mod__, map(tuple, rows)))
 
     def _line(self, row: Row) -> str:
-        return self._start + self._separator.join(map(self._pad, row, self._widths)) + self._end
+        return self._start + self._separator.join(map(self._pad, row, self._widths, strict=False)) + self._end
 
     def _pad(self, cell: str, width: int) -> str:
         missing = abs(width) - self._width(cell)
@@ -232,7 +229,7 @@ class ColumnRenderer(Renderer):
     def _head(self) -> str:
         if not self._settings.headers:
             return ""
-        names = self._separator.join(map(self._pad, self._heading, self._widths))
+        names = self._separator.join(map(self._pad, self._heading, self._widths, strict=False))
         return f"{names}\n{'  '.join(['-' * abs(width) for width in self._widths])}\n"
 
     def _rule(self) -> str:
@@ -265,7 +262,7 @@ class TableRenderer(ColumnRenderer):
     _top = _middle = _bottom = "+-++"
 
     def _head(self) -> str:
-        names = self._separator.join(map(self._centre, self._heading, self._widths))
+        names = self._separator.join(map(self._centre, self._heading, self._widths, strict=False))
         return self._horizontal_line(self._top) + self._start + names + self._end + self._horizontal_line(self._middle)
 
     def _centre(self, cell: str, width: int) -> str:

@@ -5,13 +5,13 @@ screen or hide a row. `sanitize` therefore replaces such characters with visible
 \x1b. Bytes that are not UTF-8 arrive here as lone surrogates (PEP 383), and are shown in the same way.
 """
 
-from __future__ import annotations
-
 import re
 from binascii import b2a_base64
 from collections.abc import Callable, Iterable, Sequence
 
-Value = int | float | str | bytes | None
+lazy from wcwidth import wcswidth, wcwidth
+
+type Value = int | float | str | bytes | None
 
 MIN_ROUNDED_INTEGER = 10**15  # integers from here on have more digits than a spreadsheet keeps
 
@@ -199,8 +199,6 @@ def cell_width(text: str) -> int:
     """The cells that a printable text takes."""
     if is_narrow(text):
         return len(text)
-    from wcwidth import wcswidth, wcwidth  # takes longer to import than most tables to write
-
     width = wcswidth(text)
     if width >= 0:
         return width

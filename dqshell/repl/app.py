@@ -14,15 +14,12 @@ as by `ssh -tt` (`console.input_is_script`), the run also ends with a failure.
 Leaving must not lose work unnoticed. So `_may_leave` asks what to do with an open transaction, and the user may stay.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import termios
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from types import FrameType
-from typing import TYPE_CHECKING
 
 from prompt_toolkit.formatted_text import StyleAndTextTuples
 from prompt_toolkit.input import Input
@@ -49,10 +46,7 @@ from .input import as_text, command_in_statement, is_quit, items_of, leaves
 from .paste import drop_rest
 from .runner import Runner
 from .writer import PromptWriter
-
-if TYPE_CHECKING:
-    from .background import Background
-
+lazy from .background import Background
 
 # In psql, these mean the unfinished statement. Here they would run the one before it again.
 _ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")
@@ -394,7 +388,7 @@ def _orderly_ends(stop_work: Callable[[], bool], terminal: int = 0) -> Iterator[
         try:
             termios.tcsetattr(terminal, termios.TCSANOW, modes)
             os.write(terminal, _RESET_TERMINAL)
-        except (termios.error, OSError):
+        except termios.error, OSError:
             pass  # the terminal is closed
         os.kill(os.getpid(), number)
 

@@ -7,22 +7,16 @@ The prompt names the cluster, the database and the node; the `*` shows an open t
 which is the result of the latest probe of all nodes (background.py). On a narrow terminal, both leave out details.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+
+lazy from prompt_toolkit.formatted_text import StyleAndTextTuples
 
 from ..driver import Session
 from ..driver.sessions.transaction import TransactionState
 from ..output.messages import safe
 from ..wording import counted, plural
-
-if TYPE_CHECKING:
-    from prompt_toolkit.formatted_text import StyleAndTextTuples
-
-    from ..cluster.status.node import Node, View
-
+lazy from ..cluster.status.node import Node, View
 
 _INDICATORS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
 

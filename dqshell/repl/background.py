@@ -10,8 +10,6 @@ runs the user's input.
 This starts before the prompt, so that nodes answer while prompt_toolkit is imported, which takes longer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from threading import Lock

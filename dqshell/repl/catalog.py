@@ -4,8 +4,6 @@ Completion runs at each key, and must not wait for the cluster. So background.py
 after a change of the schema, and completer.py searches only the resulting `SchemaNames`, called the *catalog*.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -20,7 +18,7 @@ from ..sqltext.schema import ForeignKey
 _SCHEMA_TABLE = "sqlite_schema"
 _SCHEMA_COLUMNS = ("type", "name", "tbl_name", "rootpage", "sql")
 
-Names = list[tuple[str, str]]  # sorted pairs of a name in lower case, and the name as written
+type Names = list[tuple[str, str]]  # sorted pairs of a name in lower case, and the name as written
 
 
 class TableLink(NamedTuple):

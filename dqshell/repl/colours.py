@@ -1,7 +1,5 @@
 """Define the colours of the prompt, the menu, the toolbar and the input, and highlight the input."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from collections.abc import Callable
@@ -11,8 +9,11 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.formatted_text import StyleAndTextTuples
 from prompt_toolkit.lexers import Lexer
 from prompt_toolkit.styles import BaseStyle, Style, merge_styles, pygments_token_to_classname, style_from_pygments_cls
+lazy from pygments.styles import get_all_styles, get_style_by_name
+lazy from pygments.util import ClassNotFound
 
 from .context import scanner
+lazy from .lexer import SqliteLexer
 
 DEFAULT = "default"
 
@@ -83,9 +84,6 @@ def style(theme: str = DEFAULT, prompt_color: str = "none") -> BaseStyle:
         around |= dict.fromkeys(_PARTS_OF_PROMPT, f"{_OF_CLUSTERS[prompt_color]} bold")
     if theme == DEFAULT:
         return Style.from_dict({**around, **_INPUT})
-    from pygments.styles import get_all_styles, get_style_by_name
-    from pygments.util import ClassNotFound
-
     try:
         chosen = style_from_pygments_cls(get_style_by_name(theme))
     except ClassNotFound:
@@ -130,8 +128,6 @@ class InputLexer(Lexer):
 @lru_cache(maxsize=5000)
 def _highlight_line(opening: str, line: str) -> StyleAndTextTuples:
     """The styled parts of a line. `opening` is the quote, or the beginning of the comment, that is open before it."""
-    from .lexer import SqliteLexer  # only now, so that the first prompt does not wait for Pygments
-
     # Pygments sees only this line. So `opening` is put in front of the line, and is cut off the result again.
     before = f"{opening} " if opening else ""
     parts: StyleAndTextTuples = []

@@ -6,14 +6,12 @@ needs: the pager, a queue for messages from background threads, and the *footer*
     applied, 3 rows changed (4.2 ms, 10.0.0.1:9001)
 """
 
-from __future__ import annotations
-
 import os
 import re
 import threading
 from collections.abc import Collection
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..commands.framework.unknown_words import INVISIBLE
 from ..config.schema import FLAG
@@ -35,11 +33,8 @@ from ..wording import counted
 from .pager import Pager
 from .paste import has_end
 from .write_lock import WriteLock
-
-if TYPE_CHECKING:
-    from ..cluster.status.node import View
-    from ..driver import Session
-
+lazy from ..cluster.status.node import View
+lazy from ..driver import Session
 
 # Blanks and invisible characters beyond ASCII. SQLite takes them for letters of a name.
 _INVISIBLE = re.compile("[\\xa0\\u2000-\\u200f\\u2028\\u2029\\u202f\\u2060\\u3000]")

@@ -11,19 +11,16 @@ keywords. With the cursor at the `|` in `SELECT u.na| FROM users u`, a `CursorCo
 A *relation* is a table, a view or a subquery. The `scanner` also serves the highlighting in colours.py.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from ..sqltext.quoting import unquoted
 from ..sqltext.tokens import spans
 
-ColumnsOf = Callable[[str], list[str]]
-Level: TypeAlias = "list[InputToken | Level]"  # the tokens of a query; each pair of parentheses becomes a nested list
+type ColumnsOf = Callable[[str], list[str]]
+type Level = list[InputToken | Level]  # the tokens of a query; each pair of parentheses becomes a nested list
 
 _BEFORE_RELATION = frozenset("FROM JOIN INTO UPDATE TABLE VIEW REFERENCES".split())
 _ENDS_FROM = frozenset(

@@ -7,13 +7,11 @@ that the other modules of this package supply. `PlainEditor` is for terminals th
 *News* are messages from background threads, which are shown above the line that is being typed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.application import run_in_terminal
@@ -38,12 +36,11 @@ from .colours import InputLexer, style, without_colour
 from .history import SuggestFromHistory, open_history
 from .input import EnterRule, IsCommand, how_to_leave_statement
 from .keys import KeyReader, handle_next_line, handle_waiting_keys, key_bindings
+lazy from .background import Background
+lazy from .completer import ShellCompleter
+lazy from .console import PromptConsole
 
-if TYPE_CHECKING:
-    from .background import Background
-    from .console import PromptConsole
-
-    PromptText = Callable[[int], StyleAndTextTuples]  # returns the prompt for a number of columns
+type PromptText = Callable[[int], StyleAndTextTuples]  # returns the prompt for a number of columns
 
 
 class PlainEditor:
@@ -79,7 +76,7 @@ class PlainEditor:
                     return text
                 if not is_pasted and (message := how_to_leave_statement(lines[-1])):
                     self._console.notice(message)
-        except (EOFError, Cancelled):
+        except EOFError, Cancelled:
             if b"\n" not in keyboard.waiting:  # half a line is discarded, as the terminal does with its own
                 keyboard.waiting.clear()
             self._console.say("")
@@ -289,8 +286,6 @@ class Editor:
     def _shell_completer(self) -> Completer:
         """The completer. It is imported in the thread for completion, so that the first prompt does not wait."""
         if self._completer is None:
-            from .completer import ShellCompleter
-
             self._completer = ShellCompleter(
                 self._interpreter.commands, lambda: self._background.catalog, self._sources()
             )

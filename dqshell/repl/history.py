@@ -1,7 +1,5 @@
 """Keep the input history in a file that only the user can read."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable

@@ -13,8 +13,6 @@ that is not SQL is reported at once, and a command works in the middle of a stat
     SELECT 1, and below it .tables     runs the command, unless it was pasted; the statement can be continued
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -28,7 +26,7 @@ from ..sqltext.splitter import SplitStatement, UnreadableScript
 from ..sqltext.tokens import spans, tokens
 from .keywords import VERBS
 
-IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
+type IsCommand = Callable[[str], bool]  # whether `.word` is a command, even inside a statement
 
 _LEAVE = frozenset(("exit", "quit", "\\q", ":q"))
 _QUIT_COMMAND = re.compile(r"(?:\.q|\.quit?|\.exit?|\\quit)(?:\s+\d+)?\s*")

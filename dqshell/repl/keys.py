@@ -5,8 +5,6 @@ others include Alt-Enter for a new line, F4 for an external editor, and Ctrl-P a
 installs them. The second half of this file feeds in the keys line by line, also those that were typed ahead or pasted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from codecs import getincrementaldecoder

@@ -4,8 +4,6 @@ Completion offers the likely next keywords first. `followers` guesses them from 
 after `... ORDER` it returns BY, and after `DELETE FROM users` it begins with WHERE. lexer.py highlights the same words.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Tell Pygments the words and quotes of SQLite."""
 
-from __future__ import annotations
-
 from pygments.lexer import words
 from pygments.lexers.sql import SqlLexer
 from pygments.token import Comment, Keyword, Name, Number, String, Text

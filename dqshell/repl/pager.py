@@ -1,9 +1,7 @@
 """Send long output to a pager, and short output to the screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+lazy from subprocess import Popen
 
 from ..errors.classes import Cancelled
 from ..output.colours import without_colours
@@ -13,9 +11,6 @@ from ..render.values import cell_width
 from ..system import clock, directories
 from ..system.environment import Environment, OutputStream
 from ..system.interrupts import lend_terminal, wait_for_end
-
-if TYPE_CHECKING:
-    from subprocess import Popen
 
 
 class Pager:

@@ -11,8 +11,6 @@ A pasted .quit or Ctrl-D therefore takes effect even after a failure. Because st
 transaction is then rolled back, and the exit code is 1.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -10,10 +10,7 @@ was sent is added with `add_unsent`, so that it counts as the last statement, to
 items that were not run because of a failure, for the prompt to report.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from ..commands.framework.dot_command import DotCommandSpec, named
 from ..commands.framework.unknown_words import unknown_at_prompt
@@ -25,9 +22,7 @@ from ..sql.habits import INSTEAD_OF_SHOW, UNKNOWN_SHOW
 from ..sql.script import DotCommand, Item
 from ..sqltext.tokens import tokens
 from .input import BackslashEnding, as_text, asks_for_help, backslash_ending, is_yes, items_of, unknown_word
-
-if TYPE_CHECKING:
-    from .background import Background
+lazy from .background import Background
 
 # What may change the names that completion offers, or show the user names that another client has made.
 _SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")

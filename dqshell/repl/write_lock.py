@@ -4,19 +4,14 @@ The line below each result and the toolbar show `WriteLock.text`. If the transac
 `_WARNING_SECONDS`, the prompt shows `take_warning` once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING
 
 from .. import applications
 from ..driver.quirks.releases import QUEUES_LATER_WRITES
 from ..driver.sessions.transaction import Lock
 from ..output.progress import short_duration
 from ..system import clock
-
-if TYPE_CHECKING:
-    from ..driver import Session
+lazy from ..driver import Session
 
 _WARNING_SECONDS = 4.0  # long enough to type COMMIT, and well before LXD counts its members as offline
 

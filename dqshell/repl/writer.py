@@ -7,8 +7,6 @@ app.py lets a PromptWriter write these commands, so that the user can type them 
     shell_command("dqshell", "inspect", "DIR")            ->  dqshell inspect DIR, because the prompt has no .inspect
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

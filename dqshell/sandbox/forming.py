@@ -1,7 +1,5 @@
 """Prepare a new sandbox: free ports, a certificate, and one cluster of its nodes."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Collection, Iterable, Mapping

@@ -6,8 +6,6 @@ socket pair, and the gate speaks TLS with the other node. This module uses the s
 inside the node's process.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import ssl

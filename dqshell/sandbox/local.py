@@ -14,8 +14,6 @@ The directory contains sandbox.json (the settings, and each node's id and addres
 its data and log. Which nodes run is read from /proc, never from a file.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import shlex

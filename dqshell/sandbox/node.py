@@ -11,8 +11,6 @@ It prints "ready" when the node accepts connections, and "stopped" after a clean
 ..." and exits with one of the codes below.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import signal
@@ -21,6 +19,8 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from itertools import pairwise
+
+lazy from dqshell.sandbox.gate import Gate
 
 # The names of libdqlite, the newest first: 1.18.8 has renamed it. ./dev and the tests read this list, too.
 LIBRARIES = "libdqlite.so.1", "libdqlite.so.0"
@@ -212,8 +212,6 @@ def add_tls_gate(library: ctypes.CDLL, node: ctypes.c_void_p, address: str, pair
     """
     # Make the package dqshell importable. Its folder comes last, so that it hides no module of the standard library.
     sys.path.append(os.path.dirname(os.path.dirname(os.path.dirname(__file__))))
-    from dqshell.sandbox.gate import Gate
-
     host, port = address.rsplit(":", 1)
     inside = f"dqshell-node-{port}"
     gate = Gate(inside, *pair)

@@ -9,8 +9,6 @@ by SIGKILL, and then kills the nodes and removes the directory. It uses only the
     python processes.py DIRECTORY < PIPE
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal
@@ -112,7 +110,7 @@ def _status_of(pid: int) -> _Status | None:
         with open(f"/proc/{pid}/stat", encoding="ascii", errors="replace") as file:
             # The name before the state is in parentheses, and may contain some.
             fields = file.read().rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError, PermissionError):
+    except FileNotFoundError, ProcessLookupError, PermissionError:
         return None
     return _Status(fields[0], int(fields[17]), int(fields[19]))
 

@@ -1,7 +1,5 @@
 """Start the nodes of a sandbox, wait until they are ready, and explain why one is not."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from functools import partial

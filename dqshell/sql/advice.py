@@ -12,8 +12,6 @@ A server's message says what has failed, but not what the user probably meant. f
 Some hints need queries of the schema. If those fail, the error is reported without the hint.
 """
 
-from __future__ import annotations
-
 import re
 
 from ..driver import Session
@@ -110,7 +108,7 @@ def _name_advice(error: Error, session: Session, console: Console) -> str:
             return console.no_such_database(session.database)
         if not error.advice and (name := _similar_name(error.reason, error.statement or "", session)):
             return f"Did you mean {name}?"
-    except (Cancelled, Interrupted):
+    except Cancelled, Interrupted:
         note()  # records the interrupt again, so that it takes effect after the error was reported
     except Error:  # the next statement will run into the same problem, and report it
         pass

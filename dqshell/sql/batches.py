@@ -18,8 +18,6 @@ functions such as changes(), whose values depend on the statements before them. 
 restore them, so a statement or trigger that reads them prevents batches.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -43,11 +41,11 @@ from ..system import clock
 from ..system.interrupts import note
 from .script import Item
 
-Run = Callable[[Statement, OneRequest], object]
+type Run = Callable[[Statement, OneRequest], object]
 
 # A head, and what follows it in each of the consecutive statements that share it: ("INSERT INTO t VALUES", [" (1)",
 # " (2)"]). A statement without a head is a group of its own, with the head "".
-Group = tuple[str, list[str]]
+type Group = tuple[str, list[str]]
 
 _FIRST_BATCH_STATEMENTS = 16  # in the first batch of a kind
 _MAX_BATCH_STATEMENTS = 2000

@@ -5,8 +5,6 @@ commands/prompt/psql.py prints for a table or view. SQLite's PRAGMAs do not show
 collations and the expressions of generated columns are taken from the tokens of the CREATE statement.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 

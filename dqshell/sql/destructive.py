@@ -8,8 +8,6 @@ before any deletion of the database. For `DELETE FROM person`, the question may 
 sqltext/extent.py decides from the text which statements are destructive. Nothing is asked about an empty table.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple

@@ -8,8 +8,6 @@ Ctrl-C must not make a script fail that has done all its work:
 So such an interrupt is held back. The interpreter reports it only if an item other than .quit follows.
 """
 
-from __future__ import annotations
-
 from ..driver.sessions.transaction import Stage
 from ..errors import Error, Interrupted, Outcome
 from ..errors.classes import Cancelled, interrupted, interrupted_behind, partly_done

@@ -12,11 +12,9 @@ Scripts have two shortcuts that save round trips: queries are sent in advance (p
 are combined into batches (batches.py). Errors are raised here, and reported by failures.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from ..driver import Result, Session
 from ..driver.sessions.further_rows import MeasuredDelete
@@ -37,11 +35,13 @@ from ..wire.values import Value
 from .pipeline import Pipeline
 from .position import InputPosition
 from .script import FAILED_DUMP, Item
-
-if TYPE_CHECKING:
-    from .batches import CombinedStatements, Combiner
-    from .one_transaction import OneTransaction
-    from .parameters import Parameters
+lazy from ..output.progress import FileProgress
+lazy from .batches import CombinedStatements, Combiner
+lazy from .destructive import ask_about
+lazy from .long_statements import ask_if_long
+lazy from .one_transaction import OneTransaction
+lazy from .parameters import Parameters
+lazy from .query_plan import explained, tree
 
 _QUICK_ANSWER_SECONDS = 0.1  # if an answer takes longer, sending queries in advance gains nothing
 
@@ -133,15 +133,11 @@ class Executor:
         self._watched = ""  # the statement that `.watch` repeats, once its first round was allowed
         self._combiner: Combiner | None = None  # created after the first change of rows in a script's transaction
         if one_transaction:
-            from .one_transaction import OneTransaction
-
             self.one_transaction = OneTransaction(session, console)
 
     @property
     def parameters(self) -> Parameters:
         if self._parameters is None:
-            from .parameters import Parameters
-
             self._parameters = Parameters()
         return self._parameters
 
@@ -212,16 +208,12 @@ class Executor:
             return False
         may_destroy = is_typed and statement.writes and not was_asked
         if may_destroy or statement.deletes_database:
-            from .destructive import ask_about
-
             with self._console.checking():
                 ask_about(statement, self.session, self._console)
         return True
 
     def _ask_if_long(self, statement: Statement, params: Sequence[Value]) -> None:
         """Ask before a statement that may run for long. Under `.watch`, only its first round is asked about."""
-        from .long_statements import ask_if_long
-
         is_watching = self._console.is_watching
         if not (is_watching and statement.sql == self._watched):
             with self._console.checking():
@@ -235,8 +227,6 @@ class Executor:
 
     def _show_plan(self, statement: Statement, params: Sequence[Value]) -> None:
         if (statement.reads or statement.changes_rows) and statement.verb != "EXPLAIN":
-            from .query_plan import explained
-
             for line in explained(self.session, statement.sql, params):
                 self._console.line(line)
 
@@ -298,8 +288,6 @@ class Executor:
     def _after_success(self, statement: Statement, done: RecentStatement) -> None:
         in_transaction = self.session.transaction.is_open
         if self._combiner is None and self._position.in_script and statement.changes_rows and in_transaction:
-            from .batches import Combiner
-
             self._combiner = Combiner()
         if self._combiner is not None:
             self._combiner.ran(statement, self.session, done.seconds)
@@ -372,8 +360,6 @@ class Executor:
         return count
 
     def _show_tree(self, result: Result) -> int:
-        from .query_plan import tree
-
         rows = result.fetchall()
         for line in tree(rows):
             self._console.line(line)
@@ -385,8 +371,6 @@ class Executor:
         count = 0
         progress = None
         if self._console.shows_progress and not self._console.on_terminal:
-            from ..output.progress import FileProgress  # a script does without it
-
             progress = FileProgress.of_results(self._console)
         try:
             for page in pages:
@@ -425,7 +409,7 @@ def _finish_after_error(renderer: Renderer) -> None:
     """Write the rows that have arrived. A failure to do so must not hide the original error."""
     try:
         renderer.finish()
-    except (SeenEnough, OutputFailed):
+    except SeenEnough, OutputFailed:
         pass
     except Cancelled:
         note()  # the interrupt takes effect after the error was reported

@@ -14,8 +14,6 @@ called an obstacle, such as a temporary table that the rest of the script needs 
 commands/sql/ advances the `InputPosition`, and passes each error to `Failures`.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from ..driver.sessions.large_loads import LoadStopped
@@ -29,6 +27,7 @@ from ..system.environment import OutputFailed
 from ..system.interrupts import forget, note
 from .executor import Executor
 from .position import InputPosition
+lazy from .advice import for_a_script, with_advice
 
 # Exit codes after which running the rest of the input may help.
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)
@@ -83,8 +82,6 @@ class Failures:
 
     def add(self, error: Error, place: InputPlace | None) -> bool:
         """Report an error with advice. Returns whether to go on."""
-        from .advice import for_a_script, with_advice
-
         error = with_advice(error, self._executor.session, self._console, self._position.reads_script)
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         if is_interrupt:

@@ -10,8 +10,6 @@ The server only reports an error for such input, which does not tell the user wh
 Nothing here is ever run. advice.py adds these hints to errors, and commands/prompt/psql.py to unknown commands.
 """
 
-from __future__ import annotations
-
 import re
 
 from ..shell_command import shell_command

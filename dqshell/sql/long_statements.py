@@ -6,8 +6,6 @@ estimate. If the estimate fails, the statement runs without a question, unless t
 or a lost transaction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..driver import Session

@@ -10,8 +10,6 @@ Then a script is applied completely or not at all. The executor sends each state
     (its end)                    COMMIT
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..driver import Result, Session
@@ -26,7 +24,7 @@ from ..sqltext.pragmas import WRITING_PRAGMAS
 from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
 from ..wire.values import Value
 
-Run = tuple[Statement, Sequence[Value] | OneRequest, InputPlace | None]
+type Run = tuple[Statement, Sequence[Value] | OneRequest, InputPlace | None]
 
 _MAX_KEPT_CHARACTERS = 16 << 20  # characters of SQL that are kept for a second attempt
 # Settings of the connection that change what a statement does, and take effect inside a transaction.

@@ -10,8 +10,6 @@ first statements or its escapes are those of another database. The error says ho
 them here.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

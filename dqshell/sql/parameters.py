@@ -10,8 +10,6 @@ the server evaluates at once.
 sqlite3 stores the values in a temporary table. We do not, because that would be lost with the connection.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
@@ -186,7 +184,7 @@ def _statements(texts: Iterable[str]) -> Iterator[str]:
         script = Script()
         try:
             items = [*script.feed(f"{text}\n"), *script.finish()]
-        except (IncompleteStatement, InterfaceError):  # reported when it is run
+        except IncompleteStatement, InterfaceError:  # reported when it is run
             return
         for item in items:
             if isinstance(item, DotCommand):

@@ -10,8 +10,6 @@ The executor calls `fill` to choose what it sends along, and `take` when the tur
 appear in the order of the script. `show_arrived` is a shortcut that writes many small results at once.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from itertools import chain, groupby, islice

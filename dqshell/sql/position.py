@@ -4,20 +4,16 @@ Statements and dot-commands are both called items. They are numbered from 1 on, 
 are the numbers that `--resume-from` takes. The interpreter advances the position, and errors name it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 from ..errors import InterfaceError, Interrupted
 from ..output.console import Console
 from ..output.report import InputPlace
 from .script_file import MAX_SCRIPT_DEPTH, readable
-
-if TYPE_CHECKING:
-    from ..output.output_file import OutputFile
-    from ..output.progress import ProgressLine
+lazy from ..output.output_file import OutputFile
+lazy from ..output.progress import ProgressLine, size_of
 
 
 class InputPosition:
@@ -90,8 +86,6 @@ class InputPosition:
         if self.depth > 1 or not console.shows_progress:
             yield from readable(file, name)
             return
-        from ..output.progress import ProgressLine, size_of
-
         progress = ProgressLine(console, name.rpartition("/")[2] or "input", "statements", size_of(file))
         self._progress = progress
         try:

@@ -7,8 +7,6 @@ statement runs:
     `--SCAN books  <-- the table books has at least 100,000 rows
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

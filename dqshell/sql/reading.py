@@ -5,8 +5,6 @@ error for the user. `ask` tolerates the errors after which the connection is sti
 "no such table". `ask_aside` tolerates all errors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -7,8 +7,6 @@ The row that is referred to is called the parent, and a row that refers to it a 
 each round as the parents of the next one, and runs in one read transaction.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Sequence
@@ -26,7 +24,7 @@ _MAX_SCANS = 16  # so many scans of a table take about as long as fetching all i
 _ACTIONS_THAT_KEEP_THE_ROW = ("SET NULL", "SET DEFAULT")
 _SCAN = r"SCAN (?:TABLE .* AS )?(?:child|parent)\b"  # in a query plan
 
-Identity = str
+type Identity = str
 """The values that identify a row in its table, as SQL literals: 7 for a rowid, or 'de',7 for a key of two columns."""
 
 
@@ -215,7 +213,7 @@ def _condition(table: Table, words: Sequence[str]) -> str:
             f"the number of values is wrong: the key of {table.name} is ({', '.join(key)})",
             advice="Give a value for each of these columns, or find the row by other columns, with COLUMN=VALUE.",
         )
-    return " AND ".join(map(_equals, map(quoted, key), words))
+    return " AND ".join(map(_equals, map(quoted, key), words, strict=False))
 
 
 def _equals(column: str, word: str) -> str:

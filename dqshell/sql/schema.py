@@ -4,8 +4,6 @@ The functions yield the lines that those dot-commands print, in sqlite3's layout
 a session from `schema_of`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import ceil
 from typing import Any

@@ -12,11 +12,9 @@ limits on the size, and two things that dumps need: it recognizes the ROLLBACK a
 calls of unistr().
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from ..sqltext.patterns import BLOCK_COMMENT, CLOSED_STRING, NO_CODE, OPEN_RUN
 from ..sqltext.quoting import text_literal
@@ -25,11 +23,12 @@ from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.interrupts import raise_if_interrupted
 from . import script_file
+lazy from ..render.literals import expression
+lazy from ..system.compression import is_compressed
+lazy from .habits import hint_for_psql
+lazy from .other_dialects import DialectDetector
 
-if TYPE_CHECKING:
-    from .other_dialects import DialectDetector
-
-Item: TypeAlias = "SplitStatement | DotCommand"
+type Item = SplitStatement | DotCommand
 
 MAX_STATEMENT_BYTES = 128 << 20  # servers have handled half of it, slowly
 
@@ -96,8 +95,6 @@ class Script:
                 unreadable = error
             if isinstance(piece, bytes):
                 if detector is None:
-                    from .other_dialects import DialectDetector
-
                     detector = DialectDetector()
                 detector.check(piece, [*items, self._splitter.unfinished])
             yield piece, items
@@ -198,8 +195,6 @@ class Script:
         try:
             text = data.decode("utf-8")
         except UnicodeDecodeError as error:
-            from ..system.compression import is_compressed
-
             if self._is_new and is_compressed(data):
                 advice = "Unpack the script first. You can pipe the result to dqshell."
                 raise UnreadableScript("the script is compressed", self._splitter.line, advice=advice) from None
@@ -245,8 +240,6 @@ def _check_line_ends(beginning: str) -> None:
 
 
 def _conditional_error(line: int) -> UnreadableScript:
-    from .habits import hint_for_psql
-
     message = "\\if is unknown here, so nothing after it was run"
     return UnreadableScript(message, line, hint_for_psql("if"))
 
@@ -334,6 +327,4 @@ def _text_of(call: re.Match[str]) -> str:
         return call[0]
     if "\0" not in text:
         return text_literal(text)
-    from ..render.literals import expression
-
     return f"({expression(text)})"

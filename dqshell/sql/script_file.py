@@ -6,8 +6,6 @@ whole lines have arrived, and script.py splits those into statements. A line of 
 A script in UTF-16 or UTF-32 is converted on the way. One in UTF-8 is passed on as it is, and script.py checks it.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat
@@ -95,7 +93,7 @@ def is_piped(file: BinaryIO | Iterable[bytes]) -> bool:
     """Whether the input is a pipe or a socket."""
     try:
         mode = os.fstat(file.fileno()).st_mode  # type: ignore[union-attr]
-    except (AttributeError, OSError):  # it is in memory
+    except AttributeError, OSError:  # it is in memory
         return False
     return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)
 

@@ -7,8 +7,6 @@ The gain of a VACUUM is estimated as the free pages, plus the pages that packing
 with 100 leaves that are half full adds about 50 pages.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -17,7 +15,7 @@ from typing import Any
 
 from ..sqltext.quoting import text_literal
 
-Ask = Callable[[str], list[Any]]  # returns the rows of a query
+type Ask = Callable[[str], list[Any]]  # returns the rows of a query
 
 _OBJECTS_PER_QUERY = 20  # objects in a query; old servers answer nobody else until it is done
 _MAX_LISTED_PAGES = 50_000  # of a database whose pages are all listed in one result; see `measure`

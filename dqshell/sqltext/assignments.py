@@ -9,8 +9,6 @@ For this statement, `assignments` yields ("hits", False) and ("updated_at", True
 that their ASCII letters are in lower case.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from .quoting import folded_name

@@ -5,8 +5,6 @@ SQLite parses `a AND b AND c ...` into a tree that is one level deeper for each 
 which turns 250 terms into `(100 terms) AND (100 terms) AND (50 terms)`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 _MAX_CHAINED_OPERATORS = 100

@@ -10,8 +10,6 @@ tree.py. `b.year >= 1990 AND b.author = a.id` has two conditions:
 A clause with an OR or a CASE outside of parentheses stays one condition, without a column or an operator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from typing import NamedTuple

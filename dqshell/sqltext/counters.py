@@ -5,8 +5,6 @@ after a reconnect, in a resumed script, or after a batch that was rolled back, a
 whether a statement such as `INSERT INTO item VALUES (last_insert_rowid())` depends on them.
 """
 
-from __future__ import annotations
-
 from .quoting import folded_name
 from .statement import Statement
 from .tokens import read_tokens, tokens

@@ -10,8 +10,6 @@ Comments, names and text values never count, even if they spell a keyword. A `To
 offsets in the SQL, and its `depth`, which is the number of parentheses around it. The columns of a table have depth 1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from itertools import islice, pairwise, takewhile

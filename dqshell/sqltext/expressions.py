@@ -8,8 +8,6 @@ A resumed script runs `.parameter set NAME EXPRESSION` again, and must know whet
 That command also takes plain text in place of an expression, so the input here need not be valid SQL.
 """
 
-from __future__ import annotations
-
 import re
 
 from .counters import COUNTERS

@@ -10,8 +10,6 @@ sql/destructive.py asks for confirmation before such a statement. Only the text 
     ALTER TABLE t DROP COLUMN a                   a whole column
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain, islice, pairwise, takewhile
 

@@ -5,8 +5,6 @@ A script may have 100,000 statements like `UPDATE t SET a = 'x' WHERE id = 7`. A
 sql/batches.py relies on that when it combines the statements of a script into one request.
 """
 
-from __future__ import annotations
-
 import re
 
 from .patterns import CLOSED_STRING, COMMENT, QUOTED_NAME

@@ -7,8 +7,6 @@ One INSERT with many rows is faster than many with one row each. `executemany` a
     |--------- head ---------| |row-| |------ behind ------|
 """
 
-from __future__ import annotations
-
 from itertools import pairwise, takewhile
 from string import ascii_lowercase, ascii_uppercase, digits, punctuation
 from typing import NamedTuple

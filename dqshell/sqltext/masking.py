@@ -12,8 +12,6 @@ Servers quote values in many failures: in syntax errors, in errors of JSON and f
 trigger raises. So only the texts in _KNOWN_FAILURES are shown, and the part for each * in them is masked.
 """
 
-from __future__ import annotations
-
 import re
 from fnmatch import fnmatchcase
 from itertools import islice

@@ -8,16 +8,11 @@ parameter is its first character: one of ? : @ $ #. Signs in strings, quoted nam
     numbered_names     [":a", "?2", "", "?4"]
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
-from typing import TypeVar
 
 from .patterns import NO_CODE
-
-_T = TypeVar("_T")
 
 _SIGNS = "?:@$#"
 _MAY_CONTAIN_A_QUOTE = ('"', "`", "[", "--", "/*")
@@ -81,7 +76,7 @@ def parameters(sql: str) -> Iterator[tuple[re.Match[str], int]]:
         yield match, number
 
 
-def with_literals(sql: str, values: Sequence[_T], literal: Callable[[_T | None], str]) -> str:
+def with_literals[T](sql: str, values: Sequence[T], literal: Callable[[T | None], str]) -> str:
     """The statement without parameters, so that any part of it can be sent alone.
 
     `literal` writes the value of each. It gets None for a value that is missing.

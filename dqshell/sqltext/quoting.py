@@ -1,7 +1,5 @@
 """Quote names and texts for SQL, and compare names as SQLite does."""
 
-from __future__ import annotations
-
 
 def quoted(name: str) -> str:
     """Quote any name for SQL."""

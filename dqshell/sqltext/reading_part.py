@@ -9,8 +9,6 @@ write lock, or not at all. So the estimates ask for the plan of a query that rea
     INSERT INTO t VALUES (1)               (none)
 """
 
-from __future__ import annotations
-
 from itertools import dropwhile
 
 from .statement import Statement

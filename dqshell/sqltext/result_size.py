@@ -9,8 +9,6 @@ these checks to judge the risk of a query:
     WITH n AS (... FROM n) ...  is_recursive: it may never end, unlike any other query
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 from itertools import dropwhile, islice, takewhile

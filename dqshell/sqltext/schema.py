@@ -11,8 +11,6 @@ Each method runs exactly one query, keeps nothing, and raises what the function 
 does. What only the text of a CREATE statement tells is in definition.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
@@ -21,7 +19,7 @@ from .definition import Definition
 from .quoting import fold, quoted, text_literal, unquoted
 from .tokens import read_tokens
 
-Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
+type Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
 """Runs SQL with these values for its parameters, and returns all rows."""
 
 MAIN_AND_TEMP = ""

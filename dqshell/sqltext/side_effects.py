@@ -13,8 +13,6 @@ and recursive triggers are on. A temporary table and a stored one with the same 
 their ASCII letters are in lower case.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -28,7 +26,7 @@ from .schema import CHANGING_ACTIONS
 from .statement import Statement
 from .triggers import Trigger
 
-Ask = Callable[[str], Sequence[Sequence[Any]]]
+type Ask = Callable[[str], Sequence[Sequence[Any]]]
 """Runs a query, and returns all its rows."""
 
 

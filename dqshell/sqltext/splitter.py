@@ -10,8 +10,6 @@ Calling sqlite3_complete itself after each line would take quadratic time for a 
 this module, and adds the dot-commands. `_one_a_line` and `_take_whole_statements` only save time.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

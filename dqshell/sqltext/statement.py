@@ -12,8 +12,6 @@ sent again after a failure. A statement counts as a read only if that is certain
 A name is "folded" if its ASCII letters are made small, as SQLite does to compare names.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import cached_property, lru_cache

@@ -7,8 +7,6 @@ of `select("max(c1)")`:
     WITH dqshell_rows(c0, c1) AS (SELECT a, a FROM t) SELECT max(c1) FROM dqshell_rows
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -8,8 +8,6 @@ one that gives the same error ends at the place of the error. output/caret.py th
                                        ^
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from bisect import bisect_left

@@ -7,8 +7,6 @@ and `b`. Most callers get the target as `Statement.target` (statement.py). Only 
 the tables exist, and views and triggers are not followed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import NamedTuple

@@ -10,8 +10,6 @@ views of a text such as `select f('x') /* y */;`:
 This is simpler than SQLite's tokenizer: an operator such as <= is two tokens, and so is a blob such as x'00'.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

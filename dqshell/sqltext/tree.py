@@ -6,8 +6,6 @@ grammar of SQL. `read_tree("a IN (1, 2)")` returns three nodes: `a`, `IN`, and a
 `written` turns nodes into SQL again, without comments.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 

@@ -8,8 +8,6 @@ needs both:
 This trigger has the event "UPDATE", the column "price", the condition `new.price > 0`, and the INSERT as its only step.
 """
 
-from __future__ import annotations
-
 from .quoting import folded_name
 from .statement import Statement, statements
 from .tokens import read_tokens

@@ -8,8 +8,6 @@ Here, `search` has the words of each row of `pages`, under its rowid. If `pages`
 `restore --table` and `.dump` copy rows, so they must know these dependencies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from .quoting import fold, folded_name

@@ -10,14 +10,13 @@ The module also has the small tools of all code that writes files: locks, tempor
 `explained`, which turn an OSError into an error that names the file.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import BinaryIO
+lazy from tempfile import TemporaryFile, gettempdir
 
 from ..errors import Error, Refused
 from ..errors.classes import reason_of
@@ -187,8 +186,6 @@ def explained(action: str, path: str, sudo: bool = False) -> Iterator[None]:
 
 def scratch_directory() -> str:
     """The directory for temporary files, which may be large. TMPDIR chooses another one."""
-    from tempfile import gettempdir
-
     if "TMPDIR" not in os.environ and os.access(_LARGE_DISK, os.W_OK):
         return _LARGE_DISK
     chosen = os.environ.get("TMPDIR", "")
@@ -199,8 +196,6 @@ def scratch_directory() -> str:
 
 def scratch_file() -> BinaryIO:
     """A new file without a name, so nothing remains of it, however this program ends. Raises OSError."""
-    from tempfile import TemporaryFile
-
     return TemporaryFile(prefix="dqshell-", dir=scratch_directory(), buffering=0)
 
 

@@ -5,11 +5,10 @@ A query that stays open can crash some releases of dqlite. So if the user pipes 
 the driver's read-ahead (driver/node/spool.py) use this.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import weakref
+lazy import tempfile
 
 MAX_FILE_BYTES = 1 << 30
 """The greatest size of the file in bytes."""
@@ -38,8 +37,6 @@ class Backlog:
         self._end += written
 
     def _open(self) -> None:
-        import tempfile  # takes longer to import than most results take to arrive
-
         self._descriptor, path = tempfile.mkstemp(prefix="dqshell-")
         self._close = weakref.finalize(self, os.close, self._descriptor)
         self._close.atexit = False  # other functions that run at exit may still need it

@@ -4,8 +4,6 @@ Import the module, and call `clock.monotonic()`. Never import one of its functio
 time for the whole program. The time of day comes from the standard library.
 """
 
-from __future__ import annotations
-
 import time
 
 from . import interrupts

@@ -4,8 +4,6 @@ A file that is written through `compressing` gets gzip if its name is rows.csv.g
 so a compressed backup can be read whatever its name is.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from contextlib import ExitStack
@@ -13,6 +11,9 @@ from gzip import GzipFile
 from importlib import import_module
 from io import BufferedIOBase, BufferedWriter
 from typing import IO, Any
+lazy from bz2 import BZ2File
+lazy from lzma import LZMAFile
+lazy from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from ..errors import InterfaceError
 
@@ -35,12 +36,8 @@ def compressing(path: str, file: IO[bytes]) -> IO[bytes]:
     if ending == "gz":
         return GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)  # type: ignore[return-value]
     if ending == "bz2":
-        from bz2 import BZ2File
-
         return BZ2File(file, "wb")
     if ending == "xz":
-        from lzma import LZMAFile
-
         return LZMAFile(file, "wb")
     if ending == "zip":
         name = os.fsencode(os.path.basename(path)[:-4]).decode("utf-8", "replace")  # zipfile writes only UTF-8
@@ -50,8 +47,6 @@ def compressing(path: str, file: IO[bytes]) -> IO[bytes]:
 
 def new_zip_member(file: IO[bytes], name: str, others: Mapping[str, str]) -> IO[bytes]:
     """A member of a new zip archive with `others`, which is complete when the member is closed."""
-    from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
-
     archive = ZipFile(file, "w", ZIP_DEFLATED)
     member = ZipInfo(name)
     member.compress_type = ZIP_DEFLATED
@@ -87,8 +82,6 @@ def unpacking(file: Any, head: bytes, name: str) -> BufferedIOBase:
         if head.startswith(beginning):
             content: BufferedIOBase = import_module(module).open(file)
             return content
-    from zipfile import ZipFile
-
     archive = ZipFile(file)
     # macOS adds a folder with the attributes of the files.
     members = [path for path in archive.namelist() if not (path.endswith("/") or path.startswith("__MACOSX/"))]

@@ -1,7 +1,5 @@
 """Keep track of a time limit."""
 
-from __future__ import annotations
-
 from . import clock
 
 

@@ -4,11 +4,10 @@ The user names the encoding, or the first four bytes show which form of Unicode 
 because a wrong guess would change values without any error.
 """
 
-from __future__ import annotations
-
 from codecs import getincrementaldecoder
 from collections.abc import Iterable, Iterator
 from itertools import chain
+lazy import json
 
 from ..errors import InterfaceError
 
@@ -24,8 +23,6 @@ class WrongEncoding(InterfaceError):
 
 def encoding_of(head: bytes, given: str = "") -> str:
     """The encoding of a file that begins with these bytes: the `given` one, or else UTF-8, UTF-16 or UTF-32."""
-    import json
-
     return given or json.detect_encoding(head)
 
 

@@ -15,17 +15,12 @@ belongs to the caller, too, which tells a later run of root whose file it is. Th
 finishes the work removes the record for all.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from ..shell_command import exact_command
-
-if TYPE_CHECKING:  # only a run under sudo needs it
-    from .user_files import UserFile
+lazy from .user_files import UserFile
 
 _XDG_DEFAULTS = {"XDG_STATE_HOME": ".local/state", "XDG_DATA_HOME": ".local/share"}
 
@@ -232,8 +227,6 @@ def _of_caller(path: str | os.PathLike[str]) -> UserFile | None:
     caller = _caller()
     if not caller:
         return None
-    from .user_files import UserFile
-
     for variable in _XDG_DEFAULTS:
         own, named = _own_directory(variable), _named_directory(variable)
         if own != named and own in _ancestors(os.fspath(path)):
@@ -251,6 +244,4 @@ def _linked(path: str | os.PathLike[str]) -> UserFile | None:
         return None
     if owner == 0 or not os.path.isabs(target):
         return None
-    from .user_files import UserFile
-
     return UserFile(target, owner)

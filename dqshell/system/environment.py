@@ -11,8 +11,6 @@ differ from Python's in two ways:
 `bool` is the default for `is_pressed`, because `bool()` is False.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat
@@ -20,6 +18,8 @@ from collections.abc import Callable, Mapping
 from io import BufferedReader, BufferedWriter, FileIO, TextIOWrapper
 from select import POLLIN, POLLOUT, poll
 from typing import Any, BinaryIO, TextIO
+lazy import fcntl
+lazy import termios
 
 from ..errors import Error, Interrupted
 from ..shell_command import UserChoices
@@ -100,7 +100,7 @@ class Environment:
         """The terminal's columns and lines."""
         try:
             columns, lines = os.get_terminal_size(self.stdout.fileno())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return 80, 24
         return columns or 80, lines or 24
 
@@ -197,9 +197,6 @@ class OutputStream(FileIO):
 
 def _room_in_pipe(descriptor: int) -> int:
     """The bytes that a pipe accepts without blocking, if it accepts any. Only for an empty one is that exact."""
-    import fcntl
-    import termios
-
     unread = fcntl.ioctl(descriptor, termios.FIONREAD, bytes(4))
     if any(unread):  # these four bytes hold the number of unread bytes, so the pipe is not empty
         return _PIPE_BUF_BYTES

@@ -28,8 +28,6 @@ Programs that use `dqshell.driver` have their own signal handlers. Python's rais
 the pages of a result turn it into the same errors; other functions let it pass.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import select
@@ -38,13 +36,9 @@ from collections.abc import Callable
 from threading import Thread, get_ident
 from time import monotonic, sleep
 from types import FrameType
-from typing import TYPE_CHECKING
+lazy from subprocess import Popen
 
 from ..errors.classes import Cancelled
-
-if TYPE_CHECKING:
-    from subprocess import Popen
-
 
 COMMIT_GRACE_SECONDS = 0.5  # seconds for the answer to a statement that commits
 FORCED_EXIT_SECONDS = 2.0  # seconds after which a second Ctrl-C ends the program

@@ -14,8 +14,6 @@ batch. A batch is input that arrived later than what waits before it, and after 
 SELECT above is already collected, and the user then types "y", that line begins a batch, and answers the question.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys
@@ -23,6 +21,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from select import POLLIN, poll
 from typing import Any, BinaryIO
+lazy import termios
 
 from .interrupts import wait
 
@@ -270,8 +269,6 @@ def _as_answer(line: bytes | bytearray) -> str:
 
 def _editing_modes(descriptor: int) -> list[Any]:
     """The modes of the terminal if it edits lines; otherwise none."""
-    import termios
-
     try:
         modes = termios.tcgetattr(descriptor)
     except termios.error:  # it is no terminal, or not any more
@@ -282,8 +279,6 @@ def _editing_modes(descriptor: int) -> list[Any]:
 @contextmanager
 def _without_line_editing(descriptor: int) -> Iterator[bool]:
     """Make half a line readable, too. Yields whether the terminal was editing lines."""
-    import termios
-
     modes = _editing_modes(descriptor)
     if not modes:
         yield False

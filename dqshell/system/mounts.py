@@ -4,8 +4,6 @@ This tells dqshell that a node cannot write because its disk has turned read-onl
 of a container.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

@@ -7,22 +7,17 @@ The graph maps each item to those that must come before it:
     {"a": ["b"], "b": ["a"]}                              gives b, a, and reports that a cycle was broken at a
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
-
-_T = TypeVar("_T")
 
 
-def sort_topologically(graph: Mapping[_T, Iterable[_T]]) -> tuple[list[_T], list[_T]]:
+def sort_topologically[T](graph: Mapping[T, Iterable[T]]) -> tuple[list[T], list[T]]:
     """Sort the keys so that each follows those that it maps to. Also returns the keys at which a cycle was broken.
 
     The search is depth first, with a stack of its own, because a chain may be longer than Python's recursion allows.
     """
     # These dicts serve as sets that keep their order.
-    order: dict[_T, None] = {}
-    in_circles: dict[_T, None] = {}
+    order: dict[T, None] = {}
+    in_circles: dict[T, None] = {}
     for start in graph:
         if start in order:
             continue

@@ -5,8 +5,6 @@ rights, which may be root's. So config/settings.py asks here first, and ignores 
 as "everybody may write /etc/dqshell".
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path

@@ -10,7 +10,7 @@ from ..wording import readable_size
 from . import clock
 
 # Called repeatedly with a description of the progress. The next output replaces it.
-ReportProgress = Callable[[str], object]
+type ReportProgress = Callable[[str], object]
 
 FIRST_BYTE_WAIT_SECONDS = 120.0  # a node copies the whole database before it sends the first byte of a dump
 

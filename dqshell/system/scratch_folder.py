@@ -4,8 +4,6 @@ A process that is killed cannot remove its folder. So each folder has a lock, wh
 later run removes the user's folders that are no longer locked.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

@@ -4,12 +4,11 @@ The user may give any path: a large file, /dev/zero, or a pipe without a writer.
 module can also append to a private file, and make a file that exists only in memory, for a private key.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat
 from select import POLLIN
+lazy import ctypes
 
 from ..errors.classes import ConfigurationError, reason_of
 from .deadline import Deadline
@@ -88,8 +87,6 @@ def in_memory(name: str, data: bytes) -> int:
 
     The file is in no directory and on no disk. It disappears when it is closed, or the process ends in any way.
     """
-    import ctypes  # portable builds of Python lack os.memfd_create, although the machine's C library has it
-
     descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), _MFD_CLOEXEC)
     if descriptor < 0:
         code = ctypes.get_errno()

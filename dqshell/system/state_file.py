@@ -6,20 +6,16 @@ sudo, such a file may have a second copy in the home of the user who ran sudo: s
 All of this also works on a file system without locks. There, nothing keeps two processes apart.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from ..errors.classes import ConfigurationError, reason_of
 from . import clock, directories, small_files
 from .atomic_file import AtomicFile, cannot, try_to_lock
-
-_T = TypeVar("_T")
 
 _LOCK_RETRY_SECONDS = 0.05
 
@@ -28,12 +24,12 @@ class DamagedState(Exception):
     """The file does not have the content that this version of dqshell writes."""
 
 
-def load(
+def load[T](
     path: str | os.PathLike[str],
-    parse: Callable[[Any], _T],
+    parse: Callable[[Any], T],
     limit: int = small_files.MAX_FILE_BYTES,
     errors: str = "strict",
-) -> _T:
+) -> T:
     """What `parse` makes of the file's JSON. Raises OSError, and DamagedState if a key or a value is wrong.
 
     The file may have `limit` bytes. `errors` is that of bytes.decode.
@@ -41,7 +37,7 @@ def load(
     data = small_files.read(directories.newest(path), limit)
     try:
         return parse(json.loads(data.decode(json.detect_encoding(data), errors)))
-    except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError:
         raise DamagedState from None
 
 

@@ -6,8 +6,6 @@ driver/routing/probe.py).
 The threads put their answers into an `Inbox`. Unlike queue.Queue, it waits through interrupts.py, which notices Ctrl-C.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import sys

@@ -6,8 +6,6 @@ only if it leads to another folder of that user. Each folder is opened from the 
 swapped between a check and its use.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

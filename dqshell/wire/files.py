@@ -8,8 +8,6 @@ A dump may be larger than the memory, so `FilesDecoder` passes it on as events. 
     FileStart("shop", 8192), bytes, bytes, ..., FileEnd(), FileStart("shop-wal", 0), FileEnd()
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass
 from functools import partial

@@ -11,8 +11,6 @@ The schema is the version of the body's layout, and has nothing to do with SQL. 
 connection begins with the client's HANDSHAKE, which is not answered.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 
 from ..errors.classes import LocalProtocolError, RemoteProtocolError

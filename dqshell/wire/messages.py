@@ -11,11 +11,8 @@ servers, INTERRUPT (10) is read only after the query has ended, and CONNECT (11)
 two nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from struct import Struct
-from typing import TypeVar
 
 from ..errors.classes import RemoteProtocolError
 from . import framing
@@ -23,9 +20,6 @@ from .framing import Frame
 from .records import I64, U32, U64, Blob, Record, Rest, Text
 from .rows import decode_columns, decode_row
 from .values import ManyParams, Params, decode_params, decode_text, encode_params, encode_text
-
-AnyMessage = TypeVar("AnyMessage", bound="Message")
-AnyResponse = TypeVar("AnyResponse", bound="Response")
 
 VOTER, STANDBY, SPARE = range(3)
 ROLE_NAMES = ("voter", "stand-by", "spare")
@@ -291,7 +285,7 @@ def decode_request(frame: Frame) -> Request:
     return _decode(form, frame)
 
 
-def _decode(form: type[AnyMessage] | None, frame: Frame) -> AnyMessage:
+def _decode[AnyMessage: Message](form: type[AnyMessage] | None, frame: Frame) -> AnyMessage:
     if form is None:
         raise RemoteProtocolError(f"there is no message of type {frame.type}")
     end = len(frame.body)

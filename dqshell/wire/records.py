@@ -4,37 +4,28 @@ messages.py declares each request and response as a subclass of `Record`, so tha
 its own. With the fields `id: U64` and `address: Text`, `Server(1, "10.0.0.1:9001").encode_fields()` returns the id in 8
 little-endian bytes, and then the address with a NUL, padded to a multiple of 8 bytes. `decode_fields` is the inverse.
 
-The annotations are read as texts, such as "U64", and looked up in _KINDS when the class is defined.
+The type of each field is looked up in _KINDS when the class is defined.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar, Self, dataclass_transform, get_args, get_origin
 
 from ..errors.classes import LocalProtocolError, RemoteProtocolError
-from .values import decode_blob, decode_params, decode_text, encode_blob, encode_params, encode_text
+from .values import Params, decode_blob, decode_params, decode_text, encode_blob, encode_params, encode_text
 
 # Raises LocalProtocolError for a value that the protocol cannot express.
-Encoder = Callable[[Any], bytes]
+type Encoder = Callable[[Any], bytes]
 # Takes a body, an offset in it, and the end. Returns the value there, and the offset after it. Raises
 # RemoteProtocolError.
-Decoder = Callable[[bytes, int, int], tuple[Any, int]]
+type Decoder = Callable[[bytes, int, int], tuple[Any, int]]
 
-# The types of fields, as the type checker sees them.
-U32 = int
-U64 = int
-I64 = int
-Text = str
-Blob = bytes
-Rest = bytes  # the rest of the message
-
-if TYPE_CHECKING:  # Python has these from 3.11 on
-    from typing_extensions import Self, dataclass_transform
-else:
-
-    def dataclass_transform():
-        return lambda cls: cls
+# The types of fields. Each has its own encoding.
+type U32 = int
+type U64 = int
+type I64 = int
+type Text = str
+type Blob = bytes
+type Rest = bytes  # the rest of the message
 
 
 def _integer(size: int, signed: bool = False) -> tuple[Encoder, Decoder]:
@@ -73,25 +64,22 @@ def _list_of(encode_item: Encoder, decode_item: Decoder) -> tuple[Encoder, Decod
     return encode, decode
 
 
-_KINDS: dict[str, tuple[Encoder, Decoder]] = {
-    "U32": _integer(4),
-    "U64": _integer(8),
-    "I64": _integer(8, signed=True),
-    "Text": (encode_text, decode_text),
-    "Blob": (encode_blob, decode_blob),
-    "Params": (encode_params, decode_params),
-    "Rest": (bytes, lambda body, offset, end: (body[offset:end], end)),
+_KINDS: dict[object, tuple[Encoder, Decoder]] = {
+    U32: _integer(4),
+    U64: _integer(8),
+    I64: _integer(8, signed=True),
+    Text: (encode_text, decode_text),
+    Blob: (encode_blob, decode_blob),
+    Params: (encode_params, decode_params),
+    Rest: (bytes, lambda body, offset, end: (body[offset:end], end)),
 }
 
 
-def _coders_of(annotation: str) -> tuple[Encoder, Decoder]:
-    """Find the encoder and decoder for the type of a field.
-
-    Annotations are texts, because the modules that declare records import `annotations` from __future__.
-    """
-    if annotation.startswith("list["):
-        return _list_of(*_KINDS[annotation.removeprefix("list[").removesuffix("]")])
-    return _KINDS[annotation]
+def _coders_of(kind: object) -> tuple[Encoder, Decoder]:
+    """Find the encoder and decoder for the type of a field."""
+    if get_origin(kind) is list:
+        return _list_of(*_KINDS[get_args(kind)[0]])
+    return _KINDS[kind]
 
 
 @dataclass_transform()
@@ -112,7 +100,7 @@ class Record:
     def __init_subclass__(cls) -> None:
         cls.names = tuple(cls.__annotations__)
         cls.layout = [_coders_of(kind) for kind in cls.__annotations__.values()]
-        _KINDS[cls.__name__] = (cls.encode_fields, cls.decode_fields)  # so that a field can have this class as its type
+        _KINDS[cls] = (cls.encode_fields, cls.decode_fields)  # so that a field can have this class as its type
 
     def __init__(self, *values: Any, **named: Any) -> None:
         self.__dict__.update(zip(self.names, values, strict=False), **named)

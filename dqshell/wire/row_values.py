@@ -4,8 +4,6 @@ A long result spends much of its time here. So a package may include this module
 imports in place of this file (see packages/hatch_build.py). A clone always runs this file.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Any
 

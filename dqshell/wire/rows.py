@@ -11,16 +11,14 @@ A page has the rows of one response, or of a few that arrived together. driver/n
 responses, and returns a `Rows`. row_values.py decodes the rows themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from ..errors.classes import LocalProtocolError, RemoteProtocolError
 from .row_values import Headers, decode_rows
 from .values import Value, decode_text
 
-Row = tuple[Value, ...]
-Page = list[Row]
+type Row = tuple[Value, ...]
+type Page = list[Row]
 
 DONE = b"\xff" * 8
 PART = b"\xee" * 8

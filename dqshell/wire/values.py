@@ -14,18 +14,15 @@ The parameters (7, "Ada") of a request take three words, which `encode_params` m
 The values of rows have the same encoding. row_values.py decodes those in a loop of its own, which is tuned for speed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from struct import Struct
 from struct import error as struct_error
-from typing import TypeAlias
 
 from ..errors.classes import LocalProtocolError, RemoteProtocolError
 
-Value = int | float | str | bytes | None
+type Value = int | float | str | bytes | None
 
-Params: TypeAlias = "Sequence[Value] | Encoded"
+type Params = Sequence[Value] | Encoded
 
 # Type codes (SQLite's own, and three of dqlite's: src/protocol.h).
 INTEGER, FLOAT, TEXT, BLOB, NULL = range(1, 6)

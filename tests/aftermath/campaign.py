@@ -4,8 +4,6 @@ A seed decides what runs (uses.py), how and when it ends (endings.py), and wheth
 --seed with --runs 1, and the same --use and --ending as before. DQSHELL_TEST_LAUNCHER chooses the libdqlite.
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import ExitStack, closing
 from queue import SimpleQueue

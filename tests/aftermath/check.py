@@ -13,31 +13,24 @@ does not write during a transfer, and each leader commits twice before the next 
 the leader is lost during one of the check's own commits can make it cause the harm that it reports.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil
 import sys
 import tempfile
 import time
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
+from dqshell.config.sandbox import SandboxNode
 from dqshell.sandbox import processes
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests import snapshots
 from tests.conftest import UNHURRIED_MS, reserved_ports
 
 from .client import ADD, ASSIGN, TRANSFER, VOTER, WEIGHT, Client, Failure
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from dqshell.config.sandbox import SandboxNode
-
-T = TypeVar("T")
 
 TABLE = "aftermath"  # the check's own, which stays in the database
 STOPPED = "stopped"  # the last words of a node that has ended in an orderly way
@@ -248,7 +241,7 @@ def leads(cluster: Sandbox, node: SandboxNode, timeout: float = 2.0) -> bool:
     return False
 
 
-def on_leader(cluster: Sandbox, database: str, step: Callable[[Client], T], purpose: str) -> T:
+def on_leader[T](cluster: Sandbox, database: str, step: Callable[[Client], T], purpose: str) -> T:
     """Do something on a new connection to the leader, as `persist` does."""
 
     def connect_and_step() -> T:
@@ -258,7 +251,7 @@ def on_leader(cluster: Sandbox, database: str, step: Callable[[Client], T], purp
     return persist(cluster, connect_and_step, purpose)
 
 
-def persist(cluster: Sandbox, step: Callable[[], T], purpose: str) -> T:
+def persist[T](cluster: Sandbox, step: Callable[[], T], purpose: str) -> T:
     """Try something until it works. Raises Damage if it does not, or if a node has ended."""
     deadline = time.monotonic() + _PATIENCE
     while True:

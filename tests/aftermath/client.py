@@ -1,16 +1,12 @@
 """A client of dqlite that shares no code with dqshell, and so none of its faults or precautions."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import struct
 from contextlib import ExitStack
 from io import BytesIO
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 # The types of requests (dqlite, src/protocol.h).
 LEADER, OPEN, PREPARE, EXEC, FINALIZE, EXEC_SQL, QUERY_SQL, DUMP = 0, 3, 4, 5, 7, 8, 9, 15
@@ -22,7 +18,7 @@ _FAILURE = 0
 _TEXTS, _BLOB = (3, 10), 4
 _DONE, _PART = b"\xff" * 8, b"\xee" * 8
 
-Row = tuple[int | str | bytes, ...]
+type Row = tuple[int | str | bytes, ...]
 
 
 class Failure(Exception):

@@ -1,27 +1,20 @@
 """The ways in which the campaign ends or disturbs what it runs."""
 
-from __future__ import annotations
-
 import signal
 import time
+from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
+from dqshell.config.sandbox import SandboxNode
+from dqshell.sandbox.local import Sandbox
 from tests.limits import LIMIT
 from tests.soak.faults import OF_NODES
 
 from . import check
 from .client import BUSY, Client, Failure
+from .process import Process
 from .shop import DATABASE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
-
-    from .process import Process
 
 TIMEOUT = 0.4  # seconds, for the ending "timeout"
 _READING_ON = 1.0  # seconds in which dqshell is to notice that its reader stalls

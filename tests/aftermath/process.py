@@ -1,7 +1,5 @@
 """A process of dqshell, or of a program with the library, whose output is read only while somebody waits for it."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import select
@@ -9,14 +7,11 @@ import struct
 import subprocess
 import termios
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 _LEAVE = b"ROLLBACK;\r.quit\r"
 

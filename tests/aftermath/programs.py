@@ -1,19 +1,12 @@
 """Programs that use the library, with more or less care: python -m tests.aftermath.programs NAME [OPTION SECONDS]"""
 
-from __future__ import annotations
-
 import gc
 import os
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
-from dqshell.driver import Limits, Network, Session, connect, run_transaction
+from dqshell.driver import DatabaseConnection, Limits, Network, Session, connect, run_transaction
 from dqshell.driver.transport import Tls, dialer
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from dqshell.driver import DatabaseConnection
 
 READ = "SELECT id, b, b FROM t"  # 16 MB
 WRITE = "UPDATE t SET v = v + 1"  # 2,000 pages

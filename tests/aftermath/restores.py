@@ -4,8 +4,6 @@ Run it by `./dev soak --restores`. SQLite computes what each content adds up to:
 through a client that shares no code with dqshell. Every command that was printed for the way back is typed.
 """
 
-from __future__ import annotations
-
 import shlex
 import signal
 import sqlite3
@@ -171,7 +169,7 @@ class Drill:
                     [(loaded,)] = client.query(f"SELECT max(id) FROM {table}")
                     return loaded >= int(self.moment * self.megabytes * 1000)
                 return (self.home / "new.db").stat().st_size <= 16 << 20 and _stays_locked(client)
-        except (Failure, OSError):
+        except Failure, OSError:
             return False
 
 

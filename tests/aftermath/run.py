@@ -1,21 +1,21 @@
 """One run of the campaign: use dqshell, end it in some way, follow its advice, and check the cluster."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess
 import sys
+from collections.abc import Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
+from dqshell.config.sandbox import SandboxNode
 from dqshell.driver.node.restart_marker import split_weight
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import command, surroundings
 from tests.conftest import server_version
 from tests.limits import LIMIT
@@ -25,12 +25,6 @@ from .client import Client
 from .endings import CLEAN, END_THE_ENDLESS, ENDINGS, LOST_LEADER, SETTINGS, TIMEOUT, Scene
 from .process import Process
 from .uses import USES
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
 
 SOUND, ADVISED, LIMITED, FAILED = "sound", "sound after advice", "sound after a listed limit", "FAILED"
 _ELECTION = (3, 4, 5)  # the exit codes after an election, which a busy machine may cause at any time

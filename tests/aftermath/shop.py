@@ -1,20 +1,14 @@
 """The database on which the campaign works, and the files that its commands read."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from functools import cache
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from tests.tools.kube.table import Table, thing
 
 from .check import TABLE
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from .client import Client
+from .client import Client
 
 # Some servers bear only one database, so it has the tables of all applications. `models` demands this name.
 DATABASE = "controller"

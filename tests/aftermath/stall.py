@@ -7,18 +7,14 @@
 The cluster needs three voters or more, with a latency of at most 300 ms, and must not take a snapshot meanwhile.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING
+
+from dqshell.config.sandbox import SandboxNode
+from dqshell.sandbox.local import Sandbox
 
 from .check import leader, on_leader
 from .client import Client, Failure
-
-if TYPE_CHECKING:
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
 
 _LOG_MEGABYTES = 40  # more than the 32 MiB that a leader sends in one message
 _ABSENCE_SECONDS = 6.0  # until the next leader has given up some messages, and begins again with the first entry

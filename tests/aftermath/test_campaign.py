@@ -1,9 +1,7 @@
 """A short version of the campaign that `./dev soak` runs for as long as one likes."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -14,9 +12,6 @@ from . import campaign
 from .endings import ENDINGS
 from .run import FAILED, Clusters, Plan, advised_nodes
 from .uses import USES, WITHOUT_NODES
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 # The seed gives the moment, and says whether with TLS. To repeat one:
 # ./dev soak --aftermath --runs 1 --seed SEED --use USE --ending ENDING

@@ -1,21 +1,15 @@
 """The check passes a sound cluster, and notices each kind of harm."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.flaws.handovers import lose_a_commit
 from tests.flaws.locks import cut_off_a_result
 
 from .check import Damage, check, leader, newest_snapshot, on_leader, running_cluster
 from .client import Client
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 DATABASE = "shop"
 _FILL = """CREATE TABLE t(v, b);

@@ -1,7 +1,5 @@
 """What the campaign runs: commands, scripts, lines at the prompt, and programs that use the library."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.commands.examples import EXAMPLES

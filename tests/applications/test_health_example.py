@@ -14,7 +14,7 @@ COMMAND = "$ sudo dqshell -C microk8s health\n"
 
 def test_the_manual_shows_the_health_of_a_broken_microk8s(launcher, tmp_path, monkeypatch):
     sudo = Sudo(("sudo",), ("sudo",), ("sudo", "dqshell"))  # the real one would also pass on the variables of this test
-    monkeypatch.setattr("dqshell.commands.framework.kept_sudo.typed_sudo", lambda _: sudo)
+    monkeypatch.setattr("dqshell.commands.framework.writer.typed_sudo", lambda _: sudo)
     monkeypatch.setattr("dqshell.output.console.Console.on_terminal", True)
     shown = PAGE.read_text("utf-8").partition(COMMAND)[2].partition("```")[0]
     with running_sandbox(3, LATENCY_MS, launcher, tls=True) as sandbox:

@@ -1,11 +1,8 @@
 """Profiles find what applications keep on a machine: the trees here are made as those applications make them."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -13,14 +10,12 @@ from dqshell import applications
 from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
 from dqshell.config.profiles import AccessDenied, NotInstalled
+from dqshell.config.schema import Setting
+from dqshell.config.settings import ChosenSettings
 from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError
 from tests.addresses import NOBODY
 from tests.config.machines import MICROK8S, closed, go_dqlite, juju, lxd, microcluster, public, write
-
-if TYPE_CHECKING:
-    from dqshell.config.schema import Setting
-    from dqshell.config.settings import ChosenSettings
 
 
 def find(name: str, root: Path, **variables: str) -> dict[str, Setting]:

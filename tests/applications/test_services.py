@@ -1,7 +1,5 @@
 """The commands that start, stop and restart a node. tests/hosts/test_services.py types those for systemd."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

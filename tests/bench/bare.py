@@ -1,7 +1,5 @@
 """Programs that do only the work that a task cannot avoid. They share no code with dqshell."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -5,15 +5,13 @@ every 10 seconds, and Kubernetes as many as 50 times a second: leases and object
 After each run, the baseline packs the same new entries.
 """
 
-from __future__ import annotations
-
 import lzma
 import os
 import tempfile
 import zlib
+from collections.abc import Callable
 from pathlib import Path
 from time import process_time
-from typing import TYPE_CHECKING
 
 from dqshell.data_directory.segments import COMMAND
 from dqshell.tools.archive.copying import CopyReport, copy_new
@@ -21,9 +19,6 @@ from dqshell.tools.archive.store import ArchiveStore
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, segment
 from tests.tools.history.recorded import Recorded
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 DAY = 86400
 SEGMENT = 8_000_000  # bytes, roughly

@@ -5,8 +5,6 @@ changes a small table, and each 5,000th another. The archive is copied after eac
 run. Time is CPU time, but that of the first line is by the clock. The baseline unpacks all segments.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

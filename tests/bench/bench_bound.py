@@ -3,8 +3,6 @@
 Nothing is frozen. The bound is worked out on a real node, which then runs the statement. Times are its CPU seconds.
 """
 
-from __future__ import annotations
-
 from math import inf, isqrt
 from unittest.mock import patch
 

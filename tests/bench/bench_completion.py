@@ -3,8 +3,6 @@
 The baseline looks once at the beginning of each column's name. Times are CPU time.
 """
 
-from __future__ import annotations
-
 import time
 
 from dqshell.repl.catalog import SchemaNames

@@ -4,8 +4,6 @@ Run it by `./dev bench csv [ROWS]`. Whole processes, in turn, their output into 
 ratios are taken run by run. The Go shell's only format is its own, and comes when all rows are there.
 """
 
-from __future__ import annotations
-
 import shutil
 import statistics
 import subprocess

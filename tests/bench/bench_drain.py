@@ -14,8 +14,6 @@ progressShouldReplicate). That matters if the answers of the others are lost on 
 five voters, it hits about one in five of the later rolling restarts, so the median needs more than one cluster.
 """
 
-from __future__ import annotations
-
 import statistics
 import tempfile
 import time

@@ -4,8 +4,6 @@ Run it by `./dev bench dump [ROWS]`. Whole processes on three nodes, in turn; ra
 is like those that sqlite3's `.dump` writes. One has a column of the type DATETIME, whose values dqshell watches.
 """
 
-from __future__ import annotations
-
 import statistics
 import sys
 import tempfile

@@ -5,8 +5,6 @@ long: where entries of different sizes follow each other, nodes wait 40 ms for o
 acknowledgements), with tokens or without.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import time

@@ -3,8 +3,6 @@
 Run it by `./dev bench export`. It compares the CPU time of whole processes, in turn. Ours includes fetching the copy.
 """
 
-from __future__ import annotations
-
 import statistics
 import sys
 import tempfile

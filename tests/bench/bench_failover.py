@@ -4,8 +4,6 @@ Run it by `./dev bench failover`. From the moment at which another node first sa
 session that lost its leader is applied there. The ratio compares the times from the kill until these two moments.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -4,21 +4,16 @@ Run it by `./dev bench first_prompt`. Whole processes on a terminal of their own
 shows prompt-toolkit's prompt.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 import pexpect
 
 from dqshell.sandbox.local import Sandbox
 from tests.bench import big
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 RUNS = 20
 

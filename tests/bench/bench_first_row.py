@@ -3,8 +3,6 @@
 Run it by `./dev bench first_row`. The 200 rows are three frames: without TCP_QUICKACK they would take 44 ms.
 """
 
-from __future__ import annotations
-
 import statistics
 import subprocess
 from time import perf_counter

@@ -6,8 +6,6 @@ with the database in DQSHELL_DATABASE. The commands take turns in a changing ord
 memory and the disk from the same other one. Times, pauses and memory are medians.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shlex

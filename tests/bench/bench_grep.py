@@ -6,8 +6,6 @@ so many entries. FOLDER keeps the logs for the next run; they take 4 GB. Time is
 is by the clock. The baseline unpacks the archive.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
@@ -89,7 +87,7 @@ def small_rows(number: int, time: float, chance: Random) -> list[str]:
     ]
 
 
-_Writes = Callable[[int, float, Random], list[str]]
+type _Writes = Callable[[int, float, Random], list[str]]
 
 # For each application: its schema, its transactions, the seconds between two of them, and a common text.
 _APPLICATIONS: dict[str, tuple[Sequence[str], _Writes, float, str]] = {

@@ -5,8 +5,6 @@ compares a script that creates and fills the tables with the same script without
 CPU time.
 """
 
-from __future__ import annotations
-
 import sys
 from itertools import count
 

@@ -5,8 +5,6 @@ inserts, and deletes of old rows. Time is CPU time; memory is that of the progra
 the disk.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import tempfile

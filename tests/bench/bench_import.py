@@ -8,8 +8,6 @@ Then it compares the CPU time of dqshell with that of sqlite3's `.import`, for s
 and into a new table. `./dev bench import ROWS cpu` runs only this part.
 """
 
-from __future__ import annotations
-
 import csv
 import random
 import socket

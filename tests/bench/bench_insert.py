@@ -4,8 +4,6 @@ Run it by `./dev bench insert`. Four processes take turns on three nodes; ratios
 That driver needs Python 3.13, so all four use the newest Python of this machine, in a temporary environment.
 """
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from functools import partial

@@ -4,8 +4,6 @@ The directory has one snapshot and a log, with half of the MB each. The database
 rate is that of the snapshot's content, in CPU time, without what the log and the start of Python take.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import tempfile

@@ -7,8 +7,6 @@ the longest time for which the node did not answer another client.
 The ratios of `top` are of CPU time, the node's included, because `top` also waits a second to count the writes.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 import subprocess

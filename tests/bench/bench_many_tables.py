@@ -4,8 +4,6 @@ Run it by `./dev bench many_tables [COUNT...]`. The files are just above and bel
 more. SQLite reads all of sqlite_schema for each CREATE and DROP, so neither way is linear, but the ratio must hold.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import tempfile

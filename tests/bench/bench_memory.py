@@ -1,7 +1,5 @@
 """The most memory that a large result takes, format by format:  ./dev bench memory [ROWS]"""
 
-from __future__ import annotations
-
 import sys
 
 from dqshell.render.settings import MODE_NAMES

@@ -5,8 +5,6 @@ with other values. All take turns, and the ratios compare the mean times. On a v
 twice as long from one run to the next, so it takes many turns to tell a ratio of 1.4 from the limit of 1.5.
 """
 
-from __future__ import annotations
-
 import statistics
 import subprocess
 import sys

@@ -5,26 +5,20 @@
 CPU time of this process, on a sandbox with one node. All take turns, and the best turn counts.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 import warnings
+from collections.abc import Callable
 from itertools import count
 from time import process_time
-from typing import TYPE_CHECKING
 
 import pandas as pd
 import sqlalchemy as sa
 
 from dqshell import driver
 from dqshell.driver.bulk.insert import Bulk
+from dqshell.sandbox.local import Sandbox
 from tests.conftest import running_sandbox
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.sandbox.local import Sandbox
 
 TURNS = 4
 

@@ -3,8 +3,6 @@
 Run it by `./dev bench random_keys [ROWS...] [restore|import] [SHAPE...]`. The ratio compares the log with the database.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from pathlib import Path

@@ -3,8 +3,6 @@
 Run it by `./dev bench render [ROWS]`. It compares whole processes, in turn. dqshell has its compiled module.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 import tempfile

@@ -3,8 +3,6 @@
 Run it by `./dev bench restore [SHAPE...]`. Three nodes; each file is restored over its own content, in turns.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import tempfile

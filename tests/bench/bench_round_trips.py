@@ -6,8 +6,6 @@ for the nodes, and pass everything on 0.1 s later. Connecting costs a round trip
 A drain of the leader is timed at 20 ms for a round trip, beside an earlier release. The proxies count its connections.
 """
 
-from __future__ import annotations
-
 import shutil
 import socket
 import subprocess

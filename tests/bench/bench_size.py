@@ -3,8 +3,6 @@
 Run it by `./dev bench size`.
 """
 
-from __future__ import annotations
-
 from dqshell.sandbox.local import Sandbox
 from tests.bench.big import compared, cpu_time
 from tests.cli.program import within

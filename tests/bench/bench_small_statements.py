@@ -5,8 +5,6 @@ the Go shell wait for an answer before they send the next statement, and the Go 
 dqshell sends queries ahead.
 """
 
-from __future__ import annotations
-
 import statistics
 import sys
 import tempfile

@@ -5,8 +5,6 @@ run most often are compared with a Python that only imports click. Whole process
 run by run.
 """
 
-from __future__ import annotations
-
 import statistics
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Run it by `./dev bench tab`. Each kind of word in turn, and with them a dry run of the command that is completed.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

@@ -3,16 +3,14 @@
 The baseline is a bare prompt of prompt-toolkit with the same text, without colours or completion.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import tempfile
 import threading
 import time
+from collections.abc import Iterator
 from functools import partial
 from io import BytesIO, StringIO
-from typing import TYPE_CHECKING
 
 from prompt_toolkit import PromptSession
 from prompt_toolkit.data_structures import Size
@@ -28,9 +26,6 @@ from dqshell.repl.console import PromptConsole
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.bench import big
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 LINES, KEYS = 500, 140
 STATEMENT = "SELECT\n" + ",\n".join(f"  t.column_{number} + 'text {number}' -- comment" for number in range(LINES - 2))

@@ -3,8 +3,6 @@
 Run it by `./dev bench undo [ROWS]`. It undoes a DELETE, an UPDATE and an INSERT of 100,000 rows.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A real server with a large table, and whole programs measured on it."""
 
-from __future__ import annotations
-
 import os
 import runpy
 import statistics
@@ -13,12 +11,9 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
-
-T = TypeVar("T")
 
 DATABASE = "demo"
 SELECT = "SELECT * FROM big"
@@ -122,7 +117,7 @@ def cpu_time(*pids: int) -> float:
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
-def apart(function: Callable[..., T], *arguments: object) -> T:
+def apart[T](function: Callable[..., T], *arguments: object) -> T:
     """Call a function in another process, because a program that is measured inherits the size of its parent."""
     with ProcessPoolExecutor(1) as pool:
         return pool.submit(function, *arguments).result()

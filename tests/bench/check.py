@@ -4,8 +4,6 @@ It needs a quiet machine, and about two hours. No limit is in seconds. Each is a
 ratio to a baseline that the same run measures. The limits hold for the default sizes.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

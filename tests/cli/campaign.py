@@ -5,26 +5,20 @@
 prints what each command did, and ends with 1 if one of them lied, or the cluster was lost.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import threading
 from collections import Counter
 from random import Random
 from time import monotonic, sleep
-from typing import TYPE_CHECKING
 
 from dqshell.driver import SPARE, VOTER, Session
 from dqshell.errors import Error
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import ROLE_NAMES
-from tests.cli.program import dqshell
+from tests.cli.program import Finished, dqshell
 from tests.driver.nodes import wait_until
 from tests.soak.bare import Seen
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.cli.program import Finished
 
 _UNCHANGED = (2, 4, 7)  # exit codes that say so
 _BACK = 40.0  # seconds in which a cluster that is whole again has a leader

@@ -1,7 +1,5 @@
 """The clusters that the program runs on: the shared one, or a simulated one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest
@@ -12,7 +10,7 @@ from tests.driver.simulated import N1, SimulatedCluster, sim
 
 __all__ = ["sim"]
 
-Program = Callable[..., Finished]
+type Program = Callable[..., Finished]
 
 
 @pytest.fixture

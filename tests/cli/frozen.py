@@ -1,17 +1,11 @@
 """A statement that waits for a node which is frozen."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Running
 from tests.driver.nodes import bytes_waiting_for, mend, wait_until
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 TABLE = "CREATE TABLE IF NOT EXISTS t (a); INSERT INTO t VALUES (0); DELETE FROM t;"
 

@@ -1,15 +1,14 @@
 """The real program, in a process of its own."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterable
 from io import BytesIO, StringIO
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import IO
 
 import pytest
 
@@ -17,10 +16,6 @@ from dqshell.cli.main import run
 from dqshell.system.environment import Environment
 from tests import isolation
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from typing import IO
 
 ROOT = Path(__file__).parent.parent.parent
 

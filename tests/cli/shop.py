@@ -1,32 +1,23 @@
 """A cluster with a database that dqshell has never seen. A bare client plays the application, and the referee."""
 
-from __future__ import annotations
-
 import json
 import resource
 import secrets
 import shlex
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.config.sandbox import SandboxNode
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
-from tests.aftermath.client import BUSY, DESCRIBE, VOTER, Client, Failure
-from tests.cli.program import within
-from tests.conftest import STEADY_LATENCY_MS
+from tests.aftermath.client import BUSY, DESCRIBE, VOTER, Client, Failure, Row
+from tests.cli.program import Finished, within
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.driver.nodes import wait_until
 from tests.screens.commands import command_in
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
-    from tests.aftermath.client import Row
-    from tests.cli.program import Finished
-    from tests.conftest import ClusterFactory
 
 BRIEFLY = "--wait", "2", "--timeout", "2"
 

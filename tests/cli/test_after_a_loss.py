@@ -1,7 +1,5 @@
 """Follow what `health` and `recover` advise when members are lost, or come back, on real nodes."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

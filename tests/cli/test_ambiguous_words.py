@@ -1,7 +1,5 @@
 """A word that may be a database, a table or a file is refused, and both printed commands do what they say."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sqlite3
@@ -18,7 +16,7 @@ from tests.conftest import ClusterFactory
 from tests.facts import Facts
 from tests.screens.commands import command_in
 
-Run = Callable[..., Finished]
+type Run = Callable[..., Finished]
 
 
 @pytest.fixture

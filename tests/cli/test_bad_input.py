@@ -1,30 +1,24 @@
 """Whatever is wrong gets one clear message and its exit code: no traceback, no hang."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import lzma
 import os
 import socket
 import threading
+from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
+from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.driver.strangers import nobody
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """The manual's advice for maintenance while another client's statement keeps a real leader busy."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.aftermath.client import QUERY_SQL

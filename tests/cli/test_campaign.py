@@ -1,19 +1,12 @@
 """Administration keeps its word while nodes die and freeze; `python -m tests.cli.campaign` is a longer campaign."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 
 from .campaign import Campaign
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.conftest import ClusterFactory
 
 
 @pytest.mark.slow

@@ -1,7 +1,5 @@
 """Whether a node has caught up. A roll call shows it; with two members, only the log on the node's own machine."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,35 +1,27 @@
 """Where maintenance leaves the leadership, and what it says about nodes that have not restarted, or are slow."""
 
-from __future__ import annotations
-
 import json
 import socket
 import threading
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.cluster.planning.choice import best_leader, substitute
 from dqshell.cluster.status.quorum import Member
 from dqshell.driver import STANDBY, VOTER
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.check import check, running_cluster
 from tests.aftermath.client import QUERY_SQL, Client
-from tests.cli.program import within
+from tests.cli.program import Finished, within
 from tests.cluster.known import allowing_checks
 from tests.cluster.reboots import restart, term_of
-from tests.conftest import STEADY_LATENCY_MS, server_version
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory, server_version
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.cli.program import Finished
-    from tests.conftest import ClusterFactory
 
 
 @pytest.fixture(autouse=True)

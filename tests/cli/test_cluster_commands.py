@@ -1,26 +1,20 @@
 """nodes, leader and transfer, from a script's point of view."""
 
-from __future__ import annotations
-
 import json
 import re
+from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, on_terminal, within
 from tests.cluster.known import allowing_checks
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of, leads, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

@@ -1,28 +1,22 @@
 """dqshell compare: a node that has other data is found while others write, and one that only lags is not."""
 
-from __future__ import annotations
-
 import json
 import threading
+from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, within
-from tests.conftest import LATENCY_MS, running_sandbox, server_version
+from tests.conftest import LATENCY_MS, ClusterFactory, running_sandbox, server_version
 from tests.driver.nodes import leader_of, named_leader, wait_until
 from tests.facts import Facts
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.history.altered import alter, alter_snapshots
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 SCHEMA = """
 CREATE TABLE books(id INTEGER PRIMARY KEY, title TEXT);

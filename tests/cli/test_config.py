@@ -1,28 +1,22 @@
 """`dqshell config` and `dqshell profiles`: what is in force, where it comes from, and what this machine has."""
 
-from __future__ import annotations
-
 import json
 import os
 import pwd
 import shlex
 import subprocess
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.config.schema import CLUSTER, SHELL
 from dqshell.errors.facts import ExitCode
-from tests.cli.program import command, dqshell, surroundings, within
+from dqshell.sandbox.local import Sandbox
+from tests.cli.program import Finished, command, dqshell, surroundings, within
 from tests.config.machines import MICROK8S, closed, cluster_yaml, go_dqlite, juju, lxd, public, write
 from tests.facts import Facts
 from tests.on_path import with_dqshell
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.cli.program import Finished
 
 pytestmark = pytest.mark.slow
 

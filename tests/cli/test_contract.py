@@ -1,7 +1,5 @@
 """What every command promises to a script: JSON with fixed keys, a meaning for "-", and the options for messages."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A command whose words do not fit together is refused before it reads or writes anything."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cli.program import within

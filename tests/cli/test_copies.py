@@ -1,31 +1,24 @@
 """dump, backup and restore from a script's point of view."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import subprocess
 import sys
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import Finished, Running, command, surroundings, within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, named_leader, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.repl.terminal import ENTER, Terminal
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

@@ -1,12 +1,10 @@
 """dqlite creates whatever database is named: that happens neither by mistake nor in silence."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing
 from itertools import count
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -19,18 +17,14 @@ from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.routing.member_releases import USE_ONLY_ONE
 from dqshell.errors import NotApplied, ProgrammingError, TransactionLost
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from tests.cli import program
+from tests.cli.program import Finished
 from tests.conftest import server_version
 from tests.driver.nodes import leader_of, transfer
 from tests.facts import Facts
 from tests.on_path import with_dqshell
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.cli.program import Finished
 
 _names = count(1)
 

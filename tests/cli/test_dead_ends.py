@@ -1,7 +1,5 @@
 """A newcomer's mistakes each lead somewhere."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,16 +1,14 @@
 """A fault can be explained from what the program leaves behind: the file of a bug, the debug log, and the trace."""
 
-from __future__ import annotations
-
 import json
 import re
 import stat
-import sys
 import threading
+from collections.abc import Iterator
 from functools import partial
 from io import BytesIO, StringIO
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, NoReturn
+from typing import NamedTuple, NoReturn
 
 import pytest
 
@@ -19,17 +17,13 @@ from dqshell.cli.bug_report import MAX_KEPT_FILES
 from dqshell.cli.main import run
 from dqshell.driver import Connection
 from dqshell.output.console import Console
+from dqshell.output.recent import RecentStatement
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.cli.program import SETTLED, within
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.driver.pretender import Pretender, pretending
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.output.recent import RecentStatement
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 
@@ -84,6 +78,10 @@ def test_a_bug_leaves_a_private_file_and_is_in_the_log(
         assert SECRET not in text
 
 
+def not_loaded(*_: object) -> None:
+    raise ImportError
+
+
 @pytest.mark.parametrize(
     ("broken", "outcome", "code", "rows"),
     [
@@ -101,7 +99,7 @@ def test_a_bug_is_reported_with_the_outcome_of_the_statement(
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(broken, bug)
         if not is_recorded:
-            patch.setitem(sys.modules, "dqshell.cli.bug_report", None)
+            patch.setattr("dqshell.cli.reporter.BugReports", not_loaded)
         ended = with_a_bug("--errors", "json", *where, "INSERT INTO t VALUES (1)")
     error = json.loads(ended.stderr)
     assert (error["outcome"], ended.code) == (outcome, code)
@@ -135,7 +133,7 @@ def test_a_bug_in_other_threads_is_reported_once(node: Pretender, bugs: Path, mo
 
 def test_a_bug_in_another_thread_is_reported_without_the_recorder(node: Pretender, monkeypatch) -> None:
     monkeypatch.setattr(Console, "line", partial(bug_in_threads, count=1))
-    monkeypatch.setitem(sys.modules, "dqshell.cli.bug_report", None)
+    monkeypatch.setattr("dqshell.cli.reporter.BugReports", not_loaded)
     ended = with_a_bug("-s", node.address, "--errors", "json", "leader")
     assert re.search("in the background has failed: .* could not be recorded", json.loads(ended.stderr)["message"])
     assert SECRET not in ended.stderr

@@ -1,21 +1,15 @@
 """A drain that cannot be recorded could not be undone here, so it changes nothing."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import dqshell
 from tests.driver.nodes import leader_of
 from tests.small_disk import small_disk
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture

@@ -1,20 +1,14 @@
 """A dump of sqlite3 goes in, and what comes back is what sqlite3 holds."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, dqshell
 from tests.render.oracle import needs_sqlite3, with_all_digits
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

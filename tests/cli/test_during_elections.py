@@ -1,7 +1,5 @@
 """Commands with their default options, during an election that takes as long as a real one."""
 
-from __future__ import annotations
-
 import json
 import threading
 

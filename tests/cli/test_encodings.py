@@ -1,14 +1,12 @@
 """A file in another encoding than Unicode is refused before anything changes, with a hint that works."""
 
-from __future__ import annotations
-
 import gzip
 import re
 import shlex
 import subprocess
+from collections.abc import Callable
 from io import BytesIO
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -20,10 +18,7 @@ from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.memory import console
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    Run = Callable[..., Finished]
+type Run = Callable[..., Finished]
 
 ROWS = 30_001  # more than a batch, and more than is read at once
 NAMES = [*["a name in plain ASCII"] * (ROWS - 1), "café"]

@@ -1,15 +1,14 @@
 """Writes that happen exactly once, on the command line: consent, the journal, `settle` and `sessions`."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket
 import sqlite3
 import subprocess
 import threading
+from collections.abc import Callable
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -18,9 +17,10 @@ from dqshell.commands.framework.journal_location import way as way_to
 from dqshell.driver import Session
 from dqshell.driver.sessions.exactly_once.journal import Doubt, Journal
 from dqshell.driver.sessions.exactly_once.token import TABLE, CommitToken
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY, NOBODY_ELSE
-from tests.conftest import UNHURRIED_MS, running_sandbox
+from tests.conftest import UNHURRIED_MS, ClusterFactory, running_sandbox
 from tests.driver.nodes import leader_of, leads, mend, wait_until
 from tests.driver.test_leadership_lost import survive, vanish
 from tests.facts import Facts
@@ -28,13 +28,6 @@ from tests.limits import LIMIT
 from tests.repl.terminal import CTRL_C, ENTER, Terminal
 
 from .program import Running, command, dqshell, surroundings, within
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

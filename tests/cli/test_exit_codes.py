@@ -1,22 +1,16 @@
 """Each exit code, provoked on real nodes; scripts depend on them."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 
 from dqshell.driver import Session
 from dqshell.errors.facts import EXIT_CODE_MEANINGS, ExitCode
+from dqshell.sandbox.local import Sandbox
 from tests.cli.frozen import TABLE, frozen_with
 from tests.cli.program import Running, dqshell
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of, mend, named_leader, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

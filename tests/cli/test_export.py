@@ -1,7 +1,5 @@
 """`dqshell export`: a file that is whole, or not there."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import json
@@ -10,22 +8,18 @@ import os
 import signal
 import stat
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import MANY, Running, command, surroundings, within
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

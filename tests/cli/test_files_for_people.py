@@ -1,7 +1,5 @@
 """A file with rows is private, and a spreadsheet shows its texts as they are, and runs none of them."""
 
-from __future__ import annotations
-
 import csv
 import gzip
 import json

@@ -1,17 +1,12 @@
 """Results of the whole program, from a real cluster, beside those of the sqlite3 program."""
 
-from __future__ import annotations
-
 import subprocess
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from tests.cli.program import dqshell, within
 from tests.render.oracle import needs_sqlite3
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 

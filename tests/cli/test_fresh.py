@@ -1,23 +1,17 @@
 """Where no majority confirms what was read, that is said; with --fresh, it is a failure."""
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Running, dqshell, within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory, running_sandbox
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 from tests.repl.terminal import Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

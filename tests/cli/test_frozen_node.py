@@ -1,23 +1,14 @@
 """One frozen node costs nobody time: commands that do not need it do not wait for it, or only once."""
 
-from __future__ import annotations
-
+from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.cli.program import Finished, within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.limits import AT_ONCE
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    import pytest
-
-    from tests.conftest import ClusterFactory
 
 SILENCE = 2 * AT_ONCE  # seconds for a step with one node: who waits for the frozen one is late
 

@@ -1,9 +1,8 @@
 """What docs/guides/recovery.md says about a full disk, on nodes whose disk is full."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -14,10 +13,6 @@ from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS
 from tests.sandbox.conftest import eventually
 from tests.small_disk import small_disk
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """What people guess gets an error with a hint, and creates no database."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 

@@ -1,7 +1,5 @@
 """A habit from psql, sqlite3 or MySQL works, or its hint does. None runs something else."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

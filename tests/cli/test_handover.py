@@ -1,7 +1,5 @@
 """From dqlite 1.18.2 on, a handover during a write can damage the leader's data, so it needs the write lock."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from contextlib import suppress

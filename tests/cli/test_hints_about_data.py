@@ -1,7 +1,5 @@
 """What dry runs, questions and hints say about databases and backups is true, and can be followed."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """What has changed in a database, and the database as it was, from the data directory of a stopped node."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

@@ -1,10 +1,8 @@
 """What people look for in the history, what it keeps from a terminal, and an undo through the pipe on real nodes."""
 
-from __future__ import annotations
-
 import json
 import os
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from io import BytesIO, StringIO
 from itertools import count
 from pathlib import Path
@@ -167,7 +165,7 @@ def test_a_range_is_taken_back_without_its_heartbeats(home: str) -> None:
 def test_only_entries_whose_time_is_in_the_span_are_listed(tmp_path: Path) -> None:
     home, database = recorded_home(tmp_path)
     begin = round(time()) - 9000
-    times = [datetime.fromtimestamp(begin + 60 * minute, timezone.utc) for minute in range(10)]
+    times = [datetime.fromtimestamp(begin + 60 * minute, UTC) for minute in range(10)]
     statements = ["CREATE TABLE t AS SELECT '' at, 0 n", *(f"UPDATE t SET at = '{one}'" for one in times)]
     statements.insert(4, "UPDATE t SET n = 1")  # entry 5, between the minutes 2 and 3
     os.utime(home.write(1, [database.run(one) or b"" for one in statements]), (begin + 540, begin + 540))

@@ -1,12 +1,10 @@
 """`dqshell import`: rows from a file are in the table once each, whatever happens, or it is said which are not."""
 
-from __future__ import annotations
-
 import json
 import re
 import resource
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -14,6 +12,7 @@ from dqshell.driver import Connection, Session
 from dqshell.driver.quirks.releases import COUNTS_IN_A_BYTE
 from dqshell.errors import Error, Interrupted, NoLeader
 from dqshell.errors.facts import Partial
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from dqshell.tools.import_export.importing.loading import FileLoader
 from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
@@ -22,14 +21,11 @@ from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.table import TargetTable
 from tests.cli.import_tables import table
 from tests.cli.program import Running, within
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of, leads, mend, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.memory import console
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 __all__ = ["table"]
 

@@ -1,7 +1,5 @@
 """The arguments of import and export mean the same everywhere, and their advice damages no data."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

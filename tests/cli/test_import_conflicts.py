@@ -1,7 +1,5 @@
 """`import --on-conflict` updates or skips the rows that exist, and counts the new ones."""
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3

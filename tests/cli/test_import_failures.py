@@ -1,7 +1,5 @@
 """An import of a bad file, or one that is cut off, says what is in the database, and how to go on."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Files as people save them: read as they are meant, or refused with the cause and the option that decides it."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,22 +1,16 @@
 """A script that runs a statement pays for nothing that it does not use."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys
 import tty
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import command, surroundings, within
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

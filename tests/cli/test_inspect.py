@@ -1,7 +1,5 @@
 """`dqshell inspect` and `dqshell backup --directory` from a script's and a person's point of view."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

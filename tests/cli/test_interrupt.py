@@ -1,31 +1,24 @@
 """Ctrl-C is obeyed at once, whatever goes on, and what became of the statement is said."""
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess
 import sys
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Session
 from dqshell.errors import Error
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.frozen import TABLE, frozen_with
 from tests.cli.program import COUNTING, MANY, Running, command, surroundings
-from tests.conftest import server_version
+from tests.conftest import ClusterFactory, server_version
 from tests.driver.nodes import bytes_waiting_for, leader_of, leads, mend, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

@@ -3,11 +3,10 @@
 The referee is the node itself: it gets the leadership again, and must show what the other nodes have shown.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -15,20 +14,14 @@ from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.quirks.releases import REFUSES_CHECKING_ALTER
 from dqshell.driver.sessions import large_commits
 from dqshell.errors import Busy, Error, IntegrityError, ProgrammingError
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.check import check, newest_snapshot, on_leader
 from tests.aftermath.client import TRANSFER, Client
 from tests.cli.program import within
 from tests.cluster.known import allowing_checks
-from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS
+from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import Notices, leader_of, transfer
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.servers(since="1.18.3")
 

@@ -1,22 +1,17 @@
 """Long work on a large data directory ends when told to, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
 import subprocess
 import time
+from pathlib import Path
 from struct import pack
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.cli.program import command, surroundings
 from tests.data_directory.build import SIZE, Home, first_page, text
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 PAGES = 20_000_000  # 80 GB of zeros, which take no space
 

@@ -1,7 +1,5 @@
 """A signal that comes after an error does not replace it: the outcome, the advice and the exit code stay."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

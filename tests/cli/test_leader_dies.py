@@ -1,7 +1,5 @@
 """The leader dies at each request of a command in turn. While nothing of the user's was sent, the command succeeds."""
 
-from __future__ import annotations
-
 import errno
 import sqlite3
 from contextlib import closing, contextmanager

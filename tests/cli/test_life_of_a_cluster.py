@@ -1,28 +1,21 @@
 """Members come and go, and another cluster takes over each address that is given up. It never gets a statement."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from itertools import count
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.errors import Error, Refused
-from tests.cli.program import command, surroundings, within
+from tests.cli.program import Finished, command, surroundings, within
 from tests.conftest import UNHURRIED_MS, reserved_ports
 from tests.driver.landscape import FIRST_ID
 from tests.driver.nodes import leads, lone_node, named_leader, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from tests.cli.program import Finished
 
 
 class Machines:

@@ -3,8 +3,6 @@
 On 1.18.2 to 1.18.7, a node aborts after 33 MB of writes beside a reader.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import sqlite3

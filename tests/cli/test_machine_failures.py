@@ -1,26 +1,20 @@
 """A full disk or a limit of this machine is named as such, and is never damage of a node or an archive."""
 
-from __future__ import annotations
-
 import os
 import resource
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.data_directory.segments import COMMAND
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, within
 from tests.facts import Facts
 from tests.small_disk import small_disk
 from tests.tools.archive.recorded_node import RecordedNode
 from tests.tools.backups.test_backup import fill
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

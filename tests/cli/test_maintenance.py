@@ -1,35 +1,27 @@
 """drain and undrain: a node goes down for a while, and nobody notices."""
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3
 import threading
 from contextlib import suppress
+from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error
+from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups.dump import dump
-from tests.cli.program import Running, within
+from tests.cli.program import Finished, Running, within
 from tests.cluster.known import allowing_checks
-from tests.conftest import UNHURRIED_MS, server_version
+from tests.conftest import UNHURRIED_MS, ClusterFactory, server_version
 from tests.driver.nodes import leader_of, rows_by_number
 from tests.driver.workload import DATABASE, Report, SessionWriter
 from tests.facts import Facts
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.cli.program import Finished
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

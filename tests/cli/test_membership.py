@@ -1,14 +1,11 @@
 """add, assign, remove, weight, describe and plan, from a script's point of view."""
 
-from __future__ import annotations
-
 import json
 import resource
 import shutil
 import subprocess
 from pathlib import Path
 from threading import Timer
-from typing import TYPE_CHECKING
 from unittest.mock import patch
 
 import pytest
@@ -19,18 +16,14 @@ from dqshell.commands.cluster.membership import identity
 from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.driver.quirks.write_lock import take_write_lock
 from dqshell.errors.classes import Abandoned, InterfaceError, NoAnswer
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
-from tests.cli.program import dqshell, within
+from tests.cli.program import Finished, dqshell, within
 from tests.cluster.known import allowing_checks
-from tests.conftest import UNHURRIED_MS, server_version
+from tests.conftest import UNHURRIED_MS, ClusterFactory, server_version
 from tests.driver.nodes import leader_of, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.cli.program import Finished
-    from tests.conftest import ClusterFactory
 
 FOUR = "4 voters, 4 online, quorum 3: works, tolerates 1 more failure"
 THREE = "3 voters, 3 online, quorum 2: works, tolerates 1 more failure"

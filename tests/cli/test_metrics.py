@@ -1,25 +1,20 @@
 """dqshell health -f prometheus, as Prometheus' own tool reads it; and the alerts in the documentation."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess
 from pathlib import Path
 from time import time
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.config import settings
 from dqshell.driver import Connection
 from dqshell.driver.routing.cluster_cache import Databases
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

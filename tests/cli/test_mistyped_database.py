@@ -1,7 +1,5 @@
 """On dqlite 1.17.0 to 1.18.1, a second database crashes the nodes. No slip of the user opens one there."""
 
-from __future__ import annotations
-
 import shlex
 import sqlite3
 from collections.abc import Callable
@@ -22,7 +20,7 @@ from tests.repl.terminal import Terminal
 
 pytestmark = [pytest.mark.servers(since="1.17"), pytest.mark.servers(before="1.18.2")]
 
-Run = Callable[..., Finished]
+type Run = Callable[..., Finished]
 
 
 @pytest.fixture

@@ -1,20 +1,14 @@
 """`-C NAME`: a cluster out of the configuration file, with all that it brings."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture

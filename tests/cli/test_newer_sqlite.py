@@ -1,22 +1,16 @@
 """The data of a real node whose SQLite is newer than Python's is neither called damaged nor thrown away."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 NEWER = (
     "CREATE TABLE item(price REAL, note TEXT, CHECK (json_valid(price, 1)))",

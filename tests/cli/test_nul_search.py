@@ -1,7 +1,5 @@
 """Before a table is exported or dumped, it is searched for texts with a NUL. That must miss none."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,23 +1,16 @@
 """nodes --watch --exec: one command for one event, also if the watch is killed and started again."""
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from tests.addresses import NOBODY
 from tests.cli.program import Running, dqshell, within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, wait_until
 from tests.limits import AT_ONCE, LIMIT
 from tests.repl.terminal import Terminal
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.conftest import ClusterFactory
 
 
 @pytest.mark.slow

@@ -1,17 +1,12 @@
 """What goes to a terminal by another way than standard output cannot steer it either."""
 
-from __future__ import annotations
-
 import os
 import select
-from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 SQL = "SELECT char(27) || '[31m' || char(8238) || 'x' || char(8207) AS a"
 

@@ -1,7 +1,5 @@
 """The words of other tools: a few are aliases, and the others get a hint that names our word."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """What `health` and `recover` say and do in small outages."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """dqshell itself pads a database that may have shrunk, and asks no follower for a copy until it has those pages."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

@@ -1,24 +1,19 @@
 """Long work shows its progress on a terminal, and leaves nothing of it behind."""
 
-from __future__ import annotations
-
 from io import BytesIO, StringIO
-from typing import TYPE_CHECKING, TextIO
+from pathlib import Path
+from typing import TextIO
 
 import pytest
 
 from dqshell.cli.main import run
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from dqshell.system.progress import Throttle
 from tests.cli.program import SETTLED, within
 from tests.facts import Facts
 from tests.memory import Terminal, console, said
 from tests.tools.archive.recorded_node import RecordedNode
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """However a result is left unread, its node survives the writes that follow, or the user is told to restart it."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -9,25 +7,20 @@ import signal
 import subprocess
 import sys
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import backlog
 from tests.aftermath.check import check, leader, running_cluster, write_pages
 from tests.cli.program import Running, dqshell, surroundings, within
-from tests.conftest import STEADY_LATENCY_MS
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.driver.nodes import Notices, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.repl.terminal import CTRL_C, CTRL_D, ENTER, Terminal
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.servers(since="1.18.2")
 

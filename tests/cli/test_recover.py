@@ -1,7 +1,5 @@
 """A cluster out of what is left of another one, on real nodes."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A member that answers anything is alive. Nobody is told to start it, and no recovery goes ahead beside it."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Callable, Iterator

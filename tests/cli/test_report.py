@@ -1,11 +1,8 @@
 """dqshell report: everything that a ticket needs, and nothing that must stay secret."""
 
-from __future__ import annotations
-
 from io import BytesIO, StringIO
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -13,17 +10,13 @@ from dqshell.cli.main import run
 from dqshell.errors import Interrupted
 from dqshell.errors.facts import ExitCode
 from dqshell.monitoring.report import Report
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.cli.program import within
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.memory import Answers, Terminal, said
-
-if TYPE_CHECKING:
-    import pytest
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """Scripts that meet a failover or an interrupt are resumed exactly, or not at all. So is a transaction run again."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

@@ -1,7 +1,5 @@
 """After OR ROLLBACK or RAISE(ROLLBACK), the rest of the transaction is not committed without its beginning."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,33 +1,26 @@
 """rolling-restart: each node really restarts, one at a time, and a run that was stopped goes on."""
 
-from __future__ import annotations
-
 import json
 import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from subprocess import Popen
+from typing import Any
 
 import pytest
 
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
+from dqshell.cluster.planning.plan import Plan
 from dqshell.driver import STANDBY, VOTER, Connection, Session
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.check import check, running_cluster
-from tests.cli.program import Running, within
+from tests.cli.program import Finished, Running, within
 from tests.cluster.reboots import Machines, Writer, restart, term_of
-from tests.conftest import STEADY_LATENCY_MS, server_version
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory, server_version
 from tests.driver.nodes import leader_of, wait_until
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
-    from subprocess import Popen
-
-    from dqshell.cluster.planning.plan import Plan
-    from dqshell.sandbox.local import Sandbox
-    from tests.cli.program import Finished
-    from tests.conftest import ClusterFactory
 
 slow = pytest.mark.slow
 

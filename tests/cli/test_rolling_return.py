@@ -1,7 +1,5 @@
 """rolling-restart: when a node counts as back, and what becomes of a run that does not get that far."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

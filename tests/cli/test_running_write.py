@@ -1,21 +1,15 @@
 """A write that was given up may still run. No advice may then make its node stop answering."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from functools import partial
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.cli.program import within
-from tests.conftest import STEADY_LATENCY_MS
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.servers(since="1.18.3")
 

@@ -1,7 +1,5 @@
 """Maintenance exits with 0 only if the next step is safe, as in `drain NODE && reboot`, and it stops no cluster."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What a script shows with switches, or only to a person, on a simulated cluster."""
 
-from __future__ import annotations
-
 from dqshell.commands.sql.interpreter import Interpreter
 from tests.cli.conftest import Program
 from tests.driver.simulated import SimulatedCluster

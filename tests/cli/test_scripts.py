@@ -1,32 +1,25 @@
 """Long scripts: one transaction of all, where to go on, parameters, and what is said to whom."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess
 import threading
 from io import StringIO
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.cli.main import run
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, Running, command, dqshell, surroundings, within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, mend, transfer
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.memory import Answers, said
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

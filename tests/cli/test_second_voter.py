@@ -1,7 +1,5 @@
 """What may have stopped one real node does not reach the next, and the advice for it works."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sqlite3

@@ -1,23 +1,17 @@
 """A private key is never shown, however it was given; and what is logged is for its owner alone."""
 
-from __future__ import annotations
-
 import os
 import stat
 import subprocess
-from typing import TYPE_CHECKING
+from pathlib import Path
 from urllib.parse import quote
 
 import pytest
 
 from dqshell.driver.transport.certificate import Certificate, read, sha256
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell, within
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """What a user has learnt on one command holds for all, and each corrected command does what was meant."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -1,7 +1,5 @@
 """No command sends a DUMP that may crash a node, and none takes a request to the next node after one has died."""
 
-from __future__ import annotations
-
 import shlex
 import sqlite3
 from collections.abc import Iterator

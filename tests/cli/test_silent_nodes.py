@@ -1,7 +1,5 @@
 """A node that is busy or frozen is called so. Nobody is told to start it, or to recover without it."""
 
-from __future__ import annotations
-
 import re
 import socket
 from contextlib import closing

@@ -1,7 +1,5 @@
 """size, .size and .references, with SQLite itself as the referee."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,22 +1,17 @@
 """SQL reaches the cluster from arguments, from files and from a pipe, and results alone go to stdout."""
 
-from __future__ import annotations
-
 import os
 import subprocess
-from typing import TYPE_CHECKING, BinaryIO
+from pathlib import Path
+from typing import BinaryIO
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY, NOBODY_ELSE
 from tests.cli.program import MANY, Running, command, dqshell, surroundings, within
 from tests.facts import Facts
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """Refusals of SQL, and of the arguments that come with it, say what to do instead."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,13 +1,10 @@
 """Results are seen as soon as somebody may wait for them."""
 
-from __future__ import annotations
-
 import select
 import signal
 import subprocess
 import sys
 import time
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,14 +14,12 @@ from dqshell.driver.routing.network import Network
 from dqshell.driver.routing.reply import ReplyTimeout
 from dqshell.driver.sessions.session import Session
 from dqshell.render.table import SAMPLE_SECONDS
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import COUNTING, MANY, Running, command, surroundings
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import wait_until
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

@@ -1,24 +1,18 @@
 """Ctrl-Z in a real shell: the node survives what others write meanwhile, and `fg` goes on."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.check import on_leader, write_pages
 from tests.cli.program import command
 from tests.cli.test_readers import fill, lasting
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_C, ENTER, Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.servers(since="1.18.2")
 

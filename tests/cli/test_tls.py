@@ -1,22 +1,17 @@
 """The options by which nodes behind TLS are reached, on a real cluster."""
 
-from __future__ import annotations
-
 import json
 import stat
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from tests.certificates import Pair, encrypted, make
 from tests.cli.program import dqshell, within
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_C, ENTER, Terminal
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -3,8 +3,6 @@
 On later releases, a transfer that is to end a transaction needs --unsafe, because it would wait for that transaction.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.driver.node.restart_marker import RestartMark, set_mark

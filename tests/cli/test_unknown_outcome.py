@@ -1,26 +1,19 @@
 """Whoever follows the hint after an unknown outcome finds out the truth."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
 from dqshell.errors import NotApplied, OutcomeUnknown
-from tests.conftest import UNHURRIED_MS
+from dqshell.sandbox.local import Sandbox
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, mend, wait_until
 from tests.driver.test_leadership_lost import survive, three_nodes, vanish  # noqa: F401
 from tests.facts import Facts
 
 from .program import within
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 
 def unknown_write(cluster: Sandbox, database: str, frozen: list[int], limit: float | None = None) -> str:

@@ -1,19 +1,14 @@
 """A role or a code of a newer dqlite is shown as unknown, and nothing is decided by guessing its meaning."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 import pytest
 
 from dqshell.wire import messages
 from tests.cli.program import within
 from tests.driver.pretender import Pretender, pretending
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
 
 _CHANGES = {kind.type for kind in (messages.Add, messages.Assign, messages.Remove, messages.Transfer, messages.Weight)}
 

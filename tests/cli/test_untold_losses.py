@@ -1,7 +1,5 @@
 """An import, an export or a script keeps all data, or else says what it has lost or assumed, even with --quiet."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Callable, Iterable
@@ -18,7 +16,7 @@ from tests.facts import Facts
 
 pytestmark = pytest.mark.slow
 
-Program = Callable[..., Finished]
+type Program = Callable[..., Finished]
 
 
 @pytest.fixture

@@ -1,28 +1,21 @@
 """`nodes --watch` on a real terminal, and in a pipe, while the cluster is broken and mended."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty
 import re
 import signal
 import termios
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Running
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, transfer
 from tests.limits import LIMIT
 from tests.repl.terminal import CTRL_C, ENTER, Terminal
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """Imports and restores lose no row, and a refusal names a way that works."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import subprocess
@@ -31,7 +29,7 @@ def run(cluster, tmp_path, monkeypatch):
 def skip_without_attributes(tmp_path) -> None:
     try:
         os.setxattr(tmp_path, "user.test", b"1")
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         pytest.skip("this file system has no extended attributes")
 
 

@@ -1,7 +1,5 @@
 """If our certificate or transport does not fit the nodes, a few lines say so, and begin with that cause."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -3,17 +3,12 @@
 Nodes that are alike are interchangeable, so clusters are counted by how many of each kind they have.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from itertools import combinations_with_replacement
-from typing import TYPE_CHECKING
 
 from dqshell.cluster.status.quorum import Member
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.cluster.views import up_if
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 MOST = 7
 ROLES = (VOTER, STANDBY, SPARE)

@@ -1,7 +1,5 @@
 """From dqlite 1.18.2 on, a handover needs a database whose write lock it can take."""
 
-from __future__ import annotations
-
 from dqshell.cluster.planning.policy import Policy
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within

@@ -1,24 +1,18 @@
 """Machines that reboot when a rolling restart tells them to, and referees that use none of dqshell's code."""
 
-from __future__ import annotations
-
 import struct
 import subprocess
 import threading
 import time
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryFile
-from typing import TYPE_CHECKING
 
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import Client, Failure
 from tests.cli.program import Finished, command, surroundings
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from dqshell.sandbox.local import Sandbox
 
 _PAUSE = 0.002  # seconds between two writes
 _LONGEST = 240.0  # seconds for a whole rolling restart
@@ -119,7 +113,7 @@ class Writer(threading.Thread):
                         leads = client.leader() == address
                     if leads:
                         self._write_through(address)
-                except (Failure, OSError):
+                except Failure, OSError:
                     pass
 
     def _write_through(self, address: str) -> None:

@@ -1,7 +1,5 @@
 """Nodes that contradict each other are shown; those that cannot know better are not blamed."""
 
-from __future__ import annotations
-
 from dqshell.cluster.status.agreement import disagreements, several_clusters
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from tests.facts import Facts

@@ -1,7 +1,5 @@
 """A test write needs a database that exists, and is recognised by its schema version."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.cluster.planning.known_databases import has_database

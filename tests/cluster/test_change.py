@@ -1,11 +1,10 @@
 """A change ends where it was meant to, or says what became of it, whatever happens to the cluster meanwhile."""
 
-from __future__ import annotations
-
 import threading
+from collections.abc import Callable
 from functools import partial
 from time import sleep
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -14,9 +13,10 @@ from dqshell.cluster.membership.change import carry_out
 from dqshell.cluster.planning import plan as plans
 from dqshell.cluster.planning.plan import AssignStep, Plan, TransferStep
 from dqshell.cluster.status import waiting
-from dqshell.cluster.status.quorum import DRAINED_WEIGHT
+from dqshell.cluster.status.quorum import DRAINED_WEIGHT, Member
 from dqshell.cluster.status.target import Target
 from dqshell.cluster.status.waiting import wait_for_confirmed_leader, wait_until_followed
+from dqshell.config.sandbox import SandboxNode
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, Network
 from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
 from dqshell.driver.routing.countdown import Countdown
@@ -24,22 +24,15 @@ from dqshell.errors import Abandoned, Error, NoLeader, OperationalError, Outcome
 from dqshell.errors.classes import AdministrationFailed, Cancelled, LeadershipLost, NoAnswer, NotLeader, PartlyDone
 from dqshell.errors.facts import ExitCode
 from dqshell.sandbox import processes
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import ROLE_NAMES
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import Notices, leader_of, leads, named_leader, transfer, wait_until
 from tests.facts import Facts
 from tests.limits import LIMIT
 
 from .known import allowing_handovers
 from .views import voters
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.cluster.status.quorum import Member
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 pytestmark = pytest.mark.slow
 

@@ -1,8 +1,6 @@
 """What `drain` leaves behind. Its record is found again for the same node of the same cluster, and for no other."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -13,11 +11,7 @@ from dqshell.cluster.status.quorum import DRAINED_WEIGHT, Member
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection
 from dqshell.driver.node.restart_marker import RestartMark, set_mark, set_weight, split_weight
 from dqshell.errors import ConfigurationError
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture(autouse=True)

@@ -1,7 +1,5 @@
 """Views go in, events come out: by tables."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The judgement on a cluster: what makes it green, degraded, or no cluster at all, and what is worth a warning."""
 
-from __future__ import annotations
-
 import errno
 
 import pytest

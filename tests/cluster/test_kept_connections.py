@@ -1,7 +1,5 @@
 """A command needs few connections, and an old one tells the same as a new one would. Proxies are the referees."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import inf
 from time import monotonic, sleep

@@ -1,20 +1,13 @@
 """The log of what a command did to the cluster has no value from a database."""
 
-from __future__ import annotations
-
 import logging
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from tests.cli.program import within
-from tests.conftest import STEADY_LATENCY_MS
+from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.driver.nodes import leader_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.conftest import ClusterFactory
 
 
 @pytest.mark.slow

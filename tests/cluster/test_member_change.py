@@ -1,7 +1,5 @@
 """A change of the members that has not shown in the list is called undone only if no request can still take effect."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

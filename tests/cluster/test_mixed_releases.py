@@ -1,7 +1,5 @@
 """Nothing is replicated that an older member cannot survive. tests/twin follows whole upgrades to their end."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.driver import SPARE, Connection, Session

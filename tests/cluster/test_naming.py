@@ -1,18 +1,12 @@
 """A command that changes something never takes another node in place of one that is gone."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 
 from dqshell.cluster.status.node import Node, View
 from dqshell.errors import InterfaceError
 from tests.cli.program import within
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 PORT = 9001  # nothing connects to these nodes
 GENERATED = 0x4DB1_7185_8C31_55BE

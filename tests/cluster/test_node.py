@@ -1,9 +1,6 @@
 """A node counts as the member that it is, and not as the one whose address it has."""
 
-from __future__ import annotations
-
 from pathlib import Path
-from typing import TYPE_CHECKING
 from unittest.mock import Mock
 
 import pytest
@@ -16,12 +13,9 @@ from dqshell.commands.cluster.membership import _known_identity
 from dqshell.driver import VOTER, ServerInfo, Session
 from dqshell.errors import InterfaceError
 from tests.cli.program import within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, lone_node, named_leader, wait_until
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 
 def test_a_blank_node_at_a_member_s_address_is_no_voter(

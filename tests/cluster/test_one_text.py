@@ -1,7 +1,5 @@
 """A finding has one text, which is true wherever it is shown, and each step is advised once."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,8 +1,6 @@
 """No plan ever loses a quorum without saying so: tried on every cluster there is."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 
@@ -16,9 +14,6 @@ from tests.cluster.views import up_if
 from tests.facts import Facts
 
 from .every import ROLES, alike, clusters, different, led_clusters
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 def plans(members: list[Member]) -> Iterator[tuple[str, Member, Plan]]:

@@ -1,13 +1,11 @@
 """All nodes are asked at once, and every one of them is a row, whatever has become of it."""
 
-from __future__ import annotations
-
 import socket
 import threading
+from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from threading import Event
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,18 +16,13 @@ from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Listener, Network
 from dqshell.driver.routing.advice.absent import Presence
 from dqshell.errors import InterfaceError, NodeUnreachable
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, mend, wait_until
 from tests.driver.strangers import nobody
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 SOON = 3.0  # seconds: long for a node on this machine that is alive
 

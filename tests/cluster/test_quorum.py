@@ -1,7 +1,5 @@
 """The arithmetic of majorities, for every cluster there is."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -1,9 +1,7 @@
 """Every plan that gives up a voter has a quorum check. What the checks find is tested in tests/partitions."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -15,17 +13,12 @@ from dqshell.driver import STANDBY, VOTER
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within
 from tests.cluster.known import allowing_checks
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 
 from .every import different, led_clusters
 from .views import voters
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.conftest import ClusterFactory
 
 
 def test_each_safe_drain_of_a_voter_ends_with_a_roll_call_of_a_majority_that_stays() -> None:

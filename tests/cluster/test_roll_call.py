@@ -3,8 +3,6 @@
 tests/partitions has the followers whose answers are lost.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import signal

@@ -1,7 +1,5 @@
 """Nodes with the same problem are named together, so that a verdict on 50 members stays on the screen."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """The order of a rolling restart keeps the quorum, and moves the leadership once, in every sound cluster."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

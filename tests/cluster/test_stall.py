@@ -1,7 +1,5 @@
 """Follow the advice for a former leader that has stalled. verdicts/test_stall_advice.py has it on simulated nodes."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

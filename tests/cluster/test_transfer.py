@@ -1,10 +1,8 @@
 """Leadership moves where it is told to, or nothing is done and the reason is said."""
 
-from __future__ import annotations
-
 import threading
+from collections.abc import Callable
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,19 +16,14 @@ from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGE
 from dqshell.errors import Abandoned, Error, InterfaceError, NodeUnreachable, NoLeader, Outcome, Refused
 from dqshell.errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, NotLeader
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.addresses import NOBODY
 from tests.cluster.known import allowing_handovers
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import Notices, leader_of, leads, named_leader, wait_until
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 
 def carry_out(planned: TransferPlan, wait: float = 15.0) -> float | None:

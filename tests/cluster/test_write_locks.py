@@ -3,8 +3,6 @@
 tests/cluster/verdicts/test_old_leader.py has further obstacles, and mixed releases, on simulated nodes.
 """
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress

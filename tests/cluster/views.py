@@ -1,7 +1,5 @@
 """Views of clusters that do not exist, made of what their nodes could have said."""
 
-from __future__ import annotations
-
 from dqshell.cluster.status.node import Node, View
 from dqshell.driver import VOTER, ServerInfo
 from dqshell.driver.routing.advice.absent import Presence

@@ -7,8 +7,6 @@ lines in the guides are run (guides/test_examples.py).
 A command that needs files or a prepared cluster has a line of its own in each of these tests instead.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from dqshell.commands.framework.catalog import COMMANDS

@@ -4,8 +4,6 @@ The program's source is read as a graph: a function reaches what it names, and t
 that it reaches. That finds every command that can show a text, and a few that cannot.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import defaultdict

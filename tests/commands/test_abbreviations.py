@@ -1,7 +1,5 @@
 """An abbreviation of a dot-command keeps the meaning that it had in any release."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.commands.framework.dot_command import DotCommandSpec, named

@@ -1,18 +1,13 @@
 """A command of psql, sqlite3 or go-dqlite does what it does there, or says that it does not."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.cli.program import within
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from tests.memory import Shell
+from tests.memory import Shell
 
 TABLE = "CREATE TABLE t (a INTEGER PRIMARY KEY, b TEXT); INSERT INTO t VALUES (1, NULL), (2, '');\n"
 FILES = {

@@ -1,10 +1,7 @@
 """The dot-commands: found by the beginning of their names, and strict about their arguments."""
 
-from __future__ import annotations
-
 import inspect
 import subprocess
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -12,10 +9,8 @@ from dqshell.commands.framework.call import Quit
 from dqshell.commands.framework.dot_command import DotCommandSpec, find
 from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.errors.facts import ExitCode
+from tests.memory import Shell
 from tests.render.oracle import needs_sqlite3
-
-if TYPE_CHECKING:
-    from tests.memory import Shell
 
 
 def test_a_unique_beginning_is_enough_in_small_letters_or_capitals(shell: Shell) -> None:

@@ -1,20 +1,14 @@
 """The installation, looked at."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("launcher")]  # doctor starts a node, to try the sandbox
 

@@ -1,7 +1,5 @@
 """Every code in words."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.errors.facts import EXIT_CODE_MEANINGS

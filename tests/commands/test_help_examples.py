@@ -1,7 +1,5 @@
 """The examples of the help leave behind what they seem to promise."""
 
-from __future__ import annotations
-
 import gzip
 import shlex
 from pathlib import Path

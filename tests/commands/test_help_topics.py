@@ -1,7 +1,5 @@
 """`.help` fits a small terminal, and its topics leave nothing out."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Every option that a hint, or any other message, names exists for the command that shows it."""
 
-from __future__ import annotations
-
 import ast
 from io import BytesIO, StringIO
 

@@ -1,36 +1,29 @@
 """A script runs statement by statement, and stops where something goes wrong."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from io import BytesIO
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
-from dqshell.driver import Session
+from dqshell.driver import Result, Session
 from dqshell.driver.transport.stream import Stream
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from dqshell.sql.executor import RunOptions
+from dqshell.sqltext.statement import Statement
 from dqshell.system.interrupts import note
 from tests.driver.nodes import leader_of, transfer
 from tests.facts import Facts
 from tests.memory import Shell, console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
-    from typing import Any
-
-    from dqshell.driver import Result
-    from dqshell.sandbox.local import Sandbox
-    from dqshell.sqltext.statement import Statement
 
 
 def test_an_error_names_its_line_and_stops_the_script(shell: Shell) -> None:

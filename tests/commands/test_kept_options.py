@@ -1,7 +1,5 @@
 """A command that we suggest works as it is printed, and goes to the cluster or the files that the user has chosen."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shlex
@@ -9,7 +7,6 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 from unittest.mock import Mock
 
 import pytest
@@ -24,6 +21,7 @@ from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
 from dqshell.driver import Session
 from dqshell.errors import Busy
+from dqshell.sandbox.local import Sandbox
 from dqshell.shell_command import UserChoices, using
 from dqshell.tools.kube.kubectl import kubectl
 from tests.cli.program import Finished, within
@@ -34,9 +32,6 @@ from tests.memory import console
 from tests.repl.terminal import CTRL_D, Terminal
 from tests.tools.kube.conftest import File, Running, file, live  # noqa: F401
 from tests.tools.kube.table import thing
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 # Commands that take no cluster may be plain text.
 _NAMES = "|".join(name for name in COMMANDS if not name.startswith(("config", "errors", "profiles", "sandbox")))

@@ -1,7 +1,5 @@
 """After `sudo dqshell`, a suggested command works in the user's own shell. tests/hosts has the real sudo."""
 
-from __future__ import annotations
-
 import pwd
 import sys
 from collections.abc import Iterator

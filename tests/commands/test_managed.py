@@ -1,8 +1,6 @@
 """What an application takes back is refused, or said beforehand. tests/peers has LXD itself."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 
@@ -13,13 +11,9 @@ from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.interactive_admin import InteractiveAdmin
 from dqshell.driver import SPARE, VOTER, Network, Session
 from dqshell.errors import Refused
+from dqshell.sandbox.local import Sandbox
 from tests.facts import Facts
 from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 _ADDRESSES = [f"n{number}.invalid:8443" for number in range(1, 6)]
 _MEMBER = Member(2, _ADDRESSES[1], VOTER)

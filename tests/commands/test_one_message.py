@@ -1,9 +1,7 @@
 """A lost connection gets one message, which names its cause once. One more line tells of the next connection."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -14,18 +12,14 @@ from dqshell.errors.classes import ConnectionLost, NoLeader, how_to_find_out
 from dqshell.repl.background import SessionKeeper
 from dqshell.repl.console import PromptConsole
 from dqshell.repl.writer import PromptWriter
+from dqshell.sandbox.local import Sandbox
 from dqshell.shell_command import using
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of, wait_until
 from tests.driver.proxy import Cut, Proxy, through
 from tests.facts import Facts
 from tests.limits import LIMIT
 from tests.memory import Shell, console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 CAUSE = "the node closed the connection"
 ROWS = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 1000) SELECT n FROM c;"

@@ -1,17 +1,11 @@
 """How a change is made: what is said about it is true at the end."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.interactive_admin import InteractiveAdmin
 from dqshell.driver import Network
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 
 def test_what_is_done_stays_done_though_the_majority_is_lost_at_that_moment(fresh_cluster: ClusterFactory) -> None:

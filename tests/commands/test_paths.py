@@ -1,7 +1,5 @@
 """A cluster.yaml is named by its path wherever servers are, and `~/` works wherever the prompt takes a file."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 test_kept_options.py does the same for the options of dqshell's own commands.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`.last` lets a person tell similar statements apart."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.commands.prompt.recent_statements import show_recent

@@ -1,32 +1,25 @@
 """Dot-commands about the session: where it is, what it has done, what is kept."""
 
-from __future__ import annotations
-
 import re
 import threading
 import time
 from io import StringIO
+from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors.classes import Cancelled
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from tests.addresses import NOBODY
 from tests.driver.nodes import wait_until
 from tests.facts import Facts
 from tests.interrupt import listening
 from tests.limits import AT_ONCE, LIMIT
-from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.memory import Shell
+from tests.memory import Shell, console, said
 
 
 @pytest.fixture(autouse=True)

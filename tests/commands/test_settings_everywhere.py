@@ -4,8 +4,6 @@ The commands come from the catalog and their footprints, and the settings from t
 it has its line in examples.py or LINES, or its check in CHECKS.
 """
 
-from __future__ import annotations
-
 import csv
 import json
 import re

@@ -4,8 +4,6 @@
 a function, and through the functions that return one. Fields and parameters are known only by their names.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

@@ -4,8 +4,6 @@ The release is unpacked, and its own tests of the manual run on its own code. On
 through the plugin in replay.py. So today's private modules are free to change.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

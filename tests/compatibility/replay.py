@@ -3,8 +3,6 @@
 It runs inside the unpacked release, so `tests` and `dqshell` are the release's here.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -84,7 +82,7 @@ def _messages_may_be_reworded(request: pytest.FixtureRequest, monkeypatch: pytes
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item: Any) -> Generator[None, None, None]:
+def pytest_runtest_call(item: Any) -> Generator[None]:
     yield  # this raises unless the test has passed
     runs = item.stash[RUNS].read_text("utf-8").split("\0")[:-1]
     assert runs or item.name in PYTHON_TESTS, "the test has not run today's program"

@@ -1,21 +1,16 @@
 """Root file systems as applications make them, for profiles to look at (through DQSHELL_ROOT)."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sqlite3
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import yaml
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
-
-    from tests.certificates import Pair
+from tests.certificates import Pair
 
 MICROK8S = "/var/snap/microk8s/current/var/kubernetes/backend"
 MICROCLOUD = "/var/snap/microcloud/common/state"

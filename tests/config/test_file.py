@@ -1,9 +1,7 @@
 """config.toml: what it can say, and that whatever is wrong in it is said with its line."""
 
-from __future__ import annotations
-
+from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -11,9 +9,6 @@ from dqshell.config.file import ConfigFile, lines, read
 from dqshell.errors import ConfigurationError
 from dqshell.errors.facts import ExitCode
 from tests.limits import AT_ONCE
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 WHOLE = """\
 # How we work

@@ -1,7 +1,5 @@
 """The machine's config.toml lies below the user's."""
 
-from __future__ import annotations
-
 import json
 import os
 import struct

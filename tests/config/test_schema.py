@@ -1,7 +1,5 @@
 """What a value of a setting means, wherever it comes from."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.config.schema import from_directory

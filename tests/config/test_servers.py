@@ -1,8 +1,6 @@
 """What -s can be: addresses, or a file of go-dqlite's."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -10,9 +8,6 @@ from dqshell.config.servers import read
 from dqshell.errors import ConfigurationError
 from dqshell.errors.facts import ExitCode
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 AS_GO_DQLITE_WRITES_IT = """\
 - ID: 3297041220608546238

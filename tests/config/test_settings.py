@@ -1,23 +1,17 @@
 """Option > environment > file > profile, and where each value comes from."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.config import settings
 from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
+from dqshell.config.settings import ChosenSettings
 from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.config.settings import ChosenSettings
 
 TEXT = (
     "[clusters.prod]\nservers = 'p.invalid:1,q.invalid:2'\ndatabase = 'library'\ntimeout = 2\nread_only = true\n"

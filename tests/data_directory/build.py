@@ -1,7 +1,5 @@
 """Makes data directories, snapshots and commands, as a node would write them."""
 
-from __future__ import annotations
-
 import ctypes
 import sqlite3
 from contextlib import closing

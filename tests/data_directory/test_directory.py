@@ -1,7 +1,5 @@
 """What a directory has, as a node would find it, and what is wrong with it."""
 
-from __future__ import annotations
-
 import ctypes
 import gzip
 import os

@@ -1,7 +1,5 @@
 """The readers of single files: they return what was written, and refuse or name what is damaged."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

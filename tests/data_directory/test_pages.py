@@ -1,7 +1,5 @@
 """Databases, page by page, out of snapshots, their LZ4 frames, and commands."""
 
-from __future__ import annotations
-
 import random
 from contextlib import suppress
 from struct import pack

@@ -1,7 +1,5 @@
 """The log with the entry that makes another cluster."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from tempfile import TemporaryDirectory

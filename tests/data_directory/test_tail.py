@@ -1,7 +1,5 @@
 """The end of a log is followed while a node fills, renames and replaces its segments."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

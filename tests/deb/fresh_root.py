@@ -1,7 +1,5 @@
 """A minimal Debian in a folder, with one more package installed by apt. Needs root and mmdebstrap."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path

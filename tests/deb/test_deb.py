@@ -3,8 +3,6 @@
 DQSHELL_TEST_DEB is the package, and DQSHELL_TEST_RELEASE the release of Debian. The tests run in their order.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

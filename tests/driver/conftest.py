@@ -1,8 +1,8 @@
 """What the driver's tests share: connections to the leader, and certificates."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Protocol
 
 import pytest
 
@@ -11,15 +11,10 @@ from dqshell.driver.quirks.declared_types import DeclaredTypes
 from dqshell.driver.routing.leader import Search
 from dqshell.driver.sessions import state
 from dqshell.driver.sessions.counters import Counters
+from dqshell.sandbox.local import Sandbox
 from tests.certificates import Pair, make
 from tests.driver.nodes import Notices
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 
 class Connector(Protocol):

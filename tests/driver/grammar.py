@@ -4,8 +4,6 @@ A scene has one statement on each line, or on several if the further ones are in
 SCHEMA, and each statement sees what those before it have done. "! " marks a statement that fails in SQLite.
 """
 
-from __future__ import annotations
-
 import re
 
 NEWEST_SQLITE = (3, 53)

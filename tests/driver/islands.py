@@ -3,21 +3,16 @@
 That takes the rights of an administrator, and iproute2.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from dqshell.driver import Network
 from dqshell.sandbox.forming import form
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _NODE = Path(__file__).parents[2] / "dqshell/sandbox/node.py"
 # One of the 512 networks for tests (RFC 2544), so that runs at the same time do not meet, nor one that was killed.

@@ -1,7 +1,5 @@
 """Name kinds of servers by one of their releases, so that a further kind changes the meaning of no name."""
 
-from __future__ import annotations
-
 from dqshell.driver.quirks import releases
 from dqshell.driver.quirks.releases import KINDS, Releases
 

@@ -1,18 +1,14 @@
 """Simulated nodes of several clusters, in which each node has its own list of members and its own leader."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 from dqshell.driver import VOTER, Network, ServerInfo
 from dqshell.errors import NodeUnreachable
 from dqshell.wire import messages
 
 from .simulated import SimulatedCluster, _Stream
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 FIRST_ID = 0x2DC171858C3155BE  # of the first node of every cluster that go-dqlite makes
 

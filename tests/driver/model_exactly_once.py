@@ -9,13 +9,9 @@ Left out, because nothing depends on it: a second client (whose writes are like 
 heartbeats and time (everything may happen at any time), snapshots.
 """
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING, Literal, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+from collections.abc import Iterator
+from typing import Literal, NamedTuple
 
 NODES = (0, 1, 2)
 

@@ -1,23 +1,17 @@
 """Breaking clusters of the sandbox, and mending them: what the driver's tests share."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from dqshell.driver import Connection, Listener, Session
 from dqshell.errors import Error
 from dqshell.sandbox import node as script
+from dqshell.sandbox.local import Sandbox
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 _FIRST_POLL, _LONGEST_POLL = 0.003, 0.03  # seconds: what comes late need not be seen at once
 

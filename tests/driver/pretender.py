@@ -1,24 +1,18 @@
 """Nodes that are not there: what answers as a release of dqlite does that no package has."""
 
-from __future__ import annotations
-
 import socketserver
 import struct
 import threading
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from dqshell.driver.quirks.releases import KINDS, Releases
 from dqshell.wire import messages
 from dqshell.wire.messages import Failure, Server, ServerInfo
+from dqshell.wire.values import Value
 from tests.driver.kinds import since
 from tests.driver.simulated import NEWEST
 from tests.wire.naive import encode_pages
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from dqshell.wire.values import Value
 
 _PAGES_OF_NOTHING = encode_pages(["name"], [])
 _VERSION = encode_pages(["schema_version"], [(1,)])

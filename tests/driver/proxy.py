@@ -4,15 +4,14 @@ Nodes tell their clients their own addresses, so a client would soon go past a p
 the driver's way of dialling: it still thinks that it talks to the node's address.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import struct
 import threading
 import time
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 import pytest
 
@@ -20,11 +19,8 @@ from dqshell.driver.routing import network as network_module
 from dqshell.driver.transport import via as via_module
 from dqshell.driver.transport.dial import connect, dial, split_address
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-Way = Literal["fin", "rst", "silence"]
-Side = Literal["client", "server"]
+type Way = Literal["fin", "rst", "silence"]
+type Side = Literal["client", "server"]
 
 
 class Cut(NamedTuple):

@@ -3,8 +3,6 @@
 All tables and views have the columns `id`, `a` and `b`, and all values are small, so that they often collide.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 TABLES = ("t0", "t1", "t2", "t3")

@@ -4,8 +4,6 @@ Python's module sqlite3 may be another release, and a launcher brings its own. S
 process, in the way that a node is started, and that process calls the SQLite to which libdqlite is linked.
 """
 
-from __future__ import annotations
-
 import ctypes
 import pickle
 import subprocess

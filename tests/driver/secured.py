@@ -1,25 +1,20 @@
 """Nodes behind TLS that are none: who they let in is real, what they say then is made up."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Network
 from dqshell.driver.transport import Tls, dialer
 from dqshell.errors import NodeUnreachable, Outcome
+from tests.certificates import Pair
 from tests.driver.strangers import LEADS, answers, stays_silent
 from tests.limits import AT_ONCE, LIMIT
 
-if TYPE_CHECKING:
-    from tests.certificates import Pair
-
-Behaviour = Callable[[socket.socket], None]
+type Behaviour = Callable[[socket.socket], None]
 
 
 def over_tls(

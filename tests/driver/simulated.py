@@ -4,16 +4,16 @@ Its nodes speak dqlite's protocol, and share one SQLite database for each name. 
 It shows what dqshell concludes from an answer. That real nodes give these answers is shown by the tests with real ones.
 """
 
-from __future__ import annotations
-
 import errno
 import re
 import sqlite3
 import struct
 from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -28,10 +28,6 @@ from dqshell.wire.values import encode_text
 from tests.clock import Clock
 from tests.driver.kinds import kind_of, since
 from tests.wire.naive import encode_pages
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from pathlib import Path
 
 OLDEST, V1_18_1, V1_18_2, NEWEST = map(kind_of, ["1.11.1", "1.18.1", "1.18.2", "1.18.7"])
 V1_18_8 = NARROW_KINDS[1]  # with the kind NEWEST, the nodes behave like 1.18.7

@@ -1,15 +1,10 @@
 """Whoever may be at the other end of an address: real sockets, and what they do with a connection."""
 
-from __future__ import annotations
-
 import socket
 import struct
 import threading
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 # A node's answer to LEADER.
 LEADS = struct.pack("<IBBxxQ16s", 3, 1, 0, 7, b"peer.invalid:1\0\0")

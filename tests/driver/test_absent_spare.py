@@ -1,7 +1,5 @@
 """A spare that is down stops the deletion of a database, but no VACUUM."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.driver import Session

@@ -1,10 +1,7 @@
 """Single statements that need a transaction around them: failures under FAIL, and PRAGMA delete_database."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -13,13 +10,11 @@ from dqshell.driver.quirks.releases import KEEPS_LOCK_AFTER_FAIL, KEEPS_TRANSACT
 from dqshell.errors import Busy, Error, IntegrityError, NotSupportedError, Outcome, ProgrammingError, Refused
 from dqshell.errors.classes import EndangersServer, ReadCutOff
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 
 from .nodes import leader_of, transfer
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 SCHEMA = (
     "CREATE TABLE t (a INTEGER PRIMARY KEY, b)",

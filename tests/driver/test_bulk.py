@@ -1,9 +1,8 @@
 """Many rows go into a table batch by batch: none twice, none left out, and the bad ones are named."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator, Sequence
 from threading import Timer
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -18,15 +17,11 @@ from dqshell.errors import (
     Outcome,
     ProgrammingError,
 )
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
+from dqshell.wire.values import Value
 from tests.driver.proxy import Cut, through
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from dqshell.sandbox.local import Sandbox
-    from dqshell.wire.values import Value
 
 
 @pytest.fixture

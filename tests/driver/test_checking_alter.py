@@ -3,8 +3,6 @@
 Earlier releases from 1.18.3 on get the same QUERY requests here, so that CI runs them on real nodes.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

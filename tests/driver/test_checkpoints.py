@@ -1,7 +1,5 @@
 """A leader refuses all SQL and all copies while it makes a checkpoint. Nobody who uses dqshell notices that."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from time import monotonic

@@ -1,23 +1,17 @@
 """A cluster is found through members that were seen last time, and never another one."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import VOTER, Limits, Network, ServerInfo, Session
 from dqshell.driver.routing.cluster_cache import Remembered
 from dqshell.errors import NoLeader
+from dqshell.sandbox.local import Sandbox
 from tests.addresses import NOBODY
 from tests.cli.program import within
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import Notices, leader_of, wait_until
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 
 def members(*names: str) -> list[ServerInfo]:

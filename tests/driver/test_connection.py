@@ -1,7 +1,5 @@
 """One connection to one node: real ones, and a peer in the test that says what real ones would not."""
 
-from __future__ import annotations
-
 import errno
 import itertools
 import math
@@ -10,8 +8,9 @@ import sqlite3
 import struct
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -40,23 +39,17 @@ from dqshell.errors.classes import (
     RowsExpected,
     RowsYielded,
 )
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire import messages
 from dqshell.wire.files import FileEnd, FileStart
 from dqshell.wire.messages import Db, Empty, Failure, Leader, Result, Server
+from dqshell.wire.rows import Rows
+from dqshell.wire.values import Value
 from tests.limits import AT_ONCE, LIMIT
 from tests.wire import recorded
 
+from .conftest import Connector
 from .nodes import leader_of, transfer
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from dqshell.wire.rows import Rows
-    from dqshell.wire.values import Value
-
-    from .conftest import Connector
 
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {})"
 

@@ -1,9 +1,8 @@
 """last_insert_rowid(), changes() and total_changes() are right, or the statement that reads them is refused."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from io import BytesIO
-from typing import TYPE_CHECKING
+from typing import Any
 
 import pytest
 
@@ -12,18 +11,12 @@ from dqshell.driver import Connection, Session
 from dqshell.errors import Error, IntegrityError, Outcome, OutcomeUnknown, ProgrammingError, Refused
 from dqshell.errors.classes import Cancelled, ConnectionLost, NotLeader
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from dqshell.sqltext.statement import Statement
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, transfer
 from tests.facts import Facts
 from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import Any
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 ALL = ["last_insert_rowid", "changes", "total_changes"]
 INSERT = "INSERT INTO t VALUES (41, 'a')"

@@ -1,9 +1,7 @@
 """A database that nobody meant is noticed before it is created."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -14,14 +12,10 @@ from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions import creation
 from dqshell.driver.sessions.creation import is_new
 from dqshell.errors import Outcome, ProgrammingError, Refused
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
+from tests.driver.conftest import Connector
 from tests.driver.nodes import Notices, leader_of, transfer
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.driver.conftest import Connector
 
 # On the releases between these, the library looks each name up first; see test_mistyped_database.py.
 OPENS_ANY_NAME = pytest.mark.servers(before="1.12", since="1.18.2")

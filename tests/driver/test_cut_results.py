@@ -1,29 +1,23 @@
 """A result that is given up inside a write transaction leaves the database unlocked (releases.HANGS_ON_CUT_RESULTS)."""
 
-from __future__ import annotations
-
 import gc
+from collections.abc import Iterator
 from itertools import chain
 from threading import Thread
 from time import monotonic, sleep
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell import driver
 from dqshell.driver import Limits, Session
 from dqshell.driver.node.cut_results import _Rest
+from dqshell.driver.pep249.connection import DatabaseConnection
 from dqshell.errors.classes import Cancelled, Interrupted, TimedOut, TransactionLost
+from dqshell.sandbox.local import Sandbox
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 
 from .nodes import Notices
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.driver.pep249.connection import DatabaseConnection
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 ROWS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {}) SELECT i, zeroblob(500) FROM n"
 MANY = ROWS.format(30_000)  # more than the system's buffers hold

@@ -1,16 +1,14 @@
 """Answers that no server should give, made of those of a real node: one clear error for each, and the truth about a
 write. And answers that a small machine cannot hold."""
 
-from __future__ import annotations
-
 import os
 import resource
 import subprocess
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from random import Random
 from threading import current_thread, main_thread
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,14 +16,10 @@ from dqshell.driver import Connection, Limits, Session
 from dqshell.driver.transport.stream import Stream
 from dqshell.errors import Abandoned, Error, Outcome
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
+from tests.conftest import ClusterFactory
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
-
-    Damage = Callable[[bytes], bytes]
+type Damage = Callable[[bytes], bytes]
 
 SEEDS = int(os.environ.get("DQSHELL_TEST_SEEDS", "150"))
 MEMORY = 500 << 20

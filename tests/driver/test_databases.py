@@ -1,25 +1,19 @@
 """Whether a database exists is found out without creating it, and remembered."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import SPARE, VOTER, Network, ServerInfo, Session
 from dqshell.driver.routing.cluster_cache import Databases, Remembered
 from dqshell.driver.routing.databases import exists, find
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import clock
+from tests.conftest import ClusterFactory
 from tests.driver.landscape import address
 from tests.driver.landscape import members as listed
 from tests.driver.nodes import leader_of
 from tests.driver.simulated import N1, NEWEST, sim
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 __all__ = ["sim"]
 

@@ -1,17 +1,18 @@
 """Programs that expect PEP 249 find what Python's sqlite3 has taught them."""
 
-from __future__ import annotations
-
 import sqlite3
 import threading
 from array import array
 from collections import deque
+from collections.abc import Iterator
 from datetime import date, datetime
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
 from dqshell import driver
+from dqshell.driver.pep249.connection import DatabaseConnection
 from dqshell.errors import (
     ConfigurationError,
     IntegrityError,
@@ -22,13 +23,7 @@ from dqshell.errors import (
     Refused,
     TransactionLost,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.driver.pep249.connection import DatabaseConnection
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture

@@ -1,17 +1,11 @@
 """PEP 249's own test suite, and why some of it does not apply."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import dbapi20
 import pytest
 
 from dqshell import driver
-
-if TYPE_CHECKING:
-    from dqshell.driver.pep249.connection import DatabaseConnection
-    from dqshell.sandbox.local import Sandbox
+from dqshell.driver.pep249.connection import DatabaseConnection
+from dqshell.sandbox.local import Sandbox
 
 NOT_APPLICABLE = {
     "test_nextset": "a statement has one result, so cursors have no nextset()",

@@ -3,12 +3,10 @@
 SQLite is the judge of what a query returns: it gets the same tables and queries as the cluster.
 """
 
-from __future__ import annotations
-
 import sqlite3
+from collections.abc import Iterator
 from contextlib import closing, nullcontext
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given
@@ -19,14 +17,10 @@ from dqshell.driver.quirks.releases import LOSES_RETURNING, identify
 from dqshell.driver.routing.leader import Search
 from dqshell.errors import Busy, DatabaseError, IntegrityError
 from dqshell.errors.classes import EndangersServer
+from dqshell.sandbox.local import Sandbox
 from dqshell.sqltext.statement import Statement
 from tests.cli.program import within
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 SCHEMA = [
     "CREATE TABLE d(id INTEGER PRIMARY KEY, ts DATETIME, ok BOOLEAN, day date, note TEXT)",

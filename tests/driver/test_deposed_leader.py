@@ -1,7 +1,5 @@
 """The rows of a leader that was replaced without knowing it are not used. Other doubts fail no read."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.driver import Limits, Session

@@ -3,12 +3,11 @@
 What the database holds is read at the end, directly from the leader, when nothing can be on its way any more.
 """
 
-from __future__ import annotations
-
 import random
 import threading
+from collections.abc import Iterator
 from itertools import count
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
@@ -18,17 +17,11 @@ from dqshell.driver.routing.leader import Search
 from dqshell.driver.routing.link import Link
 from dqshell.errors import Error, Outcome, OutcomeUnknown, TimedOut, TransactionLost
 from dqshell.errors.classes import ReadCutOff
+from dqshell.wire.values import Value
 from tests.conftest import LATENCY_MS, running_sandbox
 from tests.limits import LIMIT
 
-from .proxy import Cut, Side, Way, through
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.wire.values import Value
-
-    from .proxy import Proxy, Wire
+from .proxy import Cut, Proxy, Side, Way, Wire, through
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("trusting")]
 

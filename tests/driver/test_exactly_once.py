@@ -1,18 +1,17 @@
 """With commit tokens, an unknown outcome is settled, on real nodes; what is said to be applied is, and nothing else."""
 
-from __future__ import annotations
-
 import stat
 import threading
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
 from dqshell.cluster.status.probe import probe_nodes
-from dqshell.driver import Limits, Network, Session
+from dqshell.driver import Limits, Network, Result, Session
 from dqshell.driver.node.connection import Connection
 from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions.exactly_once.in_doubt import Doubts, settle_later
@@ -21,18 +20,13 @@ from dqshell.driver.sessions.exactly_once.token import CREATE, TABLE, CommitToke
 from dqshell.errors import Error, IntegrityError, Outcome, ProgrammingError, Refused, TransactionLost
 from dqshell.errors.classes import EndangersServer, LocalProtocolError
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
+from dqshell.wire import messages
+from dqshell.wire.values import Value
 from tests.conftest import UNHURRIED_MS, running_sandbox
 
 from .nodes import Notices, leader_of, mend, rows_by_number, wait_until
 from .test_leadership_lost import survive, vanish
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from dqshell.driver import Result
-    from dqshell.sandbox.local import Sandbox
-    from dqshell.wire import messages
-    from dqshell.wire.values import Value
 
 WAIT = 20.0
 

@@ -1,7 +1,5 @@
 """By default, a query begins no transaction, and yet a write that rests on it loses nobody's update."""
 
-from __future__ import annotations
-
 import time
 from contextlib import ExitStack, closing, suppress
 from threading import Timer

@@ -1,7 +1,5 @@
 """SQL that expects SQLite's default, no foreign keys, keeps its rows or is stopped."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A connection belongs to the process that made it."""
 
-from __future__ import annotations
-
 import multiprocessing
 from contextlib import closing, contextmanager
 

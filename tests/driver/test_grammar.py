@@ -3,8 +3,6 @@
 The examples are in grammar.py. Whatever differs on purpose is listed here, with its reason and its releases.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import closing
 from typing import NamedTuple

@@ -1,8 +1,7 @@
 """What kills servers is not sent, and the node stays well. tests/flaws shows that such statements do kill them."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterator
+from typing import NamedTuple
 
 import pytest
 
@@ -12,15 +11,11 @@ from dqshell.driver.quirks.releases import KINDS, Releases, identify
 from dqshell.errors import Error, NodeUnreachable, Outcome
 from dqshell.errors.classes import EndangersServer, SandboxError
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from tests.conftest import running_sandbox
 from tests.driver.kinds import kind_of
 
 from .nodes import wait_until
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 OLD, MIDDLE, OF_1_18_2 = map(kind_of, ["1.11.1", "1.18.1", "1.18.2"])
 
@@ -150,7 +145,7 @@ class Victim:
                 self.cluster.kill(1)
             self.cluster.start(1)
             wait_until(lambda: self.is_well, "the node is well again", limit=3.0)
-        except (SandboxError, AssertionError):
+        except SandboxError, AssertionError:
             self.close()
             self.__init__(self._launcher)  # type: ignore[misc]
 

@@ -1,14 +1,12 @@
 """An idle transaction is ended, and a program never sees two different states in one transaction."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -16,17 +14,13 @@ from dqshell import driver
 from dqshell.driver import Limits, Session
 from dqshell.driver.sessions import idle_timeout
 from dqshell.errors import BusySnapshot, ProgrammingError, TransactionLost
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.check import write_pages
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 from tests.limits import LIMIT
 
 from .nodes import Notices, wait_until
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 SOON = 1.0  # seconds; longer than a busy machine pauses between two statements of a test
 

@@ -1,7 +1,5 @@
 """The library inside programs that use threads or gevent, or that forget to close their connections."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

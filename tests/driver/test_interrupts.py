@@ -3,20 +3,16 @@
 Whoever typed them goes on with the next one, whatever was said about the one before.
 """
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from itertools import count
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
 from dqshell.driver import Session
 from dqshell.errors import Error, Outcome
+from tests.conftest import ClusterFactory
 from tests.interrupt import Interrupt
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 pytestmark = [
     pytest.mark.usefixtures("trusting"),

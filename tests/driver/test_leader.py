@@ -1,10 +1,8 @@
 """Finding the leader, on real nodes that are well, dead, frozen, or no nodes at all."""
 
-from __future__ import annotations
-
 import threading
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 from unittest.mock import Mock
 
 import pytest
@@ -14,17 +12,13 @@ from dqshell.driver.routing.known_cluster import believed
 from dqshell.driver.routing.leader import Search
 from dqshell.errors import NodeUnreachable, NoLeader
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import SPARE, STANDBY, VOTER
 from tests.conftest import LATENCY_MS, running_sandbox
 from tests.limits import AT_ONCE, LIMIT
 
 from .nodes import leader_of, leads, mend, transfer, wait_until
 from .strangers import answers, hangs_up, listener, nobody, stays_silent
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -4,10 +4,9 @@ Both cases can be had for certain. The leader appends the write to its log while
 down. Either the followers go on, and find the entry in their sockets; or they are killed, and restart without it.
 """
 
-from __future__ import annotations
-
+import threading
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -15,16 +14,11 @@ from dqshell.driver import Limits, Session
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors.classes import LeadershipLost
 from dqshell.errors.facts import ExitCode, Outcome
+from dqshell.sandbox.local import Sandbox
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.twin.application import in_background
 
 from .nodes import Notices, leader_of, mend, rows_by_number, transfer
-
-if TYPE_CHECKING:
-    import threading
-    from collections.abc import Callable, Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 # The ways to commit: what is run before the followers stop, and what is run while they are.
 WRITES = {

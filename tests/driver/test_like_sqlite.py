@@ -3,8 +3,6 @@
 For a campaign, set DQSHELL_TEST_SEEDS to a number such as 2000.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3

@@ -1,9 +1,6 @@
 """Small programs give the same result on a cluster as with Python's sqlite3."""
 
-from __future__ import annotations
-
 import sqlite3
-import sys
 from collections import defaultdict
 from contextlib import closing
 from datetime import datetime
@@ -74,8 +71,7 @@ def failures(c, module):
     for sql in "(1, 1), (1, 1)", "(2, NULL)", "(3, 0)", "(nonsense)":
         with pytest.raises((module.IntegrityError, module.OperationalError)) as raised:
             c.execute(f"INSERT INTO t VALUES {sql}")
-        if sys.version_info >= (3, 11):
-            yield raised.value.sqlite_errorcode, raised.value.sqlite_errorname
+        yield raised.value.sqlite_errorcode, raised.value.sqlite_errorname
     yield isinstance(c, module.Connection), isinstance(c.cursor(), module.Cursor)
     c.close()
     with pytest.raises(module.ProgrammingError):

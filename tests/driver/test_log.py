@@ -1,17 +1,12 @@
 """The log can go into a public ticket."""
 
-from __future__ import annotations
-
 import logging
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Session
 from dqshell.errors import Error
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 
 @pytest.mark.parametrize("exactly_once", [False, True])

@@ -1,7 +1,5 @@
 """Results whose names fill a page, which a server cannot send as they are. SQLite is the referee."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

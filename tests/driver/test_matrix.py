@@ -4,14 +4,12 @@ Each cell of the matrix breaks a real cluster, and then compares what was said w
 run once, several clusters side by side; run with -s to see the matrix.
 """
 
-from __future__ import annotations
-
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -20,15 +18,11 @@ from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS
 from dqshell.driver.sessions.transaction import TransactionState
 from dqshell.errors import Error, Outcome, OutcomeUnknown, TransactionLost
 from dqshell.errors.classes import LeadershipLost, SandboxError
+from dqshell.sandbox.local import Sandbox
 from tests.conftest import LATENCY_MS, running_sandbox
 from tests.facts import Facts
 
 from .nodes import Notices, leader_of, mend, rows_by_number, transfer
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.sandbox.local import Sandbox
 
 # All cells run before the first test.
 pytestmark = pytest.mark.timeout(600)

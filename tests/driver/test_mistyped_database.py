@@ -1,7 +1,5 @@
 """A second database crashes nodes of dqlite 1.17.0 to 1.18.1, so the library opens no name that it has not found."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from threading import Barrier

@@ -1,7 +1,5 @@
 """The model of docs/internals/exactly-once-proof.md: no state contradicts the client, and simpler ways to ask do."""
 
-from __future__ import annotations
-
 import pytest
 
 from .model_exactly_once import PARAMETERS, STATEMENT, STEPS, TRANSACTION, Variant, explore

@@ -3,8 +3,6 @@
 A list of members is a word: a capital is a voter, a small letter a stand-by, and a letter behind the dash a spare.
 """
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

@@ -1,30 +1,22 @@
 """Nothing is read or written where it is a matter of luck which cluster gets it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from pathlib import Path
 
 import pytest
 
-from dqshell.driver import Limits, Network, Session
+from dqshell.driver import Limits, Network, ServerInfo, Session
 from dqshell.driver.sessions.exactly_once.in_doubt import settle_later
 from dqshell.driver.sessions.exactly_once.journal import Doubt
 from dqshell.driver.sessions.exactly_once.token import CommitToken
 from dqshell.errors import Refused
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.facts import Facts
 
 from .nodes import Notices, leader_of, leads, wait_until
 from .strangers import listener, nobody, stays_silent
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    from dqshell.driver import ServerInfo
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 
 def test_with_servers_of_two_clusters_nothing_is_read_written_or_copied(

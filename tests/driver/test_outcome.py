@@ -1,7 +1,5 @@
 """The rules, over every error, every kind of statement and every state of a transaction."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

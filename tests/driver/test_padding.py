@@ -1,7 +1,5 @@
 """After a VACUUM by the library, any program may ask any node for a copy."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,13 +1,11 @@
 """Values are bound as Python's sqlite3 binds them, and what does not fit is never sent."""
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import warnings
 from contextlib import closing
 from time import process_time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import example, given
@@ -16,11 +14,9 @@ from hypothesis import strategies as st
 from dqshell.driver import Session
 from dqshell.driver.sessions.binding import bound
 from dqshell.errors import Outcome, ProgrammingError
+from dqshell.sandbox.local import Sandbox
 from dqshell.sqltext.parameters import parameter_names
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 PIECES = (
     "? ?1 ?3 ?01 :a @a $a #a :b ::a :::a $a::b :a(x) :a( b$c $ : ?a 1$a é$a :é , ( ) + ' \" ` [ ] -- /* */ \n a 1 'x?' "

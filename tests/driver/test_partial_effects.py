@@ -1,20 +1,14 @@
 """A statement that violates a constraint leaves nothing behind, but under FAIL what it did before."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver import Session
 from dqshell.errors.classes import DatabaseError, IntegrityError
 from dqshell.errors.facts import ExitCode, Outcome
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 SCHEMA = """
 CREATE TABLE t (a UNIQUE);

@@ -1,7 +1,5 @@
 """With default settings, a pool of busy connections leaves the leader alive, and loses no update."""
 
-from __future__ import annotations
-
 import os
 import re
 import textwrap

@@ -1,9 +1,6 @@
 """No statement waits forever, and none in silence."""
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -12,10 +9,8 @@ from dqshell.driver.routing import reply
 from dqshell.errors import Error, Outcome, TimedOut
 from dqshell.errors.classes import NoAnswer
 from dqshell.errors.facts import ExitCode
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import Notices, leader_of, transfer
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 
 class Told(Notices):

@@ -1,16 +1,11 @@
 """A RETURNING clause that is rewritten returns the same, with SQLite as the judge."""
 
-from __future__ import annotations
-
 import sqlite3
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 
 from dqshell.driver.quirks.expressions import returning_expressions
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 CHANGES = [
     "INSERT INTO t(ts, ok) VALUES (1, 2), (NULL, 'a, b')",

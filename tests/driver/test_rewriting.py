@@ -3,8 +3,6 @@
 tests/sql/test_rewrites.py does the same for the other statements that are rewritten.
 """
 
-from __future__ import annotations
-
 import random
 import sqlite3
 import struct
@@ -55,7 +53,7 @@ def result(connection, sql, values):
     try:
         cursor = connection.execute(sql, values)
         return [column[0] for column in cursor.description], repr(cursor.fetchall())
-    except (sqlite3.OperationalError, driver.OperationalError):
+    except sqlite3.OperationalError, driver.OperationalError:
         return "rejected"
 
 

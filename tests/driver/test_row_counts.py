@@ -1,7 +1,5 @@
 """A write reports the number of rows that SQLite counts, also where our own statements would overwrite that count."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 
 import pytest

@@ -1,10 +1,7 @@
 """The table of servers, and which of them answers."""
 
-from __future__ import annotations
-
 import re
 from itertools import combinations
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,11 +15,9 @@ from dqshell.driver.quirks.releases import (
     Releases,
     identify,
 )
+from dqshell.sandbox.local import Sandbox
 from tests.conftest import ROOT, server_version
 from tests.driver.kinds import FLAWS, kind_of
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 # The release that each application runs (December 2026).
 APPLICATIONS = {

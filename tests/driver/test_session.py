@@ -1,9 +1,7 @@
 """What a session does between the statement and the outcome, where no node has to break for it."""
 
-from __future__ import annotations
-
 import threading
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 
@@ -24,15 +22,11 @@ from dqshell.errors import (
 )
 from dqshell.errors.classes import ReadCutOff
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
+from tests.conftest import ClusterFactory
 
 from .nodes import Notices, leader_of, transfer
 from .proxy import Cut, through
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT sum(i) FROM n"
 MANY_ROWS = (

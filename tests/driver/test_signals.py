@@ -1,7 +1,5 @@
 """What a program's signal handler raises reaches the program, with the outcome of the statement."""
 
-from __future__ import annotations
-
 import pickle
 import signal
 from contextlib import ExitStack, closing, contextmanager

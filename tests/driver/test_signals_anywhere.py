@@ -1,7 +1,5 @@
 """Whenever a signal comes, and whatever its handler looks like: the outcome is true, and nothing stays locked."""
 
-from __future__ import annotations
-
 import errno
 import gc
 import signal

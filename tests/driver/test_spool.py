@@ -1,7 +1,5 @@
 """The spool is a queue, whether a frame is in memory or in the file."""
 
-from __future__ import annotations
-
 from collections import deque
 
 import pytest

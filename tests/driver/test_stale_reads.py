@@ -1,11 +1,10 @@
 """What was read is confirmed where it was current, and never where it was not."""
 
-from __future__ import annotations
-
 import threading
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -15,17 +14,11 @@ from dqshell.driver.routing.network import Network
 from dqshell.driver.routing.probe import ask_all
 from dqshell.driver.routing.stale_reads import ReadCheck, Vote, Voters
 from dqshell.errors import DatabaseError, Error, NotApplied, Outdated
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import Server
 from tests.conftest import LATENCY_MS, UNHURRIED_MS, running_sandbox
-from tests.driver.islands import can_be_had, running
+from tests.driver.islands import Islands, can_be_had, running
 from tests.limits import AT_ONCE, LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.driver.islands import Islands
 
 pytestmark = pytest.mark.slow
 

@@ -1,28 +1,22 @@
 """What a program that uses the library gets to see: the trace, the log, and the cause of a bug."""
 
-from __future__ import annotations
-
 import logging
 import re
 import stat
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Connection, Listener, Session, connect
 from dqshell.errors import DatabaseError, Error, NodeUnreachable, Outcome
 from dqshell.errors.classes import RemoteProtocolError
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire import messages
 from dqshell.wire.framing import Frame, FrameReader, encode_frame
 from dqshell.wire.values import ManyParams
 from tests.addresses import NOBODY
 from tests.driver.pretender import Pretender, pretending
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture

@@ -1,11 +1,9 @@
 """The machine that follows a transaction, with SQLite itself as the judge."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from itertools import count
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from hypothesis import example, given
@@ -13,9 +11,6 @@ from hypothesis import strategies as st
 
 from dqshell.driver.sessions.transaction import Transaction, TransactionState
 from dqshell.sqltext.statement import Statement
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 NAMES = st.sampled_from(["a", "A", '"a"', "[A]", "b", "'b'", "`B`", "\u00e9", "\u00c9", "savepoint", '"a""b"'])
 CONTROLS = st.one_of(

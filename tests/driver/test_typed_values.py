@@ -1,10 +1,7 @@
 """What is stored in columns that take only some values, with SQLite as the judge."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import example, given
@@ -12,9 +9,7 @@ from hypothesis import strategies as st
 
 from dqshell.driver.quirks.typed_values import Fitted, check_default, needs_fitting
 from dqshell.errors.classes import DataError, EndangersServer
-
-if TYPE_CHECKING:
-    from dqshell.wire.values import Value
+from dqshell.wire.values import Value
 
 
 @pytest.mark.parametrize(

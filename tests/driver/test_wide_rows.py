@@ -1,7 +1,5 @@
 """A wide row that starts at the end of a page crashes a node, unless its connection has had a large answer."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 import subprocess

@@ -1,15 +1,10 @@
 """Many writers on a cluster that is being broken. See workload.py, which also runs by itself."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 
-from .workload import run
+from tests.conftest import ClusterFactory
 
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
+from .workload import run
 
 pytestmark = pytest.mark.slow
 

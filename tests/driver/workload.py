@@ -8,8 +8,6 @@ Meanwhile leadership is transferred, and nodes are killed, frozen and restarted 
 a number is then compared with what the cluster holds.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random
@@ -21,24 +19,21 @@ import tempfile
 import threading
 import time
 from collections import Counter
+from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from itertools import count
 from pathlib import Path
-from typing import IO, TYPE_CHECKING
+from typing import IO
 
 from dqshell.driver import Limits, Session, connect, run_transaction
+from dqshell.driver.pep249.connection import DatabaseConnection
 from dqshell.errors import Error, Outcome
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import command, surroundings
 from tests.conftest import LATENCY_MS, running_sandbox
 
 from .nodes import leader_of, leads, mend, rows_by_number, transfer
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from dqshell.driver.pep249.connection import DatabaseConnection
-    from dqshell.sandbox.local import Sandbox
 
 # One for all. On 1.18.1, a node with several that are small cannot be started again: it has a snapshot of a database
 # that was never checkpointed, and does not accept it (dqlite src/vfs.c, vfsDatabaseRestore).

@@ -3,8 +3,6 @@
 `Finished` fails each run that shows a traceback.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import pkgutil

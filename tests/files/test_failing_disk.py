@@ -3,8 +3,6 @@
 The damage is seeded. For more of it: DQSHELL_TEST_SEEDS=100 ./dev test tests/files/test_failing_disk.py
 """
 
-from __future__ import annotations
-
 import os
 import re
 import resource

@@ -1,7 +1,5 @@
 """List each way in which a command reads or writes a file, and make the files."""
 
-from __future__ import annotations
-
 import gzip
 import shutil
 import tarfile

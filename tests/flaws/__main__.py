@@ -3,8 +3,6 @@
 DQSHELL_TEST_LAUNCHER chooses the libdqlite. The exit code is 1 if a line is marked WRONG or FAILED.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -1,7 +1,5 @@
 """All flaws by their names: those with a provocation, and those without one."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from dqshell.driver.quirks.releases import Releases

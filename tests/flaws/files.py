@@ -1,25 +1,19 @@
 """Flaws of snapshots, of copies, and of the log."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from dqshell.config.sandbox import SandboxNode
 from dqshell.driver.quirks import releases
 from dqshell.errors.classes import SandboxError
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.aftermath.client import ASSIGN, DUMP, STANDBY, Client, Failure
 from tests.data_directory.build import compress, snapshot_data, wal
 
 from .lab import DATABASE, WRITE, Lab, Seen, fill, refusal, wait_for
 from .provocation import ALL, flaw
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
 
 _SNAPSHOT_AFTER = 64  # changes; as many stay in the log
 _NO_VACUUM = "too many attached"

@@ -1,22 +1,17 @@
 """Flaws that show when the leadership moves, or is lost."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from dqshell.driver.quirks import releases
 from dqshell.driver.quirks.releases import Releases
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check, stall
 from tests.aftermath.client import DUMP, QUERY_SQL, TRANSFER, Client, Failure
 
 from .lab import DATABASE, SILENCE_SECONDS, WRITE, Lab, Seen, fill, refusal, wait_for
 from .locks import keep_busy
 from .provocation import ALL, flaw
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 _NOT_LEADER = 10250
 

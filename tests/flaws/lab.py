@@ -1,27 +1,20 @@
 """The throw-away nodes of one provocation, its bare clients, and the ways to see harm."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
 import time
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from typing import TYPE_CHECKING
 
+from dqshell.config.sandbox import SandboxNode
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes
-from dqshell.sandbox.local import LAUNCHER_VARIABLE
+from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests import snapshots
 from tests.aftermath import check
 from tests.aftermath.client import Client, Failure
 from tests.conftest import UNHURRIED_MS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
 
 DATABASE = "d"
 WRITE = "INSERT INTO t(v) VALUES (1)"
@@ -128,7 +121,7 @@ class Lab(ExitStack):
         try:
             yield
             self.connect("").leader()  # a node may crash just after its answer
-        except (OSError, check.Damage):
+        except OSError, check.Damage:
             if not wait_for(self._crash, _DYING_SECONDS):
                 raise
         if crash := self._crash():

@@ -1,7 +1,5 @@
 """Flaws that show when one client meets another's reader, lock or statement."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 

@@ -10,19 +10,15 @@ Its docstring describes the flaw, and ends with the file and the function in whi
 crashes. In a clone of canonical/dqlite, `git show` takes the file as it is written there.
 """
 
-from __future__ import annotations
-
 import traceback
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from dqshell.driver.quirks.releases import Releases
 
 from .lab import Lab, Seen
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 ALL = Releases("", "")
 SEEN, ABSENT, FAILED = "seen", "absent", "FAILED"

@@ -1,21 +1,14 @@
 """Hold what the provocations find against the ranges of releases, and print it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from dqshell.driver import Session
 from dqshell.driver.quirks.releases import Releases
 from tests.conftest import server_version
 
+from .catalog import Unprovoked
 from .lab import DATABASE, Lab
-from .provocation import ABSENT, FAILED, SEEN
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .catalog import Unprovoked
-    from .provocation import Provocation
+from .provocation import ABSENT, FAILED, SEEN, Provocation
 
 WRONG = "WRONG"
 

@@ -1,7 +1,5 @@
 """Flaws in the handling of requests, and of the names of databases."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from dqshell.driver.quirks import releases

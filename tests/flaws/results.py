@@ -1,7 +1,5 @@
 """Flaws in the encoding of results."""
 
-from __future__ import annotations
-
 import os
 
 from dqshell.driver.quirks.releases import Releases

@@ -1,7 +1,5 @@
 """Flaws of PRAGMAs."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from dqshell.driver.quirks import releases

@@ -1,7 +1,5 @@
 """The chore knows each flaw, and its verdicts are true. Only a few of the quickest provocations run here."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Flaws of statements that write."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from dqshell.driver.quirks import releases

@@ -1,7 +1,5 @@
 """Somebody who types the examples of the guides, in a home of their own."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

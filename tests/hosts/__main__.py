@@ -1,7 +1,5 @@
 """./dev hosts [ARG...]: prepare the test hosts, and run pytest on them. Needs root."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The applications on the test hosts. They are the referees, so nothing here uses dqshell."""
 
-from __future__ import annotations
-
 import json
 import secrets
 from abc import ABC, abstractmethod

@@ -1,7 +1,5 @@
 """Each test gets new hosts, on which our package is installed. ./dev hosts runs them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

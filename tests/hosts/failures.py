@@ -1,7 +1,5 @@
 """Single failures of one host, from which the scenes and the random pairs are made. Nothing here advises or cures."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 
@@ -11,7 +9,7 @@ from tests.hosts.machines import Host, power_on, wait_for
 BALLAST = "/ballast"
 OLD_CERTIFICATE = "/srv/old"  # the folder to which a replaced certificate and its key are moved
 
-Failure = Callable[[Application, Host], None]
+type Failure = Callable[[Application, Host], None]
 
 
 def lose_host(app: Application, host: Host) -> None:

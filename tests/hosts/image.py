@@ -1,7 +1,5 @@
 """The Debian 13 from which all test hosts boot. It is made once, and again when its definition changes."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import stat

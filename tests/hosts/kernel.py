@@ -1,7 +1,5 @@
 """What the hosts need of the kernel, and their control groups."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

@@ -5,8 +5,6 @@ does, in whatever way, and the kernel then removes all of those. A disk is in me
 image. So a power cut loses nothing that was written, unlike on a real machine.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -18,14 +16,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from shlex import quote
-from typing import TypeVar
 
 from tests.deb.fresh_root import VARIABLES
 from tests.hosts.image import FIRST_UID, HERE, IMAGE, UIDS
 from tests.hosts.kernel import control_group
 from tests.screen import Screen
-
-T = TypeVar("T")
 
 NETWORK = "10.0.0"  # as in the guides
 DISK_SIZE = "400m"
@@ -39,7 +34,7 @@ _START = (
 )
 
 
-def wait_for(condition: Callable[[], T], what: str, seconds: float = 120) -> T:
+def wait_for[T](condition: Callable[[], T], what: str, seconds: float = 120) -> T:
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < deadline, f"waited {seconds} s in vain for {what}"

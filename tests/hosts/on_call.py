@@ -1,7 +1,5 @@
 """An operator on call, who reads what dqshell prints on each host, and types what it says."""
 
-from __future__ import annotations
-
 import re
 
 from tests.hosts import pages
@@ -14,7 +12,7 @@ PATIENCE_SECONDS = 90  # a typed command that takes longer hangs
 CONFIG = "/etc/dqshell/config.toml"
 _ADDRESS = r"\d+\.\d+\.\d+\.\d+:\d+"
 
-Said = dict[Host, str]
+type Said = dict[Host, str]
 
 
 def line_in(text: str, containing: str) -> str:

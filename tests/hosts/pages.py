@@ -1,7 +1,5 @@
 """Take commands from the README and the guides, so that the tests type what a reader would."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

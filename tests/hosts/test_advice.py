@@ -1,7 +1,5 @@
 """Paste what dqshell advises into the shell of a user with sudo, for every machine that prints it."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from shlex import quote
 

@@ -1,7 +1,5 @@
 """All machines are lost. An archive, the guide and the steps that `recover` prints bring the application back."""
 
-from __future__ import annotations
-
 import re
 import time
 

@@ -1,7 +1,5 @@
 """All machines are lost, and only a backup is left. And restores into a cluster whose members have changed."""
 
-from __future__ import annotations
-
 import json
 import time
 

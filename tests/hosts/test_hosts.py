@@ -1,7 +1,5 @@
 """The hosts are what the other tests take them for, and the referee notices what it must."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

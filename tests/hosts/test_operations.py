@@ -1,7 +1,5 @@
 """The README, and the guide to operations, followed on separate machines. Its reboots are in test_reboots.py."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

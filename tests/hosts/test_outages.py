@@ -10,8 +10,6 @@ These cannot be produced here:
 - A write that is torn by a power cut, because the disks are in memory. A segment is cut short by hand instead.
 """
 
-from __future__ import annotations
-
 from tests.facts import Facts
 from tests.hosts import pages
 from tests.hosts.applications import Application, Incus, Shop

@@ -7,8 +7,6 @@ Then read what was printed: the advice may be wrong or missing, or only new to t
 named is true, only a reader can tell.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import time

@@ -1,7 +1,5 @@
 """The guides' commands for reboots and upgrades, and what `health` knows of a machine that is not what it seems."""
 
-from __future__ import annotations
-
 from tests.facts import Facts
 from tests.hosts.applications import Incus, Shop
 from tests.hosts.machines import Host, Rack, power_on, wait_for

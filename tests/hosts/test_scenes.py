@@ -3,8 +3,6 @@
 Each scene must end with one cluster that has every acknowledged write.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.hosts import failures

@@ -1,7 +1,5 @@
 """The printed commands that start, stop and restart LXD and Incus, on Debian's units, beside a running container."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.applications.services import STOP_GRACE_SECONDS, lxd_service

@@ -1,7 +1,5 @@
 """The guides to monitoring and to the archive, the hand-over at shutdown, and sudo, on machines with systemd."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

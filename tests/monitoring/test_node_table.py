@@ -1,10 +1,9 @@
 """The nodes, as a person sees them."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from io import BytesIO
-from typing import TYPE_CHECKING
+
+import pytest
 
 from dqshell.cli.main import run
 from dqshell.cluster.status.target import Target
@@ -14,12 +13,8 @@ from dqshell.monitoring.node_table import show_nodes
 from dqshell.output.colours import PLAIN, RED, without_colours
 from dqshell.system.environment import Environment
 from tests.cli.program import SETTLED
+from tests.conftest import ClusterFactory
 from tests.memory import Terminal, console, said
-
-if TYPE_CHECKING:
-    import pytest
-
-    from tests.conftest import ClusterFactory
 
 
 def test_as_much_is_shown_of_the_nodes_as_the_terminal_has_room_for(

@@ -1,7 +1,5 @@
 """What stands on the live screen, at every size."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.cluster.status.node import Node, View

@@ -6,8 +6,6 @@ Each survivor needs a test, or an entry that says why it changes nothing (see ar
 # mutmut leaves out properties and other decorated functions, and cosmic-ray edits the working tree and starts pytest
 # anew for each mutant. Neither removes a statement or one part of a condition, as people do by mistake.
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -8,8 +8,6 @@ the path of a source file, below it the names of its mutants as they are printed
         # It is an integer.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path

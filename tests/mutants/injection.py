@@ -1,6 +1,5 @@
 """Put a mutant into a module that is already imported. No file is written, and nothing has to be imported again."""
 
-from __future__ import annotations
 import __future__
 
 import ast
@@ -8,10 +7,9 @@ import inspect
 import sys
 from functools import reduce
 from types import CodeType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from tests.mutants.operators import Mutant
+from tests.mutants.operators import Mutant
 
 
 def inject(mutant: Mutant, module: ModuleType) -> None:

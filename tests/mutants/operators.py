@@ -3,16 +3,12 @@
 Texts, logging, annotations and assertions stay as they are, because tests are not meant to depend on them.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+from typing import Any
 
 ONLY_INFORMS = re.compile(r"(^|\.)(_log\.\w+|waiting|detail)$")  # calls
 WORDING = {"advice", "detail"}  # keyword arguments

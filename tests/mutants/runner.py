@@ -4,8 +4,6 @@ One run without a mutant notes which lines each test reaches. After that, a muta
 reach its line, up to the first that fails. Programs that a test starts do not have the mutant.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys
@@ -13,24 +11,21 @@ import threading
 import time
 import traceback
 from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from enum import Enum
 from importlib import import_module
 from itertools import count
 from multiprocessing import Pipe
-from typing import TYPE_CHECKING, Any
+from multiprocessing.connection import Connection
+from types import FrameType, ModuleType
+from typing import Any
 
 import pytest
 
 from tests.mutants.injection import inject
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
-    from multiprocessing.connection import Connection
-    from types import FrameType, ModuleType
-
-    from tests.mutants.operators import Mutant
+from tests.mutants.operators import Mutant
 
 SLOWDOWN = 5  # a test that takes this many times as long as without the mutant hangs
 SPARE_SECONDS = 5

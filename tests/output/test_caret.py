@@ -1,7 +1,5 @@
 """A syntax error shows its place, which is the one that sqlite3's shell shows."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

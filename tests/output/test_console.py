@@ -1,7 +1,5 @@
 """Results go to stdout, everything else to stderr; and a person can be asked."""
 
-from __future__ import annotations
-
 import json
 import re
 from io import BytesIO, StringIO

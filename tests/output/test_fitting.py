@@ -1,7 +1,5 @@
 """However narrow the terminal is, each value stays with its row."""
 
-from __future__ import annotations
-
 from dqshell.output.fitting import fitted
 
 ROWS = [

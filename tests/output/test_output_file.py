@@ -1,23 +1,17 @@
 """Results go where `.output` and `.once` say, and the habits of sqlite3's scripts are kept."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
 import subprocess
 import threading
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.output.output_file import OutputFile
+from tests.memory import Shell
 from tests.render.oracle import needs_sqlite3
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.memory import Shell
 
 SCRIPTS = [
     "SELECT 1;\n.output a\nSELECT 2;\n.print three\n.output\nSELECT 4;\n",

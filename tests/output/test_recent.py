@@ -1,16 +1,10 @@
 """What became of the last statements, some of which had to wait for the end of their transaction."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Outcome
+from dqshell.sandbox.local import Sandbox
 from tests.memory import Shell, console
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 APPLIED, NOT_APPLIED = Outcome.APPLIED, Outcome.NOT_APPLIED
 

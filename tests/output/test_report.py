@@ -1,7 +1,5 @@
 """Errors are explained to a person, and to a program."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,17 +1,13 @@
 """Clusters on a network that loses packets. Machines that cannot have one skip these tests, and say why."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from tests.partitions.sites import Site, running_site
 from tests.partitions.switch import obstacle
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 
 @pytest.fixture

@@ -8,14 +8,12 @@ with running_site() as site:          # from here on, this thread and all that i
     assert site.can_write()
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import tempfile
 import time
-from contextlib import ExitStack, contextmanager
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 
 from dqshell.config.sandbox import SandboxNode
 from dqshell.driver import VOTER, Connection, Limits, Session
@@ -25,10 +23,6 @@ from dqshell.sandbox.forming import form, make_certificate
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests.limits import LIMIT
 from tests.partitions.switch import Switch
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from contextlib import AbstractContextManager
 
 NETWORK = "198.18.0"  # reserved for tests (RFC 2544)
 PORT = 9001

@@ -4,21 +4,16 @@ Each machine, and the switch, is a network namespace. None has a route out, or a
 namespaces have no names: the kernel removes them with the last process in them, however the tests end.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil
 import socket
 import subprocess
 import threading
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
 
 _CLONE_NEWNET = 0x40000000
 _OWN = "/proc/thread-self/ns/net"

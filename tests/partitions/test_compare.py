@@ -1,18 +1,12 @@
 """compare never calls a node different that only lags behind."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.cli.program import within
 from tests.cli.test_compare import SCHEMA, writing
-from tests.partitions.sites import until
-
-if TYPE_CHECKING:
-    from tests.partitions.sites import Site
+from tests.partitions.sites import Site, until
 
 
 def states(site: Site, *options: str, wait: int = 2) -> dict[str, str]:

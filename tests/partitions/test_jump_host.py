@@ -1,7 +1,5 @@
 """A laptop that reaches the cluster only through ssh on a jump host: the printed commands are followed for real."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
@@ -24,7 +22,7 @@ SSHD = shutil.which("sshd", path=f"{os.environ.get('PATH', '')}:/usr/sbin")
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(SSHD is None, reason="no sshd (apt-get install openssh-server)")]
 
-Ssh = Callable[[list[str]], None]
+type Ssh = Callable[[list[str]], None]
 
 
 @contextmanager

@@ -1,7 +1,5 @@
 """The network between the client and the cluster loses packets: nothing hangs, arrives late, or is cut off wrongly."""
 
-from __future__ import annotations
-
 import shlex
 import signal
 import time
@@ -32,7 +30,7 @@ SOON = 30.0  # seconds; on a quiet machine, 3 to 7 are enough. The limit without
 QUICKLY = ("--timeout", str(STEP))
 ENDED_BY_A_TRANSFER = pytest.mark.servers(before="1.18.2", since="1.18.3")  # on 1.18.2, only a restart helps
 
-NewSite = Callable[..., Site]
+type NewSite = Callable[..., Site]
 
 
 def session_on(site: Site, told: Notices | None = None) -> Session:

@@ -6,28 +6,20 @@ A mute node gets the leader's messages, but its answers are lost. The roll call 
 the next election on, by the rhythm of dqlite's default heartbeats. Before that, only elections find it.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Callable
 from itertools import combinations
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
-from tests.cli.program import within
+from dqshell.config.sandbox import SandboxNode
+from tests.cli.program import Finished, within
 from tests.cluster.known import allowing_checks
 from tests.cluster.reboots import restart, term_of
 from tests.conftest import server_version
 from tests.facts import Facts
-from tests.partitions.sites import DEFAULT_TIMING, host, until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from dqshell.config.sandbox import SandboxNode
-    from tests.cli.program import Finished
-    from tests.partitions.sites import Site
+from tests.partitions.sites import DEFAULT_TIMING, Site, host, until
 
 SOON = ("--wait", "2.5", "--timeout", "1")  # a transfer fails after 1.5 s
 

@@ -1,7 +1,5 @@
 """`recover`, and the advice to run it, where each node has a machine of its own."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

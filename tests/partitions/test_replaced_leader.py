@@ -1,7 +1,5 @@
 """No script succeeds with rows from a leader that was replaced without knowing it. Lesser doubts fail no script."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path

@@ -1,23 +1,16 @@
 """A rolling restart takes no node down that the cluster needs, whatever the network does meanwhile."""
 
-from __future__ import annotations
-
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 
+from dqshell.config.sandbox import SandboxNode
+from tests.cli.program import Finished
 from tests.cluster.reboots import Machines, restart
 from tests.facts import Facts
-from tests.partitions.sites import DEFAULT_TIMING, until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from dqshell.config.sandbox import SandboxNode
-    from tests.cli.program import Finished
-    from tests.partitions.sites import Site
+from tests.partitions.sites import DEFAULT_TIMING, Site, until
 
 pytestmark = pytest.mark.slow
 

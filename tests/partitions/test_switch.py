@@ -1,21 +1,16 @@
 """The faults are what their names say. Otherwise, the scenes would prove nothing."""
 
-from __future__ import annotations
-
 import os
 import socket
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.limits import LIMIT
 from tests.partitions.switch import DELAY, LARGE, SLOW, Switch, obstacle
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 A, B = "198.18.0.1", "198.18.0.2"
 

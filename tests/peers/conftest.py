@@ -1,24 +1,20 @@
 """Clusters that others have made: LXD's, and one of go-dqlite's own `app`. Their packages come with ./dev peers."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil
 import socket
 import subprocess
 import time
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
 from tests.certificates import Pair, make
 from tests.conftest import reserved_ports
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 HERE = Path(__file__).parent
 _REAL_HOME = os.path.expanduser("~")  # before the tests replace it; Go has its cache there

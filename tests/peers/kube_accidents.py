@@ -1,7 +1,5 @@
 """What goes wrong after the backup. Each function returns when Kubernetes has done what follows from the accident."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from random import Random

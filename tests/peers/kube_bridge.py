@@ -8,8 +8,6 @@ It differs from k8s-dqlite in that a write of Kubernetes reaches the table some 
 key is added in that time, the row wins, as if Kubernetes' write had come second and had failed with a conflict.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from base64 import b64decode, b64encode
@@ -37,7 +35,7 @@ WHERE (SELECT max(id) FROM kine) = ? ORDER BY place"""
 _MOST_ROWS = 30
 _EVERYTHING = {"key": b64encode(b"/").decode(), "range_end": b64encode(b"0").decode()}
 
-Pause = Callable[[], AbstractContextManager[None]]
+type Pause = Callable[[], AbstractContextManager[None]]
 
 
 class _Bridge:

@@ -8,8 +8,6 @@ It needs the programs that ./dev peers fetches, and uses k8s-dqlite if that is o
 accident and the command. It cannot choose when the controllers act, so a fault may need several runs to show again.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

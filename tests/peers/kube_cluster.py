@@ -3,8 +3,6 @@
 It runs on k8s-dqlite if that is on PATH, and otherwise on etcd with a bridge to the table.
 """
 
-from __future__ import annotations
-
 import shutil
 import signal
 from collections.abc import Callable, Iterator, Sequence

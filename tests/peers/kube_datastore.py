@@ -1,7 +1,5 @@
 """Three nodes of the k8s-dqlite on PATH, in the directories of MicroK8s, and a client that watches an API server."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import socket

@@ -3,8 +3,6 @@
 Pods run no programs. Volumes are real directories with a file, which the real controller manager erases.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """An application in a namespace of its own, and what the API server says about it."""
 
-from __future__ import annotations
-
 import json
 import time
 from base64 import b64encode
@@ -14,7 +12,7 @@ from tests.peers.kube_node import claims_of, image_of
 from tests.peers.kubernetes import Api, Kubectl
 
 GOOD_IMAGE = "shop:v1"
-Objects = dict[str, Any]  # by kind and name, as in "Pod/db-0"
+type Objects = dict[str, Any]  # by kind and name, as in "Pod/db-0"
 
 _PATIENCE = 120  # seconds; the controllers serve nine trials at once, on a machine that may be busy
 _CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}

@@ -1,7 +1,5 @@
 """The real programs of Kubernetes, and etcd, all on loopback. ./dev peers fetches the programs."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 The application's profile is used, and no database is named. The terms in the data directories count the elections.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Members of the MicroCeph on PATH, without Ceph. Each has a /var and a host name of its own, as on its own machine."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

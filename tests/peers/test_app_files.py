@@ -1,7 +1,5 @@
 """Accidents to the files of go-dqlite's app, with its real program as the referee."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

@@ -1,19 +1,14 @@
 """A real cluster of go-dqlite's `app`, whose TLS is Go's."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from tests.certificates import make
 from tests.cli.program import within
 from tests.config.machines import MICROK8S, go_dqlite, write
-
-if TYPE_CHECKING:
-    from tests.peers.conftest import GoCluster
+from tests.peers.conftest import GoCluster
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
 

@@ -1,7 +1,5 @@
 """`dqshell kube restore` and `undelete` under Kubernetes' real controllers: a few seeds of kube_campaign.py."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import pytest

@@ -1,7 +1,5 @@
 """Maintenance and accidents of three nodes of k8s-dqlite, if that is on PATH. A real API server is the referee."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`dqshell kube` with the values of a real API server. kubectl is the referee."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,11 +1,9 @@
 """A real cluster of LXD, whose dqlite is behind its HTTPS server."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import time
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -18,11 +16,7 @@ from tests.driver.nodes import Notices, wait_until
 from tests.facts import Facts
 from tests.guides.reader import Reader
 from tests.hosts.pages import block
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.peers.conftest import Member
+from tests.peers.conftest import Member
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
 

@@ -1,7 +1,5 @@
 """Follow dqshell's advice on the MicroCeph that is on PATH. Its daemon is the referee: it must take a new member."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """One scene of `./dev soak --production`."""
 
-from __future__ import annotations
-
 from functools import partial
 from random import Random
 

@@ -1,29 +1,22 @@
 """Clusters of other programs that lost their majority."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
 import shutil
 import subprocess
 import time
+from collections.abc import Iterator
 from contextlib import ExitStack
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 import yaml
 
 from tests.addresses import NOBODY
 from tests.cli.program import within
-from tests.peers.conftest import Member, demand_lxd, form_lxd_cluster, lxd_daemon, lxd_preseed
+from tests.peers.conftest import GoNode, Member, demand_lxd, form_lxd_cluster, lxd_daemon, lxd_preseed
 from tests.sandbox.conftest import eventually
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from tests.peers.conftest import GoNode
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(300)]
 

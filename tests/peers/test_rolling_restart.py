@@ -1,10 +1,10 @@
 """Rolling restarts of clusters whose programs change the roles themselves: LXD, and go-dqlite's app."""
 
-from __future__ import annotations
-
 import json
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from subprocess import Popen
 
 import pytest
 
@@ -12,15 +12,9 @@ from tests.cli.program import within
 from tests.cluster.reboots import Machines, term
 from tests.conftest import reserved_ports
 from tests.driver.nodes import wait_until
+from tests.peers.conftest import GoNode
 from tests.twin.campaign import all_scenes
 from tests.twin.scene import SOUND, judge
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
-    from subprocess import Popen
-
-    from tests.peers.conftest import GoNode
 
 pytestmark = [pytest.mark.peers, pytest.mark.timeout(600)]
 

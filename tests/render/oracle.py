@@ -1,7 +1,5 @@
 """Render results with our code, and with the sqlite3 program, which says how they ought to look."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sqlite3

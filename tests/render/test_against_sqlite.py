@@ -1,7 +1,5 @@
 """Every mode that sqlite3 has, byte for byte against the sqlite3 program."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator, Sequence
 from itertools import product
@@ -17,7 +15,7 @@ from dqshell.render import table
 from dqshell.render.values import Value, blob_text
 from tests.render.oracle import Case, needs_sqlite3, settings_of, theirs
 
-Row = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 pytestmark = needs_sqlite3
 

@@ -1,7 +1,5 @@
 """auto: a table whose long cells wrap, and one column a line only if the columns do not fit."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import product
 

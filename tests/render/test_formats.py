@@ -1,7 +1,5 @@
 """The formats that sqlite3 does not have, what we do otherwise, and how text is handed on."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Cells cannot break out of the markup around them."""
 
-from __future__ import annotations
-
 import html
 import re
 

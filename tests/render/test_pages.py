@@ -1,7 +1,5 @@
 """Renderers decide many things for a whole column of a page. The text must not depend on the rows beside a value."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json
@@ -16,7 +14,7 @@ from dqshell.render.values import Value, markdown_cell, markdown_cells
 from tests.render.oracle import MODES, render
 from tests.wire.strategies import I64, TEXT, VALUE
 
-Row = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 AWKWARD: list[Row] = [
     *[

@@ -1,7 +1,5 @@
 """What `.mode` and `-f` change, compared with sqlite3's `.show`, and which options may follow a mode."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 

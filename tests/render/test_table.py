@@ -1,7 +1,5 @@
 """Tables appear while their rows still arrive."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

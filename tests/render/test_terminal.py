@@ -1,7 +1,5 @@
 """Data never steers the terminal."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """Numbers, texts and blobs as SQLite writes them."""
 
-from __future__ import annotations
-
 import ctypes
 import ctypes.util
 import json

@@ -1,7 +1,5 @@
 """Prompts on a terminal. Tests that leave it as it was share one, because its start takes most of their time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path

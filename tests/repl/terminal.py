@@ -1,7 +1,5 @@
 """The real program on a real terminal."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -139,4 +137,4 @@ class Terminal(Screen):
         return int(self._child.exitstatus or 0)
 
 
-Start = Callable[..., Terminal]  # the fixture `start`
+type Start = Callable[..., Terminal]  # the fixture `start`

@@ -1,7 +1,5 @@
 """No key, no size of the window and no fault of an ornament costs input."""
 
-from __future__ import annotations
-
 import random
 from contextlib import contextmanager, suppress
 from io import StringIO

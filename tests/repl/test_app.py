@@ -1,7 +1,5 @@
 """The prompt's logic, with keys from a pipe and no terminal at all."""
 
-from __future__ import annotations
-
 import re
 import threading
 import time

@@ -1,7 +1,5 @@
 """What is offered where. `|` is the cursor."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,18 +1,12 @@
 """What is in the database is read on a connection of its own."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import pytest
 
 from dqshell.driver import Session
 from dqshell.repl.catalog import fetch
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 
 @pytest.fixture

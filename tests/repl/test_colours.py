@@ -1,7 +1,5 @@
 """Each word has the colour of what it is, and all text is readable in the common colour schemes of terminals."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,8 +1,7 @@
 """Dot-commands are completed by what their declarations say."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
+from pathlib import Path
 
 import pytest
 from prompt_toolkit.completion import CompleteEvent
@@ -13,10 +12,6 @@ from dqshell.commands.framework.words import split_words
 from dqshell.commands.prompt.catalog import COMMANDS
 from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.completer import ShellCompleter
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from pathlib import Path
 
 WATCH = DotCommandSpec("watchful SECONDS STATEMENT", "", lambda shell, arguments: None)
 COMPLETER = ShellCompleter(

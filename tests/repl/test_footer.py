@@ -1,7 +1,5 @@
 """The line under a result."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Habits from psql, on a real terminal."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.facts import Facts

@@ -1,18 +1,13 @@
 """What is remembered from one session to the next."""
 
-from __future__ import annotations
-
 import os
 import threading
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from prompt_toolkit.history import FileHistory
 
 from dqshell.repl.history import InputHistory, open_history
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.fixture

@@ -1,10 +1,8 @@
 """Completion of joins from foreign keys. SQLite reads the keys, and runs what is offered."""
 
-from __future__ import annotations
-
 import sqlite3
+from collections.abc import Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING
 
 import pytest
 from prompt_toolkit.completion import CompleteEvent
@@ -14,9 +12,6 @@ from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.colours import style
 from dqshell.repl.completer import ShellCompleter, candidates
 from dqshell.sqltext.schema import SchemaReader
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 SCHEMA = """
 CREATE TABLE alone (id);

@@ -1,8 +1,6 @@
 """The keys that users know from readline."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from prompt_toolkit.input import create_pipe_input
@@ -16,9 +14,6 @@ from dqshell.repl.editor import Editor
 from tests.addresses import NOBODY
 from tests.memory import console
 from tests.repl.terminal import CTRL_C, TAB, UP, Terminal
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 

@@ -1,9 +1,8 @@
 """The last statement is the one that the user gave last, whether it ran, failed or was declined."""
 
-from __future__ import annotations
-
 import random
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -13,14 +12,9 @@ from dqshell.repl.background import Background
 from dqshell.repl.console import PromptConsole
 from dqshell.repl.input import EnterRule, how_to_leave_statement, is_complete
 from dqshell.repl.runner import Runner
+from dqshell.sandbox.local import Sandbox
 from tests.facts import Facts
 from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 
 class Typist:

@@ -1,7 +1,5 @@
 """Long results go through a pager, and nothing is lost or garbled however it is left."""
 
-from __future__ import annotations
-
 from io import StringIO
 from pathlib import Path
 from unittest.mock import Mock

@@ -1,7 +1,5 @@
 """What surrounds the input: the prompt, the prompts of further lines, and the toolbar."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Ctrl-C during a query without rows gets one short message, whose advice ends the query."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A shell on a cluster of its own: break it, watch, and leave nothing behind."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time

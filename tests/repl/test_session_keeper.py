@@ -1,7 +1,5 @@
 """The session has one user at a time, and is never left without a way back."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from itertools import count
 from threading import Event, Thread

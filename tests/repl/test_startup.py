@@ -1,9 +1,8 @@
 """The greeting, and the commands that the configuration has for the start."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from io import BytesIO, StringIO
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from prompt_toolkit.input import create_pipe_input
@@ -21,16 +20,11 @@ from dqshell.repl.app import Prompt
 from dqshell.repl.appearance import state_of_cluster
 from dqshell.repl.background import Background
 from dqshell.repl.console import PromptConsole
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.facts import Facts
 from tests.memory import Terminal, said
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,5 @@
 """Colours on the screen."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

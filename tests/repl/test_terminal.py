@@ -1,7 +1,5 @@
 """A person at the prompt, on a real terminal."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,23 +1,17 @@
 """Input that is already waiting, when a question, a pager, a failure or Ctrl-C comes."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import command, surroundings
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_C, CTRL_D, ENTER, Terminal
 from tests.screen import Screen
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

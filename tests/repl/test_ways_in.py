@@ -3,24 +3,19 @@
 SQLite is the referee. The scripts are seeded. For more: DQSHELL_TEST_SEEDS=100 ./dev test tests/repl/test_ways_in.py
 """
 
-from __future__ import annotations
-
 import os
 import random
 import sqlite3
+from collections.abc import Callable, Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.repl.terminal import ENTER, Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

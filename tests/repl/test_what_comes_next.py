@@ -1,7 +1,5 @@
 """What people type most, and what they want next: it stands among the first in the menu."""
 
-from __future__ import annotations
-
 import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document

@@ -1,19 +1,13 @@
 """The values of a wide table can be read back from a screen of 80 columns, by scrolling sideways in less."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator
 from random import Random
-from typing import TYPE_CHECKING
 
 import pytest
 
+from dqshell.sandbox.local import Sandbox
 from tests.repl.terminal import CTRL_C, ENTER, Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

@@ -1,9 +1,8 @@
 """The prompt shows the write lock exactly while other writers must wait, and says once what that means."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -11,14 +10,9 @@ from dqshell.applications import by_name
 from dqshell.driver import Limits, Session
 from dqshell.errors import Busy, DatabaseError
 from dqshell.repl.write_lock import WriteLock
+from dqshell.sandbox.local import Sandbox
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_D, ENTER, Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

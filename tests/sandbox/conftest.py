@@ -1,20 +1,15 @@
 """What the sandbox's tests share: waiting, and looking at processes from outside."""
 
-from __future__ import annotations
-
 import os
 import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import LATENCY_MS
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 
 def eventually(condition: Callable[[], bool], limit: float = LIMIT) -> bool:

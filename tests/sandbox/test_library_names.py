@@ -1,7 +1,5 @@
 """libdqlite is found under each of its names, and a build that was chosen wins against the machine's."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

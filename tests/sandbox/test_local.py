@@ -1,7 +1,5 @@
 """A cluster, its nodes' states, and what becomes of its data."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess
@@ -9,7 +7,6 @@ import sys
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,13 +15,10 @@ from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import local
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import dqshell
-from tests.conftest import LATENCY_MS, UNHURRIED_MS, reserved_ports
+from tests.conftest import LATENCY_MS, UNHURRIED_MS, ClusterFactory, reserved_ports
 from tests.driver.nodes import named_leader
 from tests.limits import LIMIT
 from tests.sandbox.conftest import eventually, leader_of, processes_about
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 ROOT = Path(__file__).parents[2]
 

@@ -1,19 +1,13 @@
 """A node whose disk is lost, and one that moves: for drills."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver.node.connection import Connection
 from dqshell.sandbox.local import Sandbox
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.sandbox.conftest import eventually, leader_of
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 
 def members(address: str) -> set[int]:

@@ -1,20 +1,15 @@
 """The script that runs one node, and how it says that it cannot."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.sandbox import node
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def run(launcher: list[str], *arguments: object) -> tuple[int, str]:

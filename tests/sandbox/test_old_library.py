@@ -3,8 +3,6 @@
 The libraries here only export the names of a release's functions. No node runs on them.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,13 +1,11 @@
 """A private sandbox ends with its owner, whatever ends the owner; and with nothing less."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal
 import sys
+from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pexpect
 import pytest
@@ -16,9 +14,6 @@ from dqshell.sandbox import processes
 from tests.conftest import LATENCY_MS
 from tests.limits import LIMIT
 from tests.sandbox.conftest import eventually, processes_about
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 ROOT = Path(__file__).parents[2]
 

@@ -1,23 +1,17 @@
 """A process that is none of ours is never taken for a node."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
 import sys
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from dqshell.sandbox import processes
 from dqshell.sandbox.forming import check_ports
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
+from dqshell.sandbox.local import Sandbox
 
 WAIT = "import sys; print(flush=True); sys.stdin.read()"
 

@@ -1,11 +1,9 @@
 """A sandbox that cannot be made says why, and leaves nothing behind."""
 
-from __future__ import annotations
-
 import os
 import socket
 import threading
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -16,9 +14,6 @@ from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.sandbox.conftest import processes_about
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.fixture

@@ -1,9 +1,7 @@
 """A sandbox whose nodes speak TLS: with each other, with us, and with nobody else."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -15,9 +13,6 @@ from tests.certificates import make
 from tests.conftest import UNHURRIED_MS
 from tests.limits import LIMIT
 from tests.sandbox.conftest import leader_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 

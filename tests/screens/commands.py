@@ -1,7 +1,5 @@
 """Find the commands on a screen by their own words, as a reader does, whether or not their author has marked them."""
 
-from __future__ import annotations
-
 import re
 
 from dqshell.commands.framework.catalog import COMMANDS

@@ -1,7 +1,5 @@
 """The desks. Each test with one runs at three widths. Those with a sandbox have a database `shop`, and A leads."""
 
-from __future__ import annotations
-
 import pytest
 
 pytest.register_assert_rewrite("tests.screens.desk")

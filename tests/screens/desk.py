@@ -7,8 +7,6 @@ The emulated terminal is wider than the program is told, so only the program end
 a home that are as long as the real ones. It is open which follower gets the leadership.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess
@@ -22,7 +20,7 @@ from tests.on_path import with_dqshell
 from tests.screen import Screen
 from tests.screens.commands import commands_in, unsafe_in
 
-Varying = Sequence[tuple[str, str | Callable[[re.Match[str]], str]]]  # the first two arguments of re.sub
+type Varying = Sequence[tuple[str, str | Callable[[re.Match[str]], str]]]  # the first two arguments of re.sub
 
 HERE = Path(__file__).parent
 COLUMNS = 80

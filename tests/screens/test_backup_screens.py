@@ -1,7 +1,5 @@
 """The screens of backups."""
 
-from __future__ import annotations
-
 FILE = "~/backups/shop-2026-01-31.db"
 
 

@@ -1,7 +1,5 @@
 """The screens of the commands that look at a cluster, or change it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.screens.desk import A, B, C, D

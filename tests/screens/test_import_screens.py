@@ -1,7 +1,5 @@
 """The screens of import and export."""
 
-from __future__ import annotations
-
 FILES = {
     "people.csv": "name,born\nAda,1815\nAlan,1912\n",
     "orders-2026-01.csv": "customer,postcode,price\nAda,01067,12.50\nAlan,80331,3.00\n",

@@ -1,7 +1,5 @@
 """The screens about the program itself, its sandbox, and mistakes on the command line."""
 
-from __future__ import annotations
-
 from tests.config.machines import cluster_yaml, write
 from tests.screens.desk import A
 

@@ -1,7 +1,5 @@
 """Every command has a screen, and a command on a screen can be copied. desk.py says how screens are compared."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

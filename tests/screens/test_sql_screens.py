@@ -1,7 +1,5 @@
 """The screens of SQL, and of a database's size and history."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.driver import Session

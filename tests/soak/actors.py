@@ -1,7 +1,5 @@
 """Those who use the cluster, each as its own random numbers say, and the tables on which they work."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

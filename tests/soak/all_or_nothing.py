@@ -4,13 +4,12 @@ The referee is a SQLite database of its own. It runs each statement that dqshell
 loses a transaction. After each step, the cluster must have committed the same rows as the referee.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections import Counter
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
@@ -20,10 +19,7 @@ from dqshell.driver import DatabaseConnection
 from dqshell.errors import Error, IntegrityError, Outcome, TransactionLost
 from tests.memory import console
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from .worlds import World
+from .worlds import World
 
 INSERT, SELECT = "INSERT INTO t VALUES (?)", "SELECT a FROM t"
 BEGINS = ["BEGIN", "BEGIN IMMEDIATE"]

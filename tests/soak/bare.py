@@ -1,16 +1,11 @@
 """The cluster as a bare client sees it: one connection to each node, and nothing of a session's cleverness."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import TRANSFER, VOTER, Client, Failure, Row
 from tests.driver.workload import DATABASE
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 _BACK = 90.0  # seconds in which a cluster is led again once all its nodes run
 _BEHIND = 3.0  # seconds in which voters learn of a change

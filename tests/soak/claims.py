@@ -1,15 +1,11 @@
 """What dqshell has claimed, to be held against the tables in the end."""
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple
 
 from dqshell.errors import Outcome
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping, Sequence
 
 _TIMES = {Outcome.APPLIED: (1,), Outcome.NOT_APPLIED: (0,), Outcome.UNKNOWN: (0, 1)}
 

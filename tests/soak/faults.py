@@ -1,24 +1,18 @@
 """What the campaigns do to the nodes, and to the network between the nodes or between the client and the nodes."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
-from typing import TYPE_CHECKING
+from random import Random
 
+from dqshell.config.sandbox import SandboxNode
 from dqshell.errors.classes import SandboxError
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import TRANSFER, VOTER, Client, Failure
 from tests.partitions.sites import CLIENT, PORT, Site, host
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from random import Random
+from .bare import Seen
 
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
-
-    from .bare import Seen
-
-    Nodes = Sequence[SandboxNode]
+type Nodes = Sequence[SandboxNode]
 
 
 @contextmanager

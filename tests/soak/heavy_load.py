@@ -1,24 +1,18 @@
 """Bare clients that make a handover dangerous: large writes in one or two databases, and long queries."""
 
-from __future__ import annotations
-
 import threading
 import time
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import count, pairwise
 from random import Random
-from typing import TYPE_CHECKING
 
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, Client, Failure
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-
-    from dqshell.sandbox.local import Sandbox
-
-    Step = Callable[[Random, Client], None]
+type Step = Callable[[Random, Client], None]
 
 DATABASES = FIRST, SECOND = "first", "second"
 

@@ -15,8 +15,6 @@ compares the data of all nodes. These findings fail the campaign:
 Outages are only counted, because a busy machine causes some. A seed fixes the decisions, but not the timing.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re
@@ -26,16 +24,17 @@ import subprocess
 import sys
 import time
 from collections import Counter, defaultdict
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
+from dqshell.config.sandbox import SandboxNode
 from dqshell.errors.classes import SandboxError
-from dqshell.sandbox.local import LAUNCHER_VARIABLE
+from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests.aftermath import check
 from tests.aftermath.client import VOTER, Client, Failure
 from tests.cli.program import ROOT, command, surroundings
@@ -44,12 +43,6 @@ from tests.twin.releases import mixed_cluster
 
 from . import runner
 from .heavy_load import DATABASES, FIRST, SECOND, HeavyLoad, create_tables, write_a_row
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
 
 # The commands of each job, by the names under which they are counted.
 JOBS = {

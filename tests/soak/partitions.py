@@ -14,8 +14,6 @@ faults, and has an operator drain or remove a node, or compare the copies. A ref
 and all that the soak without partitions checks about writes, reads and backups.
 """
 
-from __future__ import annotations
-
 import json
 import signal
 import threading

@@ -1,15 +1,10 @@
 """Make random scripts that succeed, and whose databases and files show any item that was lost, doubled or changed."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from itertools import count
-from typing import TYPE_CHECKING
+from random import Random
 
 from tests.commands.examples import EXAMPLES
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
 
 DATABASES = ("shop", "staging")
 SCHEMA = (

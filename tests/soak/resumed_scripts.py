@@ -9,8 +9,6 @@ script must never be refused.
 dqshell runs inside this process, which makes a run cheap, and lets the disturbance hit a chosen request.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import os
@@ -19,19 +17,22 @@ import select
 import socket
 import sys
 import zipfile
-from contextlib import contextmanager, nullcontext
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from threading import current_thread, main_thread
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from dqshell.driver.transport.stream import Stream
+from dqshell.sandbox.local import Sandbox
 from dqshell.wire.framing import FAILURE
 from tests.aftermath.check import on_leader
+from tests.aftermath.client import Client
 from tests.cli.program import Finished, within
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.nodes import leader_of, transfer
@@ -39,13 +40,6 @@ from tests.interrupt import Interrupt
 
 from . import runner
 from .random_scripts import DATABASES, EDITOR, MAIN, SCHEMA, RandomScript
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from contextlib import AbstractContextManager
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.aftermath.client import Client
 
 UNSTOPPED, RESUMED, REFUSED, WRONG = "equal, and never stopped", "equal after resuming", "refused", "wrong"
 FAILOVER, LOST_REQUEST, LOST_ANSWER, INTERRUPT = "failover", "lost request", "lost answer", "interrupt"

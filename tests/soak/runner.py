@@ -6,8 +6,6 @@ A campaign is a function that makes one run, usually from a seed, and returns a 
     sys.exit(runner.summarize(runner.run(runner.seeds(options), play, options)))
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import math
@@ -15,19 +13,14 @@ import random
 import threading
 import time
 from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from textwrap import indent
-from typing import TYPE_CHECKING, TypeVar
 
 from tabulate import tabulate
 
 from tests.conftest import server_version
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -86,7 +79,7 @@ def seeds(options: argparse.Namespace) -> Iterator[int]:
             return
 
 
-def run(cases: Iterable[T], play: Callable[[T], Report], options: argparse.Namespace) -> list[Report]:
+def run[T](cases: Iterable[T], play: Callable[[T], Report], options: argparse.Namespace) -> list[Report]:
     """Play the cases, and print a line for each. After Ctrl-C, returns the reports so far."""
     reports: list[Report] = []
     waiting, lock, stop = iter(cases), threading.Lock(), threading.Event()

@@ -8,8 +8,6 @@ seed makes the same decisions, though not at the same moments. With --partitions
 instead (partitions.py). Otherwise all_or_nothing.py follows, for half as long again.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

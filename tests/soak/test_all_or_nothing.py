@@ -1,7 +1,5 @@
 """The quick run of all_or_nothing.py. DQSHELL_TEST_SEEDS=30 makes it a long one."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """A few runs of what `./dev soak --scripts` does 300 times."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

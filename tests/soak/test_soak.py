@@ -1,21 +1,15 @@
 """A short run of what `./dev soak` does for as long as one likes."""
 
-from __future__ import annotations
-
 import os
-from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.partitions.switch import obstacle
 
 from . import soak
 from .partitions import episodes
 from .soak import run
-
-if TYPE_CHECKING:
-    from tests.conftest import ClusterFactory
 
 
 @pytest.mark.slow

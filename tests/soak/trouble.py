@@ -1,24 +1,19 @@
 """One fault of the nodes after another, at random moments."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter
 from contextlib import suppress
 from random import Random
-from typing import TYPE_CHECKING
 
 from dqshell.errors.classes import SandboxError
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import VOTER
 from tests.cli.program import dqshell
 from tests.limits import LIMIT
 
 from .bare import Seen
 from .faults import OF_NODES
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 
 class Trouble:

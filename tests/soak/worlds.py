@@ -1,29 +1,22 @@
 """The clusters on which all_or_nothing.py runs: a simulated one, which is quick, and real nodes."""
 
-from __future__ import annotations
-
 import shutil
 import time
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from tempfile import mkdtemp
 from threading import Timer
-from typing import TYPE_CHECKING
 
 from dqshell.driver import Limits, Session
-from dqshell.driver.quirks.releases import DIES_OF_READERS
+from dqshell.driver.quirks.releases import DIES_OF_READERS, Releases
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from tests.aftermath.check import on_leader
 from tests.aftermath.client import Client, Failure
+from tests.clock import Clock
 from tests.driver import simulated
 from tests.driver.nodes import Notices, leader_of, mend, transfer
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.driver.quirks.releases import Releases
-    from dqshell.sandbox.local import Sandbox
-    from tests.clock import Clock
 
 _FAULTS = [
     simulated.NOT_LEADER,
@@ -148,4 +141,4 @@ class RealWorld:
             self.write_elsewhere()  # after that, a commit in doubt is applied, or never will be
 
 
-World = SimulatedWorld | RealWorld
+type World = SimulatedWorld | RealWorld

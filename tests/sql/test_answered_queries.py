@@ -1,7 +1,5 @@
 """Queries whose answers have arrived already are shown together, and nothing but the time differs."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,9 +1,6 @@
 """Statements that go to the server together do what they do one by one, and are reported as if they went so."""
 
-from __future__ import annotations
-
 from io import BytesIO
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given, settings
@@ -15,12 +12,10 @@ from dqshell.driver.bulk.pack import OneRequest
 from dqshell.driver.quirks.typed_columns import TypedColumns
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import ExitCode, Outcome
+from dqshell.sandbox.local import Sandbox
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.facts import Facts
 from tests.memory import Shell, console, said
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.slow
 

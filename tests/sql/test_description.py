@@ -1,16 +1,10 @@
 r"""What `\d` says about a table."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 
 from dqshell.errors import ProgrammingError
 from dqshell.sql.description import Description, relations
-
-if TYPE_CHECKING:
-    from tests.memory import Shell
+from tests.memory import Shell
 
 SCHEMA = """
 CREATE TABLE customers (id INTEGER PRIMARY KEY, name TEXT NOT NULL, email TEXT COLLATE NOCASE UNIQUE);

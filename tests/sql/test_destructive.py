@@ -1,28 +1,22 @@
 """What empties, overwrites or drops a table is asked about, with the number of rows."""
 
-from __future__ import annotations
-
 import sqlite3
+from collections.abc import Iterator
 from contextlib import closing
 from itertools import product
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.errors import Refused
+from dqshell.sandbox.local import Sandbox
 from dqshell.sql import destructive
 from dqshell.sql.destructive import ask_about
 from dqshell.sqltext.extent import affected
 from dqshell.sqltext.statement import Statement
 from tests.facts import Facts
 from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,5 @@
 """The estimate of a statement's work, from the plans of a real server. None of the statements is run."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing, suppress
 

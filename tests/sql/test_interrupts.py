@@ -1,13 +1,13 @@
 """Ctrl-C anywhere in a script: whoever follows the hint has each statement applied once."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from itertools import count
+from pathlib import Path
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from unittest.mock import Mock
 
 import pytest
@@ -19,17 +19,12 @@ from dqshell.driver.bulk.insert import MAX_BATCH_ROWS
 from dqshell.errors.classes import Cancelled, Interrupted
 from dqshell.errors.facts import ExitCode
 from dqshell.output.progress import ProgressLine
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 from tests.interrupt import Interrupt, listening
 from tests.memory import Shell, console
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 
 @pytest.fixture

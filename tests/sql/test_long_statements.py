@@ -1,7 +1,5 @@
 """A person at the prompt is asked before a statement that may run for long."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from itertools import groupby
 from math import inf

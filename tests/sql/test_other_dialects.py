@@ -1,7 +1,5 @@
 """Scripts for other databases are recognized before they are run, and those for SQLite are left alone."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.sql.other_dialects import DialectDetector

@@ -1,19 +1,14 @@
 """Parameters get their values by name and by number, as sqlite3 gives them."""
 
-from __future__ import annotations
-
 import subprocess
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.errors.classes import InterfaceError, NoValue
 from dqshell.sql.parameters import Parameters, argument
+from dqshell.wire.values import Value
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from dqshell.wire.values import Value
-    from tests.memory import Shell
+from tests.memory import Shell
 
 
 @pytest.mark.parametrize(

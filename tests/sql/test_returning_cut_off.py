@@ -1,7 +1,5 @@
 """A write with RETURNING is applied before its rows are shown. A failure to show them must say so."""
 
-from __future__ import annotations
-
 import json
 import signal
 from pathlib import Path

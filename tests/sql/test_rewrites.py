@@ -3,31 +3,26 @@
 The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=50 ./dev test tests/sql/test_rewrites.py
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from io import BytesIO
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from dqshell import driver
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.memory import console, said
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.parametrize("seed", range(int(os.environ.get("DQSHELL_TEST_SEEDS", "1"))))
 
-Rows = list[tuple[int, int]]
+type Rows = list[tuple[int, int]]
 
 
 def sqlite() -> closing[sqlite3.Connection]:
@@ -244,7 +239,7 @@ def answer(connection: Any, sql: str) -> object:
     try:
         cursor = connection.execute(sql)
         return [column[0] for column in cursor.description], repr(cursor.fetchall())  # 7 is not 7.0
-    except (sqlite3.OperationalError, driver.OperationalError):
+    except sqlite3.OperationalError, driver.OperationalError:
         return "rejected"
     finally:
         connection.rollback()

@@ -1,22 +1,16 @@
 """.tables and .schema print what sqlite3 prints for the same schema."""
 
-from __future__ import annotations
-
 import subprocess
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.memory import Shell, console
 from tests.render.oracle import needs_sqlite3
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 SCHEMA = """
 CREATE TABLE t (a INTEGER PRIMARY KEY AUTOINCREMENT, "b c" TEXT);

@@ -1,10 +1,8 @@
 """Input is cut into statements and dot-commands, however it is read."""
 
-from __future__ import annotations
-
 import os
+from collections.abc import Iterable, Iterator
 from io import BytesIO
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given, settings
@@ -13,13 +11,8 @@ from hypothesis import strategies as st
 from dqshell.sql import script_file
 from dqshell.sql.script import DotCommand, Script, is_complete
 from dqshell.sql.script_file import PIECE_BYTES, pieces
-from dqshell.sqltext.splitter import IncompleteStatement, UnreadableScript
+from dqshell.sqltext.splitter import IncompleteStatement, SplitStatement, UnreadableScript
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from dqshell.sqltext.splitter import SplitStatement
 
 
 def items(text: str) -> list[tuple[int, str]]:

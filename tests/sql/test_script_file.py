@@ -1,7 +1,5 @@
 """Scripts in UTF-16 become UTF-8, however they arrive, and those with the line ends of old Macs are refused."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.errors import InterfaceError

@@ -1,15 +1,9 @@
 """Texts of dumps by sqlite3 3.50 and newer arrive on servers that do not know unistr()."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 
 from dqshell.sql.script import Script, without_unistr
-
-if TYPE_CHECKING:
-    from tests.memory import Shell
+from tests.memory import Shell
 
 UNCHANGED = (r"unistr('\x')", r"unistr('\ud800')", "unistr(a)", r"'unistr(''\u000a'')'", r"my_unistr('\u000a')")
 

@@ -1,7 +1,5 @@
 """The parts of an INSERT are found whatever surrounds them."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

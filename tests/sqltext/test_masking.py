@@ -1,7 +1,5 @@
 """No value gets through the masking of SQL and of a server's texts."""
 
-from __future__ import annotations
-
 import sqlite3
 import tracemalloc
 from contextlib import closing

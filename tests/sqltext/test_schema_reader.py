@@ -1,7 +1,5 @@
 """The reader of a live schema gives the same answers on Python's sqlite3 and on a node, with one query for each."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

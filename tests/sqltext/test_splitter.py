@@ -1,20 +1,15 @@
 """Statements are split by SQLite's own rule, however the text arrives."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from itertools import pairwise, product
 from sqlite3 import complete_statement
 from time import process_time
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dqshell.sqltext.splitter import IncompleteStatement, Splitter
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 FRAGMENTS = (
     "; ;; ' ' ' \" ` [ ] ( ) - -- / /* */ * */* - / + . , \n \r\n \t \f \v x é \udcff 0 1end $ _ @ # \\ = '' \"\""

@@ -1,11 +1,9 @@
 """What the text of a statement tells, with SQLite itself as the judge."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 from hypothesis import example, given
@@ -14,9 +12,6 @@ from hypothesis import strategies as st
 from dqshell.errors import Outcome, ProgrammingError
 from dqshell.sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
 from dqshell.sqltext.tokens import tokens
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 SCHEMA = """
 CREATE TABLE t (a INTEGER PRIMARY KEY, b, c DEFAULT 'x');

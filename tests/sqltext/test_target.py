@@ -1,7 +1,5 @@
 """What a statement works on, reads and calls, and whether it takes the write lock, with SQLite as the referee."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

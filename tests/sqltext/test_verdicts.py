@@ -1,7 +1,5 @@
 """No verdict about a statement depends on comments, white space, letter case, a WITH, or words in names and values."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from random import Random

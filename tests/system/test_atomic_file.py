@@ -1,18 +1,13 @@
 """A file has its name when it is whole, and not before."""
 
-from __future__ import annotations
-
 import os
 import stat
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.errors import Error, Refused
 from dqshell.system.atomic_file import AtomicFile
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def test_a_file_that_is_published_has_its_name_and_is_private(tmp_path: Path) -> None:

@@ -1,20 +1,15 @@
 """What waits for a slow reader comes out whole and in order."""
 
-from __future__ import annotations
-
 import os
 import random
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.system import backlog
 from dqshell.system.backlog import Backlog
 from dqshell.system.environment import OutputStream
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def test_bytes_come_out_as_they_went_in() -> None:

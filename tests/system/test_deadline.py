@@ -1,7 +1,5 @@
 """A time limit, and pauses within it."""
 
-from __future__ import annotations
-
 from dqshell.system.deadline import Deadline
 
 

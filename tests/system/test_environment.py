@@ -1,24 +1,19 @@
 """The world around a run: its streams, and what they are."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty
 import subprocess
 import sys
+from collections.abc import Iterator
 from io import BufferedWriter, BytesIO, StringIO
-from typing import TYPE_CHECKING
+from typing import TextIO
 
 import pytest
 
 from dqshell.errors.classes import Cancelled
 from dqshell.system.environment import Environment, OutputStream
 from tests.cli.program import surroundings
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from typing import TextIO
 
 
 @pytest.fixture

@@ -1,15 +1,13 @@
 """A signal handler takes a note, and whoever waits hears of it."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable, Iterator
 from select import POLLIN
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -18,9 +16,6 @@ from dqshell.system import clock, interrupts
 from dqshell.system.threads import Inbox
 from tests.cli.program import surroundings
 from tests.limits import AT_ONCE, LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 pytestmark = pytest.mark.usefixtures("hears")
 

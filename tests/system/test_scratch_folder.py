@@ -1,7 +1,5 @@
 """A temporary folder outlives a killed process only until the next run."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

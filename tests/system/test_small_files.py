@@ -1,20 +1,15 @@
 """What cannot be a small file is refused quickly, wherever one is expected."""
 
-from __future__ import annotations
-
 import os
 import threading
+from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.system import small_files
 from tests.addresses import NOBODY
 from tests.cli.program import dqshell
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 pytestmark = pytest.mark.slow
 

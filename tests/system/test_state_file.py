@@ -1,7 +1,5 @@
 """State files: their permissions, their damage, and their locks."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

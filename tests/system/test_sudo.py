@@ -1,7 +1,5 @@
 """After `sudo -E`, root leaves nothing of its own in the caller's home, and both find the records of either."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """An inbox is waited for as long as is said, and no longer."""
 
-from __future__ import annotations
-
 import threading
 import time
 

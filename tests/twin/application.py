@@ -1,22 +1,17 @@
 """An application that writes during a scene, and the check with which the scenes on a sandbox end."""
 
-from __future__ import annotations
-
 import threading
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, suppress
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from dqshell.errors.classes import SandboxError
+from dqshell.sandbox.local import Sandbox
 from dqshell.sandbox.starting import start_nodes
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, Client, Failure
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 DATABASE = "app"
 _PAUSE = 0.03  # seconds between two writes

@@ -5,8 +5,6 @@ Those of lxd need root, and run the lxd and lxc on PATH; those of incus also nee
 is 1 if dqshell did worse than the twin, if a command ended otherwise than expected, or if no scene could be played.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import traceback
@@ -47,7 +45,7 @@ def _play(options: argparse.Namespace, scene: Scene) -> runner.Report:
         report = judge(scene, options.source.resolve(), both=options.both)
     except pytest.skip.Exception as reason:
         return runner.Report(f"{scene.name} ({reason})", family, _NOT_PLAYED, False)
-    except (Failure, OSError):  # the other scenes of a long campaign are still worth playing
+    except Failure, OSError:  # the other scenes of a long campaign are still worth playing
         return runner.Report(scene.name, family, "BROKE OFF", True, traceback.format_exc())
     name = f"{scene.name}, {report.harm}" if report.harm else scene.name
     return runner.Report(name, family, report.verdict, report.verdict in (WORSE, MISBEHAVED), str(report))

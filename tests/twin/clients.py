@@ -4,8 +4,6 @@ Each is dqshell's command line or its library, and in the twin a bare client. A 
 Besides the aftermath, the rows must agree with the outcomes that the clients were told.
 """
 
-from __future__ import annotations
-
 import shlex
 import threading
 import time
@@ -14,8 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING
 
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, Client, Failure
 from tests.aftermath.run import advised_nodes
@@ -24,9 +22,6 @@ from .application import DATABASE, Application
 from .harm import counting_losses
 from .releases import mixed_cluster
 from .scene import Dqshell, Scene
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
 
 _UPDATE = "UPDATE stock SET n = n + 1"
 _ROWS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 600) SELECT -i, random() FROM s"

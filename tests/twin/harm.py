@@ -1,27 +1,19 @@
 """How much harm a scene has done. The referees are a bare client and the nodes' processes."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
 
+from dqshell.config.sandbox import SandboxNode
 from dqshell.errors.classes import SandboxError
+from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, Client, Failure
 
-from .application import DATABASE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from dqshell.config.sandbox import SandboxNode
-    from dqshell.sandbox.local import Sandbox
-
-    from .application import Application
+from .application import DATABASE, Application
 
 _SILENCE = 3.0  # seconds without an answer, or without the write lock. That is twice the election timeout
 _ELECTIONS = 20.0  # seconds

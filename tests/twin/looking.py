@@ -3,10 +3,8 @@
 By hand, that is a bare DUMP request to the leader.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from tests.aftermath import check
 from tests.aftermath.client import DUMP, Client
@@ -15,10 +13,6 @@ from .application import DATABASE, Application
 from .harm import counting_losses
 from .releases import mixed_cluster
 from .scene import Dqshell, Scene
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
 
 COMMANDS = {
     "backup": f"backup {DATABASE} copy.db",

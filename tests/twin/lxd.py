@@ -4,22 +4,17 @@ The program is the referee. No machine may go down while it counts another as of
 list all members as online, and be able to place an instance.
 """
 
-from __future__ import annotations
-
 import time
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from itertools import product as combinations
-from typing import TYPE_CHECKING
 
 from tests.aftermath.check import Damage
 
 from .application import in_background
 from .lxd_cluster import INCUS, LXD, Application, Cluster, Member, running
 from .scene import Dqshell, Scene
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 
 @dataclass(frozen=True)

@@ -1,30 +1,26 @@
 """A real cluster of LXD or Incus, which is driven and judged through its own API."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import os
 import shutil
 import socket
 import subprocess
+import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from tests.aftermath.check import Damage, place_in_memory
 from tests.conftest import reserved_ports
 from tests.peers.conftest import demand_lxd, start_process
-
-if TYPE_CHECKING:
-    import threading
-    from collections.abc import Callable, Iterator
 
 _PATIENCE = 120.0  # seconds for each step
 # LXD 6 can end with this if the voters start much later than it does, as they may on a busy machine.

@@ -4,8 +4,6 @@ Many of them cost a voter by hand, too. What counts is that they cost no more wi
 function that calls `stage.maintain()` while the trouble lasts, and name it in KINDS.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import threading

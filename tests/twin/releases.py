@@ -10,25 +10,19 @@ when libdqlite wants to, also on the releases for which a sandbox postpones them
 Such a test does not depend on DQSHELL_TEST_LAUNCHER. Mark it `servers(since="1.18.3")`, so that CI runs it only once.
 """
 
-from __future__ import annotations
-
 import shlex
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.sandbox import processes
+from dqshell.sandbox.local import Sandbox
 from dqshell.sandbox.node import LIBRARIES
 from tests import snapshots
 from tests.aftermath import check
 from tests.conftest import ROOT, UNHURRIED_MS
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 
 def launcher_of(release: str) -> list[str]:

@@ -4,27 +4,23 @@ A scene is a function that makes a cluster, does some work on it, and raises Dam
 not sound afterwards. It gets a Dqshell for the work, or None if the work is to be done by hand.
 """
 
-from __future__ import annotations
-
 import copy
 import shlex
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile, mkdtemp
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from dqshell.errors.classes import SandboxError
 from tests.aftermath.check import Damage, place_in_memory
 from tests.cli.program import ROOT, surroundings
 
 from .harm import Harm, Harmed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Sequence
 
 SOUND, BOTH_FAIL, WORSE, MISBEHAVED = "sound", "as harmful by hand", "WORSE THAN BY HAND", "MISBEHAVED"
 _LIMIT = 180.0  # seconds for a command, or for each node of a rolling restart

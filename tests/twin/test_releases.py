@@ -1,7 +1,5 @@
 """The nodes of a mixed cluster run the releases that they are said to, and do not postpone their snapshots."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A short version of `./dev soak --twin`. That of the scenes with LXD is in tests/peers/test_rolling_restart.py."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The twin notices harm that shows only after a snapshot and a restart, and blames dqshell only where it did worse."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.aftermath import check

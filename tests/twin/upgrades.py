@@ -7,8 +7,6 @@ An act is what an administrator does. It does its work with dqshell if it gets o
 such a function, and name it in ACTS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
@@ -62,7 +60,7 @@ class Site:
         check.on_leader(self.cluster, DATABASE, lambda client: client.query("SELECT * FROM stock"), "read")
 
 
-Act = Callable[[Site, Dqshell | None], None]
+type Act = Callable[[Site, Dqshell | None], None]
 
 
 def look(site: Site, dqshell: Dqshell | None) -> None:

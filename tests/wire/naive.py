@@ -3,17 +3,12 @@
 It trusts what it reads.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Sequence
 from struct import pack, unpack_from
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+from dqshell.wire.values import Value
 
-    from dqshell.wire.values import Value
-
-    Row = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 DONE, PART = b"\xff" * 8, b"\xee" * 8
 PAGE = 4096

@@ -7,8 +7,6 @@ Run it from the root of the repository:
 It starts one node on 127.0.0.1:27001, in a process of its own and a temporary directory.
 """
 
-from __future__ import annotations
-
 import ctypes
 import signal
 import socket
@@ -16,17 +14,14 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING
 
 from dqshell.sandbox.node import load
 from dqshell.wire import messages as m
 from dqshell.wire.framing import FAILURE, HANDSHAKE, ROWS
 from dqshell.wire.rows import PART
 from tests.wire.recorded import save
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 ADDRESS = "127.0.0.1:27001"
 

@@ -4,8 +4,6 @@ A file holds the bytes in hex, line by line: what the client sent after ">", wha
 continued on indented lines; "*N" is the previous line N times more.
 """
 
-from __future__ import annotations
-
 from itertools import groupby
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the property tests draw from."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 U32 = st.integers(0, 2**32 - 1)

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -24,7 +22,7 @@ from dqshell.wire.framing import (
 from tests.wire import recorded
 from tests.wire.strategies import chunks
 
-Plain = tuple[int, int, bytes]
+type Plain = tuple[int, int, bytes]
 
 
 def header(words: int, kind: int, schema: int = 0) -> bytes:

@@ -1,6 +1,4 @@
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from typing import Any, get_args, get_origin
 
 import pytest
 from hypothesis import given, settings
@@ -9,12 +7,10 @@ from hypothesis import strategies as st
 from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
 from dqshell.wire import messages as m
 from dqshell.wire.framing import FAILURE, METADATA, SERVERS, Frame, FrameReader
+from dqshell.wire.records import Record
+from dqshell.wire.values import Value
 from tests.wire import naive
 from tests.wire.strategies import I64, TEXT, U32, U64, VALUE
-
-if TYPE_CHECKING:
-    from dqshell.wire.records import Record
-    from dqshell.wire.values import Value
 
 REQUESTS = m.Request.__subclasses__()
 RESPONSES = m.Response.__subclasses__()
@@ -37,12 +33,12 @@ def records(cls: type[Record]) -> st.SearchStrategy[Any]:
     return st.tuples(*map(kind, cls.__annotations__.values())).map(lambda values: cls(*values))
 
 
-def kind(annotation: str) -> st.SearchStrategy[Any]:
-    if annotation.startswith("list["):
-        return st.lists(kind(annotation[5:-1]), max_size=4)
-    if annotation in KINDS:
-        return KINDS[annotation]
-    return records(getattr(m, annotation))
+def kind(annotation: Any) -> st.SearchStrategy[Any]:
+    if get_origin(annotation) is list:
+        return st.lists(kind(*get_args(annotation)), max_size=4)
+    if annotation.__name__ in KINDS:
+        return KINDS[annotation.__name__]
+    return records(annotation)
 
 
 def frame(data: bytes) -> Frame:

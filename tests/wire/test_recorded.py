@@ -1,19 +1,14 @@
 """What a real node sent (see tests/wire/frames/README.md) means what it should."""
 
-from __future__ import annotations
-
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.wire import messages as m
 from dqshell.wire.framing import FILES, ROWS, FilesStart, Frame, FrameReader
 from dqshell.wire.rows import RowDecoder
+from dqshell.wire.values import Value
 from tests.wire import naive, recorded
-
-if TYPE_CHECKING:
-    from dqshell.wire.values import Value
 
 ADDRESS = "127.0.0.1:27001"
 

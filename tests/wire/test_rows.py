@@ -1,9 +1,7 @@
-from __future__ import annotations
-
 import math
 import sys
+from collections.abc import Callable, Sequence
 from struct import pack
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given
@@ -12,16 +10,11 @@ from hypothesis import strategies as st
 from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
 from dqshell.wire import row_values
 from dqshell.wire.rows import RowDecoder
-from dqshell.wire.values import BOOLEAN, FLOAT, INTEGER, ISO8601, UNIXTIME
+from dqshell.wire.values import BOOLEAN, FLOAT, INTEGER, ISO8601, UNIXTIME, Value
 from tests.wire import naive
 from tests.wire.strategies import I64, TEXT, VALUE
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from dqshell.wire.values import Value
-
-    Row = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 BODIES = 3
 

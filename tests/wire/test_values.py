@@ -1,7 +1,4 @@
-from __future__ import annotations
-
 import math
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import given
@@ -9,10 +6,8 @@ from hypothesis import strategies as st
 
 from dqshell.errors.classes import LocalProtocolError, RemoteProtocolError
 from dqshell.wire import values
+from dqshell.wire.values import Value
 from tests.wire.strategies import TEXT, VALUE
-
-if TYPE_CHECKING:
-    from dqshell.wire.values import Value
 
 
 @given(params=st.lists(VALUE, max_size=20), before=st.integers(0, 3))

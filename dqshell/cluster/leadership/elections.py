@@ -15,8 +15,6 @@ each transfer, the nodes are probed, and the result goes into an ElectionsResult
 Each of these handovers is optional, so the round ends if one might damage the leader (see old_leader.py).
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 
@@ -109,7 +107,7 @@ class _Round:
             plan = transfer.plan(self._view, address)
             plan.is_optional = True
             transfer.move(plan, self._target, self._listener, anywhere=False, policy=self._policy, few_elections=True)
-        except (Abandoned, Interrupted, NoLeader, ApprovalLapsed):
+        except Abandoned, Interrupted, NoLeader, ApprovalLapsed:
             raise
         except TransferWithheld as error:
             found.withheld = error

@@ -15,8 +15,6 @@ The time without a leader, which `transfer` reports as `leaderless_ms`, is unkno
 second to answer, and another node led by then.
 """
 
-from __future__ import annotations
-
 import logging
 from contextlib import ExitStack
 from dataclasses import dataclass

@@ -18,8 +18,6 @@ We make the node end it: the request goes over the connection of the lock, follo
 that connection (`_HangUp`). Only one connection can do that, so nothing protects a second database that gets writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
@@ -191,7 +189,7 @@ def _take(locks: WriteLocks, seconds: float, listener: Listener) -> Hindrance | 
     listener.waiting(f"waiting up to {seconds:g} s for running writes to end")
     try:
         lacking = locks.take(seconds)
-    except (NotLeader, Unavailable):
+    except NotLeader, Unavailable:
         raise
     except DatabaseError as error:
         locks.close()

@@ -10,8 +10,6 @@ A node can also win an election and yet serve no client (see `is_stuck` in trans
 leadership on to another voter. The command `transfer`, the steps of a plan and a round of elections all use `move`.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field

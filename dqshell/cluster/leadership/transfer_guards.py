@@ -4,8 +4,6 @@ On some releases of dqlite, a node can win an election and then answer no query.
 transfer, and moves the leadership on if so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...driver import Connection, Listener, Network
@@ -69,7 +67,7 @@ def is_stuck(leader: str, databases: Sequence[str], network: Network, listener: 
                 has_failed = _leaves_a_query_unanswered(leader, databases[0], network)
         except ConnectionDropped:
             return False  # that is the fault of the network between us and the node
-        except (NodeUnreachable, ConnectionLost):
+        except NodeUnreachable, ConnectionLost:
             continue
         except DatabaseError:
             return False  # a refusal is an answer, too

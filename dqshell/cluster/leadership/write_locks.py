@@ -12,8 +12,6 @@ A server with a busy timeout lets writes queue behind our lock, and the transfer
 That is the price of the lock: to release it before the leader has stepped down would let such a write start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...driver import Connection, Network
@@ -108,7 +106,7 @@ def try_lock(connection: Connection, seconds: float) -> bool:
         take_write_lock(connection, seconds)
     except ConnectionDropped:  # a kind of NoAnswer, but the network is its cause, and not a lock
         raise
-    except (Busy, NoAnswer):  # a node with a busy timeout of its own lets us wait instead of refusing
+    except Busy, NoAnswer:  # a node with a busy timeout of its own lets us wait instead of refusing
         return False
     return True
 

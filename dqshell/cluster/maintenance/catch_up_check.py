@@ -5,8 +5,6 @@ roll call shows from any machine whether the node has caught up. A cluster of tw
 dqshell can only look for a test write in the node's log, and so only on the node's machine.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

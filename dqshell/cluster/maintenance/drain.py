@@ -10,8 +10,6 @@ Suppose that two operators drain two of three voters at the same moment. Each dr
 looks for those of others. So at least one finds the other, and stops.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -13,8 +13,6 @@ middle of that, or in an unknown state, also counts as away, although its node a
 in other applications.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...errors import Refused

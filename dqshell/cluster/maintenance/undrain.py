@@ -15,8 +15,6 @@ them, such as LXD, also keep their own copy of each role, and would not learn of
 members have `keeps_role` set, too. `record.changed` has the ids of the members whose role the drain has changed.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 

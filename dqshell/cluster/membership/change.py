@@ -11,8 +11,6 @@ The error then carries these three parts. Before each step, the nodes are asked 
 is no longer as the user has approved it (see planning/approval.py). Commands call `carry_out` through ClusterAdmin.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Sequence
 from copy import copy

@@ -12,8 +12,6 @@ encodes who has drained it, and when.
 ClusterAdmin asks the user nothing: InteractiveAdmin, in commands/framework/, adds that.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -8,8 +8,6 @@ the voters list that node as a voter, the step is done. If the next leader does 
 is up. change.py uses this for each step of a plan that adds a member, removes one, or assigns a role.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 

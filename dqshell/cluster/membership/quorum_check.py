@@ -10,8 +10,6 @@ the roll is called before its handover, and again after it, because the next lea
 `check_by_elections`. `plan.states[n]` has the members as they are before step n.
 """
 
-from __future__ import annotations
-
 from ...driver import VOTER, Listener, Network
 from ...driver.routing.advice.absent import run_health_on
 from ...errors import Refused

@@ -22,8 +22,6 @@ would then have had steps or warnings that this person has not seen. --force wit
 so changes of the other voters then matter only if the plan has a round of elections.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

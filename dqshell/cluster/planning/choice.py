@@ -9,8 +9,6 @@ A member is `avoided` if it should not lead, such as one in the setting never_le
 setting preferred_leaders. policy.py fills in both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from ...driver import STANDBY, VOTER

@@ -10,8 +10,6 @@ CUT_OFF is a voter that answers, but has stopped following the leader. DRAINED i
 for maintenance, so that it may go down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto

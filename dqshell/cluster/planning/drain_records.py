@@ -11,8 +11,6 @@ An "early undrain" is one before the node has restarted, so its machine may stil
 file beside the records, whose modification time tells when that was.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -20,17 +18,16 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from math import isfinite
+from pathlib import Path
 from time import time
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import hashlib
 
 from ...driver.routing.cluster_identity import same_cluster
 from ...errors import ConfigurationError, Error
 from ...system import directories, state_file
 from ...wire.messages import ROLE_NAMES, VOTER, ServerInfo
 from ..status.quorum import Member
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @dataclass(eq=False)
@@ -122,8 +119,6 @@ def new(node: Member, members: Iterable[Member]) -> DrainRecord:
 
 def digest(addresses: Mapping[int, str]) -> str:
     """A short name for the cluster with these members, by id."""
-    import hashlib  # loads OpenSSL
-
     return hashlib.sha256(json.dumps(sorted(addresses.items())).encode()).hexdigest()[:12]
 
 
@@ -251,6 +246,4 @@ def _parse(path: Path, facts: Any) -> DrainRecord:
 
 
 def _directory() -> Path:
-    from pathlib import Path
-
     return Path(directories.state(), "drained")

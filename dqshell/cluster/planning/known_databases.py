@@ -18,8 +18,6 @@ A leader that is marked for a restart is never asked to open a database, because
 releases.DIES_OF_READERS).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 
@@ -33,6 +31,8 @@ from ...driver.routing.member_releases import members_that_may
 from ...errors.classes import DatabaseError, EndangersServer, Interrupted, OperationalError, ProgrammingError
 from ..status.node import View
 from .policy import Policy
+lazy from ... import applications
+lazy from ..status.application_members import tables_of, tables_sql
 
 
 def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
@@ -67,9 +67,6 @@ def databases_to_lock(view: View, network: Network, policy: Policy) -> list[str]
 
 def _models(databases: Sequence[str], leader: str, network: Network) -> list[str]:
     """The further databases that an application lists in one of these `databases`; empty if they cannot be read."""
-    from ... import applications  # slow to import
-    from ..status.application_members import tables_of, tables_sql
-
     for application in applications.ALL:
         if application.model_tables and application.database in databases:
             with suppress(OperationalError, ProgrammingError), network.connect(leader) as connection:
@@ -101,7 +98,7 @@ def _is_found(database: str, view: View, network: Network, policy: Policy) -> bo
         return is_there(database, view, network, policy, is_asked_for=False)
     except Interrupted:
         raise
-    except (DatabaseError, EndangersServer):
+    except DatabaseError, EndangersServer:
         return False
 
 

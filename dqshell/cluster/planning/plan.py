@@ -17,11 +17,9 @@ A member is `avoided` if it should not lead, and `is_managed` if its application
 possible leaders, and less is better. `QuorumState.tolerates` is the number of further voters that may fail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ...driver.routing.advice.absent import Presence
 from ...wire.messages import ROLE_NAMES, SPARE, VOTER
@@ -30,7 +28,7 @@ from ..status.naming import id_text
 from ..status.quorum import Member, QuorumState, absences, without_drained
 from .choice import best_leader, leader_class, substitute
 
-Members = Sequence[Member]
+type Members = Sequence[Member]
 
 
 class StepWords(NamedTuple):
@@ -207,8 +205,7 @@ class RollCallCheck:
     needed: int
 
 
-if TYPE_CHECKING:
-    Step = AssignStep | AddStep | TransferStep
+type Step = AssignStep | AddStep | TransferStep
 
 
 class Plan:

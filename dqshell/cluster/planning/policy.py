@@ -9,20 +9,15 @@ answers of the nodes) into members with these facts. With 10.0.0.3 in never_lead
 from leading by the setting never_lead", so choice.py ranks it behind the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from ...driver import Listener
 from ...driver.routing.cluster_cache import Databases
 from ..status.naming import SELF, named_by
 from ..status.node import Node, View
 from ..status.quorum import NOT_PREFERRED_RANK, Member
-
-if TYPE_CHECKING:
-    from .approval import Approval
+from .approval import Approval
 
 FORMER_LEADER = "has led since its restart, and must not lead again, because it runs dqlite 1.18.2"
 

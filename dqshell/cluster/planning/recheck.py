@@ -9,8 +9,6 @@ what the plan expects. It raises ApprovalLapsed if a difference matters:
         ...                                           # send the request
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
@@ -73,7 +71,7 @@ def under_approval(approval: Approval, target: Target, listener: Listener, polic
     policy.approval = approval
     try:
         yield
-    except (ApprovalLapsed, NoLeader, Interrupted, Abandoned):
+    except ApprovalLapsed, NoLeader, Interrupted, Abandoned:
         raise
     except Error as error:
         raise approval.explained(error, ClusterPoller(target, listener).probe()) from None

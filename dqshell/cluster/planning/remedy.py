@@ -8,8 +8,6 @@ A member is `drained_here` if this user has drained it on this machine, and its 
 loses when it restarts. `plan.leaves` is the id of the member that goes down after the steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...driver import VOTER

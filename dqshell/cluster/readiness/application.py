@@ -8,8 +8,6 @@ within seconds, while LXD counts m2 as offline until the next heartbeat.
 brought back old heartbeats. With an application that has no heartbeats, these waits end at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ...applications.facts import ListedMember

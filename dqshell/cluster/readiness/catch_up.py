@@ -13,8 +13,6 @@ A database of our own would be cheaper to copy, but it would stay in the log, an
 release, now or after a downgrade (see releases.MIXES_DATABASES and CANNOT_DELETE).
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import closing
@@ -73,7 +71,7 @@ def wait_until_caught_up(
                 _log.info("%s has the test write, so it has caught up", address)
                 listener.waiting("")
                 return
-        except (Interrupted, Abandoned):
+        except Interrupted, Abandoned:
             raise
         except DatabaseError as error:
             if not may_ask_another(error):

@@ -18,8 +18,6 @@ misses lost answers if heartbeats come more than ten times a second. Only electi
 leadership/elections.py).
 """
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 from collections.abc import Collection, Sequence, Sized
@@ -275,7 +273,7 @@ class _Caller:
     def _remove_after_interrupt(self, spare: int) -> None:
         try:
             self._remove(spare, self._target.network.timeout)
-        except (Refused, Cancelled):
+        except Refused, Cancelled:
             self._listener.warning(
                 f"the temporary spare {temporary_spare.ADDRESS} of the roll call may still be listed. To remove it, "
                 f"run:\n  {how_to_remove()}"

@@ -12,8 +12,6 @@ For example, m1 was upgraded, and m2 and m3 were not. If m2 restarts with its ol
 rolling restart warns before it restarts m2, and does not go on to m3 until m2 has the new release.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from ...applications import Application

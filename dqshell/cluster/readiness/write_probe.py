@@ -9,8 +9,6 @@ test write needs a quorum like any other, but changes no data:
 `prove_write` is for `health --write`, and describes a failure with advice.
 """
 
-from __future__ import annotations
-
 import logging
 
 from ...driver import Listener, Session

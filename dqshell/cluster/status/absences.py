@@ -16,8 +16,6 @@ A list of members is `distinctive` unless it has only a first node, as that of a
 `manages` its members if a change of them by another program is reverted, or breaks the application.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ...applications import Application

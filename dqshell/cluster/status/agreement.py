@@ -14,8 +14,6 @@ difference as a Finding, with a next step where one is known:
 it. `node.listed_as` is the old address under which that list has a node that has moved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...applications import PLAIN

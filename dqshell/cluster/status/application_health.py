@@ -17,8 +17,6 @@ States and tables that dqshell does not know are reported as "not checked". Only
 them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -32,6 +30,7 @@ from .application_members import Membership, is_same, on_this_machine
 from .health_findings import HealthFindings
 from .node import Node, View
 from .restart_advice import advise_restart
+lazy from ...driver.transport import certificate
 
 _MAX_NAMED_MEMBERS = 5
 _MIN_CLOCK_OFFSET_SECONDS = 2.0  # a smaller difference may be only the time that the answer took
@@ -226,8 +225,6 @@ def _compare_versions(found: MemberFindings, application: Application, membershi
 
 
 def _check_certificates(found: MemberFindings, application: Application) -> None:
-    from ...driver.transport import certificate  # loads OpenSSL, which a cluster without an application never needs
-
     missing = [member for member in found.members if not (member.certificate or member.is_pending)]
     if missing and application.lists_certificates:
         found.unchecked.append(

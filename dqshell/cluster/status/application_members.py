@@ -8,8 +8,6 @@ leadership away from an evacuated member, and for `health`.
 connection of its own, and `recent_members` caches the result for commands that probe the nodes again and again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -25,6 +23,7 @@ from ...system import clock
 from ...wire.messages import Open, QuerySql
 from .node import Node, View
 from .target import Target
+lazy from ...driver.routing.databases import exists
 
 _STEP_TIMEOUT_SECONDS = 2.0  # seconds for each step with the leader, if a command can do without the answer
 _MAX_LIST_AGE_SECONDS = 10.0  # seconds for which a command relies on the list that it has read
@@ -99,7 +98,7 @@ def _members(connection: Connection, application: Application, tables: Tables) -
         return None
     try:
         return [application.member(row) for row in connection.query(sql).fetchall()]
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return None
 
 
@@ -150,8 +149,6 @@ def _has_database(view: View, network: Network) -> bool:
     assert network.application is not None
     if network.transport == network.application.transport:
         return True  # we came through the application's own HTTPS server, so this is its cluster
-    from ...driver.routing.databases import exists  # only the clusters of applications need it
-
     try:
         return exists(network.application.database, view.leader.address, view.leader.members, network)
     except Interrupted:

@@ -14,8 +14,6 @@ A marker is a number in DETAILED_DRAIN_MARKERS, with three parts:
     run     0 for `drain`; for a rolling restart, a random number that tells it from another one of the same minute
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 from contextlib import suppress

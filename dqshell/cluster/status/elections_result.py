@@ -11,8 +11,6 @@ reported as "c got no messages from the leader b". This class has a module of it
 result, too.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from itertools import permutations
 

@@ -10,8 +10,6 @@ That returns the changes since the last View, as events such as these:
 A voter also counts as lost if it is "cut off": it answers, but has not named the leader for two seconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple

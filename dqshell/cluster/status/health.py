@@ -20,8 +20,6 @@ leader that the voters name, but that does not answer us. `view.cut_off` are the
 the leader. A "mismatch" means that our certificate or transport does not fit the nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -49,6 +47,7 @@ from .node import Node, View
 from .quorum import Member, QuorumState, without, without_drained
 from .restart_advice import advise_restart, restart_command
 from .stall import with_cure
+lazy from .same_problem import SameProblems
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 
@@ -185,8 +184,6 @@ class Health:
         findings = [finding for finding in findings if not finding.is_minor]
         if len(findings) < 2:
             return findings
-        from .same_problem import SameProblems  # a healthy cluster does without it
-
         return SameProblems(self._view).merged(findings, apart=drained)
 
     def _with_name(self, finding: Finding) -> Finding:

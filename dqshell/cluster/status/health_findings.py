@@ -3,8 +3,6 @@
 Each check adds to a HealthFindings, and `Health` in health.py makes the verdict from all of them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from ...driver.routing.advice.finding import Finding

@@ -1,7 +1,5 @@
 """Tell a temporary spare that was left behind from that of a running roll call (see readiness/roll_call.py)."""
 
-from __future__ import annotations
-
 from ... import temporary_spare
 from ...driver import Connection, Network
 from ...driver.routing.kept_connections import borrow

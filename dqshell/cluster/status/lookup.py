@@ -4,8 +4,6 @@ A frozen node would hold up an ordinary probe for seconds, although `dqshell lea
 voters agree. `network.brief(N)` is a timeout of N seconds, unless the user has given one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...driver import Connection, Listener

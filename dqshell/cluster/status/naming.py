@@ -18,10 +18,9 @@ address: 10.0.0.2 never stands for 10.0.0.21. If the word `self` matches no name
 the node on this machine. A sandbox is a cluster for experiments, whose nodes listen on consecutive ports of 127.0.0.1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
+lazy from ipaddress import ip_address
 
 from ...driver.routing.cluster_identity import FIRST_IDS
 
@@ -44,12 +43,9 @@ class Nameable(Protocol):
     id: int | None
 
 
-_Node = TypeVar("_Node", bound=Nameable)
-
-
-def named_by(
-    word: str, nodes: Sequence[_Node], application_names: Callable[[], Mapping[str, str]], lenient: bool
-) -> list[_Node]:
+def named_by[AnyNode: Nameable](
+    word: str, nodes: Sequence[AnyNode], application_names: Callable[[], Mapping[str, str]], lenient: bool
+) -> list[AnyNode]:
     """The nodes that fit the word, by the first line of the table above that any node fits.
 
     `application_names` returns the application's names by address. It may have to ask the leader, so it is called only
@@ -83,8 +79,6 @@ def id_text(id: int) -> str:
 
 def is_ip_address(word: str) -> bool:
     """Whether the word is a whole IP address, without a port."""
-    from ipaddress import ip_address  # slow to import
-
     try:
         ip_address(word.strip("[]"))
     except ValueError:
@@ -128,7 +122,9 @@ def _has_generated_id(node: Nameable) -> bool:
     return node.id is not None and node.id >= _MIN_GENERATED_ID
 
 
-def _by_beginning_of_id(word: str, nodes: Sequence[_Node], application_names: Sequence[str]) -> list[_Node]:
+def _by_beginning_of_id[AnyNode: Nameable](
+    word: str, nodes: Sequence[AnyNode], application_names: Sequence[str]
+) -> list[AnyNode]:
     fewest = _MIN_ID_PREFIX_DIGITS if word.isdecimal() else _MIN_ID_PREFIX_HEX_DIGITS
     if len(word.removeprefix("0x")) < fewest:
         return []
@@ -140,7 +136,7 @@ def _by_beginning_of_id(word: str, nodes: Sequence[_Node], application_names: Se
     return [node for node in nodes if _has_generated_id(node) and _begins_any(word, _forms_of(node.id or 0))]
 
 
-def _by_sandbox_number(word: str, nodes: Sequence[_Node]) -> list[_Node]:
+def _by_sandbox_number[AnyNode: Nameable](word: str, nodes: Sequence[AnyNode]) -> list[AnyNode]:
     """The node with this number in a sandbox: the first node is 1, the one at the next port is 2, and so on.
 
     A node keeps that number when others are removed. FIRST_IDS has the ids that a first node can have.

@@ -13,12 +13,9 @@ stand-bys always list the members of their cluster, and a leader names itself wi
     stranger          a node whose list of members is that of another cluster
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from errno import ECONNREFUSED
-from typing import TYPE_CHECKING
 
 from ...driver.node.restart_marker import KEEPS_A_QUERY, RestartMark
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
@@ -33,16 +30,13 @@ from ...errors import InterfaceError, NoLeader
 from ...errors.short_form import NodeAnswer
 from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER, ServerInfo, role_name
 from ...wording import listed
+from .drain_marker import DrainMarker
 from .naming import SELF, id_text, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, QuorumState, majority
 from .this_machine import configured_address, is_clone, is_on_this_machine
-
-if TYPE_CHECKING:
-    from ...applications import Application
-    from ...applications.facts import MemberState
-    from ...data_directory.configuration import StoredMember
-    from .drain_marker import DrainMarker
-
+lazy from ...applications import Application
+lazy from ...applications.facts import MemberState
+lazy from ...data_directory.configuration import StoredMember
 
 BLANK = "a node without data runs at its address"
 ALONE = "it lists itself as the only voter, so it has probably lost its data"
@@ -50,6 +44,9 @@ ALONE = "it lists itself as the only voter, so it has probably lost its data"
 
 class LoneVoter(Replaced):
     """A member lists itself as the only voter while another node leads."""
+
+
+type _MemberState = MemberState  # a field of that type would load the applications
 
 
 @dataclass(eq=False)
@@ -79,7 +76,7 @@ class Node(NodeReply):
     listed_as: str | None = None
     certificate_days: float | None = None
     restart_mark: RestartMark | None = None
-    application_state: MemberState | None = None
+    application_state: _MemberState | None = None
     drain_marker: DrainMarker | None = None
     temporary_spare: int | None = None
 

@@ -12,8 +12,6 @@ Once a majority has confirmed the leader, the other voters get at most _VOTER_GR
 slow node that it does not need, however long --timeout is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from copy import copy
 from functools import partial
@@ -25,6 +23,7 @@ from ...system.deadline import Deadline
 from .node import Node, View
 from .probe import WaitRule, all_heard, leader_of, once_led, probe
 from .target import Target
+lazy from .application_members import add_states, recent_members
 
 STEP_TIMEOUT_SECONDS = 2.0  # for a step with one node, if a silent one must not hold us up
 _VOTER_GRACE_SECONDS = 8.0  # for all steps with a voter after a majority has confirmed the leader
@@ -61,8 +60,6 @@ class ClusterPoller(Countdown):
                 del target.silence[address]
             view = self._ask(until=all_heard)
         if view.application is not None and view.application.has_member_states:
-            from .application_members import add_states, recent_members  # only the clusters of applications need it
-
             add_states(view, recent_members(view, target))
         return view
 

@@ -12,8 +12,6 @@ A "stranger" is a node that lists the members of another cluster. The nodes that
 Commands call `probe`. To wait until something has happened, they repeat it with a ClusterPoller (poller.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache, partial
@@ -35,10 +33,11 @@ from ...wire.messages import Cluster, Describe, ServerInfo
 from .drain_marker import marker_in
 from .node import Node, View, has_own_majority, moved_leader, why_replaced
 from .target import Silence, Target
+lazy from .application_members import ask, names_in
 
 # Gets the nodes that have answered, and the addresses of the others. Once the answers suffice, it returns how many
 # more seconds to wait for the rest. Later answers can only shorten that.
-WaitRule = Callable[[Sequence[Node], Sequence[str]], float | None]
+type WaitRule = Callable[[Sequence[Node], Sequence[str]], float | None]
 
 _SLOW_FAILURE_SECONDS = 0.5  # a node that fails later than this has delayed us
 _ASK_AGAIN_SECONDS = 1.0
@@ -135,8 +134,6 @@ def _ask_for_status(node: Node, connection: Connection, with_release: bool) -> N
 
 
 def _names(view: View, network: Network) -> dict[str, str]:
-    from .application_members import ask, names_in  # only the clusters of applications need it
-
     return names_in(view, ask(view, network))
 
 

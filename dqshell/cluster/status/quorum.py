@@ -11,19 +11,15 @@ changing copies of the members and counting again. QuorumState does the counting
 A "drained" member was prepared for maintenance, and may go down at any time. `without_drained` counts it as offline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import KW_ONLY, dataclass, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ...driver import VOTER
 from ...driver.node import restart_marker
 from ...driver.routing.advice.absent import Presence
 from ...wording import counted, listed, plural
-
-if TYPE_CHECKING:
-    from .drain_marker import DrainMarker
+from .drain_marker import DrainMarker
 
 # The weight of a drained node. It tells every machine that the node may go down.
 DRAINED_WEIGHT = restart_marker.DRAINED_WEIGHT

@@ -9,8 +9,6 @@ For example, a check of `health` wants to say "restart 10.0.0.1:9001", but 10.0.
 `advise_restart` then replaces that advice: keep the node running, and first bring 10.0.0.3:9001 back.
 """
 
-from __future__ import annotations
-
 from ...driver import VOTER
 from ...driver.routing.advice.absent import health_elsewhere
 from ...wording import listed

@@ -10,8 +10,6 @@ become "the certificate of v1 expires in 9 days. The same holds for the spares s
 their texts and their steps differ in nothing but the node, so no caution is lost.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from dataclasses import replace

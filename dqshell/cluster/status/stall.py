@@ -10,8 +10,6 @@ So the restart is advised only if the trouble lasts, and only if the other voter
 to a node that has not stalled. Each caller gives the `advice` that holds if a stall is ruled out.
 """
 
-from __future__ import annotations
-
 from ...driver import VOTER, Listener
 from ...driver.quirks.releases import STALLS_AFTER_RESTART
 from ...system.deadline import Deadline

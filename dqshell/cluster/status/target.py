@@ -5,13 +5,11 @@ The Target also carries what the command has learned so far, such as which nodes
 the nodes does not wait for them again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from copy import copy
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ...driver import Limits, Listener, Network
 from ...driver.routing.kept_connections import KeepingNetwork
@@ -19,14 +17,12 @@ from ...driver.routing.known_cluster import KnownCluster
 from ...driver.routing.probe import NodeReply
 from ...errors import Error
 from ...system.deadline import Deadline
-
-if TYPE_CHECKING:
-    from ...applications.facts import ListedMember
-    from ...driver import Session
+lazy from ...applications.facts import ListedMember
+lazy from ...driver import Session
 
 # Nodes that have delayed a command, by address, each with the reason and with its latest reply. They are still asked in
 # the background, but nothing waits for them until they answer.
-Silence = dict[str, tuple[Error, NodeReply]]
+type Silence = dict[str, tuple[Error, NodeReply]]
 
 _CONNECTION_LIFETIME_SECONDS = 5.0
 
@@ -128,8 +124,6 @@ class Target:
 
         Commands make all their sessions here, so that no setting is forgotten.
         """
-        from ...driver import Session
-
         settings: dict[str, Any] = {
             "limits": self.limits,
             "readonly": self._readonly,

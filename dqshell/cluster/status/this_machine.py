@@ -11,20 +11,15 @@ Three sound setups also have files that name an address which the machine lacks.
     a node behind NAT                              connections to the address arrive on this machine
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from ...driver.transport.dial import split_address
 from ...errors import ConfigurationError
 from ...system.deadline import Deadline
 from ...system.mounts import mount_of
-
-if TYPE_CHECKING:
-    from ...applications import Application
+lazy from ...applications import Application
 
 _ESTABLISHED, _LISTENING = "01", "0A"  # states in /proc/net/tcp
 _SELF_CONNECT_SECONDS = 1.0  # seconds for a connection to come back to this machine
@@ -43,7 +38,7 @@ def is_on_this_machine(address: str) -> bool:
     try:
         host, port = split_address(address)
         found = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)
-    except (ConfigurationError, OSError, UnicodeError):
+    except ConfigurationError, OSError, UnicodeError:
         return False
     for family, kind, _, _, endpoint in found:
         with suppress(OSError), socket.socket(family, kind) as probe:
@@ -62,7 +57,7 @@ def is_clone(directory: str, address: str, application: Application | None = Non
         return False
     try:
         return not _is_forwarded_here(*split_address(address))
-    except (ConfigurationError, OSError, UnicodeError):
+    except ConfigurationError, OSError, UnicodeError:
         return False
 
 

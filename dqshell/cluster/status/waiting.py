@@ -10,8 +10,6 @@ planned only once the leader is "confirmed": a majority of the voters names it. 
 `wait_until_followed` is for `undrain` and the rolling restart. It also notices a node that is back without its data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...driver import SPARE, VOTER, Listener, ServerInfo

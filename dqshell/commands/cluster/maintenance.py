@@ -22,8 +22,6 @@ The decisions depend on these attributes:
     undraining.may_lag   only a check can show that the node has caught up
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click

@@ -8,8 +8,6 @@ taken from the cluster's list of members, or, for a member that has moved, from 
 of another cluster is refused.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

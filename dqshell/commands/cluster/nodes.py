@@ -4,8 +4,6 @@ Their docstrings are their help texts. The functions check the options, and leav
 cluster/status/. Monitoring runs these commands often, so each imports only the modules that its options need.
 """
 
-from __future__ import annotations
-
 import click
 
 from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
@@ -22,6 +20,12 @@ from ..framework.call import Call
 from ..framework.options import show_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind
 from ..framework.result import CommandResult
+lazy from ...cluster.status.waiting import wait_for_confirmed_leader
+lazy from ...monitoring import health_check, local_node
+lazy from ...monitoring.context import CheckScope
+lazy from ...monitoring.metrics import show_metrics
+lazy from ...monitoring.node_table import show_nodes
+lazy from ...monitoring.watch import watch as show
 
 _PROMETHEUS = "prometheus"
 
@@ -78,12 +82,8 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     if watch is None:
         if exec is not None:
             raise ConfigurationError("--exec needs --watch")
-        from ...monitoring.node_table import show_nodes  # it loads the applications, which `leader` need not
-
         show_nodes(call.console, call.target)
         return
-    from ...monitoring.watch import watch as show
-
     # At the prompt, the settings may describe another cluster than the one to which .connect has gone.
     name = None if call.at_prompt else call.chosen.name or call.chosen.text("servers")
     try:
@@ -133,8 +133,6 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     patient = wait is not None  # with --wait, also wait if no node answers yet
     view = probe_majority(console, target)
     if (fresh or call.must_be_fresh or expected is not None) and not view.leader_is_confirmed:
-        from ...cluster.status.waiting import wait_for_confirmed_leader
-
         try:
             view = wait_for_confirmed_leader(target, console, patient)
         except NoLeader as error:
@@ -294,9 +292,6 @@ def health(
     or the folder of the cluster.yaml from which it has read the servers. If you run dqshell as root, it also finds the
     directory of any running go-dqlite program that uses dqlite 1.16.5 or later.
     """
-    from ...monitoring import health_check, local_node
-    from ...monitoring.context import CheckScope
-
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
@@ -322,8 +317,6 @@ def health(
     checked = health_check.check(call, target, options)
     exit_code = checked.exit_code(require_leader)
     if format == _PROMETHEUS:
-        from ...monitoring.metrics import show_metrics
-
         show_metrics(call, checked, cluster_label)
         return exit_code
     health_check.explain_wait(checked, console)

@@ -1,7 +1,5 @@
 """Describe a cluster on one page, for a bug report or a ticket."""
 
-from __future__ import annotations
-
 import click
 
 from ...errors import Error, Refused

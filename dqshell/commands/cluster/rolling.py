@@ -12,8 +12,6 @@ shows that the node has caught up. The nodes for which that could not be checked
 every run, and `admin.explain` only in a dry run or with -v.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
@@ -164,7 +162,7 @@ def _run(call: Call, admin: InteractiveAdmin, rolling: RollingRestart, before: M
     admin.approve(Plan(before, []), _question(rolling), _short_schedule(admin, rolling), rolling.scope(is_binding))
     try:
         rolling.run()
-    except (Error, Cancelled):
+    except Error, Cancelled:
         admin.console.waiting("")
         call.show(_node_rows(admin, rolling, before, after=None))
         raise

@@ -9,8 +9,6 @@ agreed to a move from A to B, and C leads by then:
     transfer B --expect-leader A   is refused
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import click

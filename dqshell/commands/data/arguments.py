@@ -8,11 +8,8 @@ the corrected command, with the options that the user has typed. For `dqshell re
       dqshell restore shop.db shop
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ...config import settings
 from ...config.schema import CLUSTER
@@ -22,11 +19,9 @@ from ...errors import ConfigurationError, InterfaceError
 from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.parsing import ORDER
-
-if TYPE_CHECKING:
-    from ...driver import Session
-    from ...tools.history.log import Log
-    from ...tools.recovery.data_places import DataPlace
+lazy from ...driver import Session
+lazy from ...tools.history.log import Log, open_newest
+lazy from ...tools.recovery.data_places import DataPlace, find_data
 
 
 def configured_database(call: Call) -> str | None:
@@ -53,9 +48,6 @@ def chosen_database(call: Call, word: str | None, *usage: str) -> str:
 
 
 def _only_database_in(directory: str) -> str:
-    from ...tools.history.log import open_newest  # only a command that reads files needs these
-    from ...tools.recovery.data_places import find_data
-
     with find_data([directory]) as places, open_newest(places) as log:
         return only_database(log)
 

@@ -11,8 +11,6 @@ The packages in tools/ make and check the copy. This module then tells the user 
 as entries that were lost to damage.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
@@ -55,6 +53,13 @@ from ..framework.juju_models import application_with_models
 from ..framework.result import CommandResult
 from .arguments import only_one
 from .fetching import check_one_cluster, from_leader
+lazy from ...tools.history.log import open_newest
+lazy from ...tools.history.opened import write_moment
+lazy from ...tools.history.selection import during, entry_of
+lazy from ...tools.recovery.data_places import find_data
+lazy from ...tools.recovery.inspect import has_several_voters
+lazy from ...tools.recovery.losses import unused_files
+lazy from ...tools.recovery.spares import caveats_if_left_behind
 
 
 class _Backup(NamedTuple):
@@ -283,11 +288,6 @@ def from_cluster(
 
 def _extract(console: Console, directory: str, database: str, path: str, examine: Examine) -> _Backup:
     """Make a backup from a node's data directory."""
-    from ...tools.recovery.data_places import find_data
-    from ...tools.recovery.inspect import has_several_voters
-    from ...tools.recovery.losses import unused_files
-    from ...tools.recovery.spares import caveats_if_left_behind
-
     with find_data([directory]) as places:
         place = only_one(places, directory)
         manifest, inspection = extract(place, database, path, console.progress, console.notice, examine)
@@ -303,11 +303,6 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Backup:
     """Make a backup of a database as it was at a moment: an entry, or a time."""
-    from ...tools.history.log import open_newest
-    from ...tools.history.opened import write_moment
-    from ...tools.history.selection import during, entry_of
-    from ...tools.recovery.data_places import find_data
-
     with (
         find_data([directory]) as places,
         open_newest(during(places, moment, moment)) as log,

@@ -5,8 +5,6 @@ work, and yields a ComparisonResult for each node and database. This module prin
 result, `other` is the reference that the node was compared with, and `changes` has the rows that differ.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from functools import partial

@@ -4,8 +4,6 @@ This module declares the three commands, and checks their arguments. `dump` copi
 (fetching.py), `backup` makes one checked SQLite file (backing_up.py), and `restore` loads such a file (restoring.py).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 
@@ -30,6 +28,7 @@ from .arguments import (
     wrong_order,
 )
 from .fetching import dump_files
+lazy from . import backing_up, restoring
 
 
 @click.command(cls=Command)
@@ -172,8 +171,6 @@ def backup(
     database as it was at an earlier time. If the directory is damaged, dqshell copies the readable part, reports what
     is missing, and exits with 1.
     """
-    from . import backing_up
-
     if verify:
         if len(words) != 1:
             raise InterfaceError("--verify takes one file")
@@ -283,8 +280,6 @@ def restore(
     - The table is a virtual table, or supplies the content of a virtual table such as a full-text index.
     - The table is kine, in which Kubernetes keeps its objects, or a table in which an application lists its members.
     """
-    from . import restoring
-
     if table and (clean_up or save_first):
         raise InterfaceError(f"--table and {'--clean-up' if clean_up else '--save-first'} exclude each other")
     if clean_up:

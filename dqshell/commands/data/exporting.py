@@ -10,8 +10,6 @@ For a likely mistake, the error shows the corrected command. `typed_options` ret
 given, as words for that command. `call.database` is the configured database.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from functools import partial

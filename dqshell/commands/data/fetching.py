@@ -5,11 +5,8 @@ new one, in at most three attempts. But if the node dies after it was asked for 
 crashed it. It is then not repeated, because it could crash one leader after another.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
-from typing import TypeVar
 
 from ...cluster.status.lookup import connect_to_leader
 from ...cluster.status.target import Target
@@ -20,8 +17,6 @@ from ...errors.classes import ConnectionDropped, NodeUnreachable, NotLeader, Not
 from ...output.console import Console
 from ...shell_command import shell_command
 from ...tools.backups.dump import CopyOptions, dump
-
-Copied = TypeVar("Copied")
 
 _MAX_ATTEMPTS = 3  # leaders to copy from, if the leadership moves each time
 
@@ -48,7 +43,7 @@ def dump_files(
         return copy(connection)
 
 
-def from_leader(console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
+def from_leader[Copied](console: Console, target: Target, copy: Callable[[Connection], Copied]) -> Copied:
     """Copy from the leader, again if the leadership moves during that.
 
     Two other failures get one more attempt each, because the request for the copy cannot have caused them:

@@ -12,8 +12,6 @@ given, as words for that command. `call.database` is the configured database. `a
 where a file is expected, but `b` seems to be the file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

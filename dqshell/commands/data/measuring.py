@@ -6,8 +6,6 @@ database is copied to a temporary folder, and the SQLite of this machine measure
 `sizes.gain` is the estimated number of pages that a VACUUM would give back.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing

@@ -4,8 +4,6 @@ Juju keeps each model, which is a group of deployed applications, in a database 
 lists them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click

@@ -10,8 +10,6 @@ FILE.json with the checksum that `backup` has written. A commit token is a row t
 which dqshell finds out after a failover whether that transaction was applied.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext

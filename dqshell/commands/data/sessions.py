@@ -8,8 +8,6 @@ cluster cannot be asked in time, the transaction is noted in a journal on this m
 those that sessions have left there.
 """
 
-from __future__ import annotations
-
 from time import localtime, strftime
 
 import click

@@ -1,7 +1,5 @@
 """Show what fills a database."""
 
-from __future__ import annotations
-
 import click
 
 from ...errors.facts import ExitCode

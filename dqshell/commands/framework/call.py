@@ -14,13 +14,11 @@ All but `values` are made on first use, so a command that reads only files needs
 settings that dqshell finds by itself for an application on this machine, as for `-C lxd`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Protocol, cast
+from typing import Any, Protocol, cast
 
 from ...config import settings
 from ...config.schema import CLUSTER as KEYS
@@ -41,15 +39,20 @@ from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 from .result import CommandResult, conclude_dry_run
-
-if TYPE_CHECKING:
-    from ...cluster.planning.policy import Policy
-    from ...config.merged import Configuration
-    from ...driver import Session
-    from ...driver.sessions.exactly_once.journal import Journal
-    from .dot_command import Shell
-    from .interactive_admin import InteractiveAdmin
-
+lazy from ...applications import data_directories, find_installed
+lazy from ...cluster.planning.policy import Policy
+lazy from ...cluster.status.target import reusing_connections
+lazy from ...config.merged import Configuration
+lazy from ...driver import Session
+lazy from ...driver.routing.database_names import names_at, which_databases
+lazy from ...driver.sessions.exactly_once.journal import Journal
+lazy from ...driver.sessions.transaction import Lock
+lazy from . import juju_models
+lazy from .dot_command import Shell
+lazy from .interactive_admin import InteractiveAdmin, policy_of
+lazy from .journal_location import journal, way
+lazy from .sandbox_databases import databases_of_sandbox
+lazy from .security import ask_passphrase, warnings
 
 _READONLY = KEYS["read_only"].variable
 
@@ -197,8 +200,6 @@ class Call:
         A cluster is known from the configuration file, or from an application that is installed on this machine
         (`here`). `denied` has the applications whose files we may not read.
         """
-        from ...applications import find_installed
-
         here, denied = find_installed(self.environment.variables)
         known: dict[str, str] = {}  # a description for each name
         if file is not None:
@@ -240,8 +241,6 @@ class Call:
         if tls is None:
             network = network_of(chosen, None, addresses)
         else:
-            from .security import ask_passphrase, warnings  # a script without TLS starts faster without it
-
             network = network_of(chosen, tls, addresses, None if quietly else ask_passphrase)
             notices = notices + warnings(tls, chosen)
         if not quietly:
@@ -302,9 +301,6 @@ class Call:
 
     def admin(self) -> InteractiveAdmin:
         """Changes the cluster, with a plan and a question, as --yes, --force and --dry-run say."""
-        from ...cluster.status.target import reusing_connections
-        from .interactive_admin import InteractiveAdmin
-
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
         console = self.console
         target = self.resources.enter_context(reusing_connections(self.target))
@@ -317,9 +313,6 @@ class Call:
 
     def policy(self) -> Policy:
         """Which nodes should lead, and which database is the application's, according to the settings."""
-        from .interactive_admin import policy_of
-        from .sandbox_databases import databases_of_sandbox
-
         policy = policy_of(self.chosen, self.known_databases())
         policy.database = self.database or ""
         policy.all_databases = databases_of_sandbox
@@ -332,8 +325,6 @@ class Call:
 
     def data_directories(self) -> list[str]:
         """The data directories on this machine of the application that -C names."""
-        from ...applications import data_directories
-
         return data_directories(self.environment.variables, self.application)
 
     def database_named(self, word: str, is_guess: bool = False) -> str:
@@ -359,8 +350,6 @@ class Call:
             return word
         if is_to_be_run(word):  # it is SQL or a dot-command
             return word
-        from . import juju_models
-
         application = juju_models.application_of_model(word, cluster, directory)
         if application is None:
             return word
@@ -376,8 +365,6 @@ class Call:
 
     def _journal(self) -> Journal:
         """The recorded transactions in doubt of the selected cluster."""
-        from .journal_location import journal, way
-
         return journal(way(self.chosen))
 
     def known_databases(self, is_asked_for: bool = False) -> Databases:
@@ -401,8 +388,6 @@ class Call:
 
     def which_databases(self, wrong: str = "") -> str:
         """Advice for a user who has named no database, or a `wrong` one."""
-        from ...driver.routing.database_names import names_at, which_databases  # only a mistake needs them
-
         names = []
         if "chosen" in vars(self):  # a hint is not worth the question which cluster is meant
             with suppress(Error):
@@ -464,8 +449,6 @@ class PromptCall(Call):
         self.must_be_fresh = shell.console.must_be_fresh
 
     def database_named(self, word: str, is_guess: bool = False) -> str:
-        from . import juju_models
-
         return juju_models.for_session(word, self._session, self.console, is_guess)
 
     def has_database(self) -> bool:
@@ -481,8 +464,6 @@ class PromptCall(Call):
         Before the leadership moves, the writers of the databases in `policy.existing` are awaited.
         `creation.is_settled` means that the session no longer has to check whether its database exists.
         """
-        from ...driver.sessions.transaction import Lock
-
         policy = super().policy()
         if self._session.transaction.lock is Lock.WRITE:
             policy.own_writer = self._session.node or ""

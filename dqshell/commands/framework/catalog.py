@@ -9,8 +9,6 @@ function `drain` in commands/cluster/maintenance.py, and that the prompt has it 
 declared beside its function, in click's decorators (see parsing.Command). `split` finds the command in a command line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from enum import Enum
 from importlib import import_module

@@ -14,8 +14,6 @@ of its own statements. So the settings can only give a command more time. To mak
 `Call.target` in call.py is such a CommandTarget.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from ...cluster.status.target import Target

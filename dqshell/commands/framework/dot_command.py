@@ -11,8 +11,6 @@ calls `find`, which returns this command and ["on"]. For an unknown name, `find`
 user may have meant, also if the name comes from another shell.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -87,7 +85,7 @@ class Shell(Protocol):
     def run_lines(self, lines: Iterable[bytes], name: str = "") -> bool: ...
 
 
-Action = Callable[..., object]
+type Action = Callable[..., object]
 
 _TEXTS = frozenset(("ARGUMENT", "FILE", "KEY", "ROW", "TEXT", "VALUE"))  # kinds of arguments that may be any text
 

@@ -5,8 +5,6 @@ docstring has up to three parts: a summary, a block that begins with "Examples:"
 shows the first two, and only the man page has the details. Among the details, lines that begin with "- " are a list.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from textwrap import indent

@@ -25,14 +25,12 @@ The decisions depend on these attributes:
 With --dry-run, nothing is performed, and the result names the `conditions` that only a real run can check.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING
 
 import click
 
+from ...applications import Application
 from ...cluster.leadership.old_leader import OWN_TRANSACTION, no_database
 from ...cluster.leadership.transfer import consequences, needing_lock, risk_to_quorum, without_database
 from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
@@ -58,10 +56,9 @@ from ...wire.messages import SPARE, VOTER, role_name
 from ...wording import counted, joined, listed
 from .parsing import ValueKind
 from .result import CommandResult, Row
-
-if TYPE_CHECKING:
-    from ...applications import Application
-    from ...cluster.status.application_members import Membership
+lazy from ...cluster.status import application_members
+lazy from ...cluster.status.application_members import Membership, is_same
+lazy from ...tools.recovery.running_directory import running_directory
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
 _BY_ROLL_CALL = "that the other voters can commit, by adding and removing a temporary spare."
@@ -103,8 +100,6 @@ class InteractiveAdmin(ClusterAdmin):
         self.servers = ""  # the setting "servers", which may name a cluster.yaml
 
     def running_directory(self, address: str) -> str:
-        from ...tools.recovery.running_directory import running_directory  # slow to import
-
         return running_directory(self.view, address, self.servers)
 
     def use_database(self, database: str | None, advice: Callable[[str], str]) -> None:
@@ -393,8 +388,6 @@ class InteractiveAdmin(ClusterAdmin):
 
     def check_removal(self, node: Member) -> None:
         """Object if an application has the node among its own members."""
-        from ...cluster.status.application_members import is_same  # slow to import
-
         assumed = self._guarded_application
         if assumed is None:
             return
@@ -446,8 +439,6 @@ class InteractiveAdmin(ClusterAdmin):
             self.console.notice(f"{found.application.title} will override this change within seconds: {why}")
 
     def _membership(self) -> Membership:
-        from ...cluster.status import application_members  # slow to import, which would delay Tab completion
-
         if not self.view.nodes:
             self.probe_with_leader()
         return application_members.ask(self.view, self.target.network)

@@ -9,8 +9,6 @@ to its cluster, which `way` takes from the settings:
     -s 10.0.0.1:9001 --insecure          {"left_out": "insecure"}; the user must give this option again
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -9,8 +9,6 @@ looks the name up. A name that belongs to no model is returned as it is. call.py
 commands.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -21,6 +19,9 @@ from ...cluster.status.target import Target
 from ...driver import Session
 from ...errors import InterfaceError
 from ...output.console import Console
+lazy from ...tools.history.log import open_newest
+lazy from ...tools.history.opened import open_moment, session_on
+lazy from ...tools.recovery.data_places import find_data
 
 
 @dataclass(frozen=True)
@@ -97,10 +98,6 @@ def for_session(name: str, session: Session, console: Console, is_guess: bool = 
 
 def in_directory(name: str, application: Application, directory: str, console: Console) -> list[JujuModel]:
     """The models by the newest data in a directory; none if `name` is that of a database there."""
-    from ...tools.history.log import open_newest
-    from ...tools.history.opened import open_moment, session_on
-    from ...tools.recovery.data_places import find_data  # only the clusters of one application need these
-
     with find_data([directory]) as places, open_newest(places) as log:
         databases = list(log.databases())
         if name in databases or application.database not in databases:

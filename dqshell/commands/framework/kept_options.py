@@ -11,8 +11,6 @@ are never repeated. Neither is what environment variables set, because the next 
 that repairs something gets --no-readonly if the configuration would refuse it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
@@ -24,6 +22,8 @@ from ...errors import ConfigurationError
 from ...shell_command import UserChoices
 from .catalog import COMMANDS, split
 from .parsing import ORDER, peek
+lazy from ...applications import PROFILES
+lazy from ..kube.options import DATABASE
 
 _FILES = ("cert", "key", "ca", "pin")
 _TO_CLUSTER = ("cluster", "servers", "via", "transport", *_FILES, "server_name", "insecure")
@@ -97,8 +97,6 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
 
 def _is_profile(name: str | None) -> bool:
     """Whether this name after -C is that of a built-in application, such as lxd."""
-    from ...applications import PROFILES  # most advice does without them
-
     return any(profile.name == name for profile in PROFILES)
 
 
@@ -164,8 +162,6 @@ def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> b
 
 def _database_of_kubernetes(choices: UserChoices) -> str | None:
     """The --database for a `kube` command: the user's, or else the database in use unless it is the default."""
-    from ..kube.options import DATABASE  # only advice about Kubernetes needs it
-
     return choices.options.get("database") or (None if choices.opened == DATABASE else choices.opened)
 
 

@@ -9,8 +9,6 @@ does not search the user's PATH. So writer.py begins each suggestion with the wo
 A variable whose value may be secret is passed on with --preserve-env=NAME, so that the value is not printed.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import re

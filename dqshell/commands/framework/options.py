@@ -7,8 +7,6 @@ and their help from config/schema.py. Hidden options accept sqlite3's spellings,
 --help shows only the first sentence of the help of each of `sql_options`. The man page has all of it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from typing import Any

@@ -10,8 +10,6 @@ A hint names our word, and never a whole command line, because the other words m
 few words of other tools that are simply run are the `ALIASES` of catalog.py.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

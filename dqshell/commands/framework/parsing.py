@@ -10,15 +10,14 @@ Every command is declared with `@click.command(cls=Command)`. Beyond what click 
 what Tab offers. `read`, `peek` and `given_options` parse words by a list of options, without running a command.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
+lazy from click.shell_completion import CompletionItem
 
 from ...errors import Error, InterfaceError
 from ...errors.classes import Cancelled
@@ -26,13 +25,9 @@ from ...shell_command import shell_command
 from .other_tools import instead_of_option
 from .result import CommandResult
 
-if TYPE_CHECKING:
-    from click.shell_completion import CompletionItem
+type Values = dict[str, Any]  # of options, by name
 
-
-Values = dict[str, Any]  # of options, by name
-
-Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
+type Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
 ORDER = "order"  # a key of `call.values` and of a context's `meta`: the names of the given options, in their order
 OVERRIDDEN = "overridden"  # in a context's `meta`: a notice for each option of which only the last value is used

@@ -11,17 +11,13 @@ The result of a dry run also ends with an answer, such as "Nothing was changed. 
 parsing.Command prints the result, and returns its exit code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ...errors.facts import ExitCode
+lazy from ...output.console import Console
 
-if TYPE_CHECKING:
-    from ...output.console import Console
-
-Row = Mapping[str, Any]  # its values are those that JSON has
+type Row = Mapping[str, Any]  # its values are those that JSON has
 
 
 class CommandResult(NamedTuple):

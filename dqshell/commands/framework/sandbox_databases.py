@@ -3,11 +3,11 @@
 No request lists the databases of a cluster. But the nodes of a sandbox run on this machine, and their logs do.
 """
 
-from __future__ import annotations
-
 from ...cluster.status.node import Node
 from ...config import sandbox
 from ...errors import Error
+lazy from ...tools.history.log import open_newest
+lazy from ...tools.recovery.data_places import find_data
 
 
 def databases_of_sandbox(leader: Node) -> list[str] | None:
@@ -22,8 +22,5 @@ def databases_of_sandbox(leader: Node) -> list[str] | None:
 
 
 def _databases_in(directory: str) -> list[str]:
-    from ...tools.history.log import open_newest  # slow to import
-    from ...tools.recovery.data_places import find_data
-
     with find_data([directory]) as places, open_newest(places) as log:
         return list(log.databases())

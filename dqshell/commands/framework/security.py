@@ -1,7 +1,5 @@
 """Warn about insecure connection settings, and ask for the passphrase of a key."""
 
-from __future__ import annotations
-
 import os
 import stat
 import termios

@@ -13,8 +13,6 @@ says what the user probably meant:
 the prompt. `check_words` refuses the words of sqlite3 and psql that click would take for other options of ours.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable, Sequence

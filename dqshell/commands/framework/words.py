@@ -6,8 +6,6 @@ shell's:
     'my file.csv' "a\tb" it's   ->  ["my file.csv", "a\tb", "it's"]
 """
 
-from __future__ import annotations
-
 import re
 
 from ...errors import InterfaceError

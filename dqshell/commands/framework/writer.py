@@ -8,12 +8,12 @@ cli/main.py lets a ShellWriter write these commands. After `sudo dqshell -C prod
 Most runs suggest nothing, so the modules that do the work are imported only when a command is written.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from ...shell_command import CommandWriter, Sudo, UserChoices, exact_command, without_needless_dashes
 from ...system.environment import Environment
+lazy from .kept_options import missing_options
+lazy from .kept_sudo import typed_sudo
 
 
 class ShellWriter(CommandWriter):
@@ -30,15 +30,11 @@ class ShellWriter(CommandWriter):
     def sudo(self) -> Sudo | None:
         if "SUDO_COMMAND" not in self._environment.variables:
             return None
-        from .kept_sudo import typed_sudo
-
         return typed_sudo(self._environment.variables)
 
     def dqshell_command(self, words: tuple[str, ...]) -> str:
         if not self.choices.command:
             return super().dqshell_command(words)
-        from .kept_options import missing_options
-
         words = without_needless_dashes(words)
         end = words.index("--") if "--" in words else len(words)
         return exact_command("dqshell", *words[:end], *missing_options(self.choices, words), *words[end:])

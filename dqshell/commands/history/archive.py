@@ -12,8 +12,6 @@ The archive also keeps "the member's files": those, such as certificates, that t
 member back on a new machine.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

@@ -10,8 +10,6 @@ may not be committed. It also names the hidden "noise": heartbeats, by which an 
 they are alive.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
@@ -52,7 +50,7 @@ _PASS_ON_AFTER_SECONDS = 0.2  # seconds until the first rows that were found are
 
 _MAX_SHOWN_ROWS = 10  # in a summary: by entries, and as many by bytes
 
-_TableName = tuple[str, str]  # the database and the table
+type _TableName = tuple[str, str]  # the database and the table
 
 
 @click.command(cls=Command)

@@ -5,8 +5,6 @@ values of their rows, and writes a script that brings the old ones back: an INSE
 Nothing is run here. The user reads the script, and then runs it on the cluster.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -14,8 +14,6 @@ Kubernetes may erase a volume that loses its claim. So a plan first sets the rec
 and the user is told about that afterwards, even if the command fails.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager

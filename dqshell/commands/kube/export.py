@@ -5,8 +5,6 @@
 copying. This module reports what was left out, and prints the steps that remain for the user.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import closing
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The command `kube` itself, which only leads to its subcommands."""
 
-from __future__ import annotations
-
 import click
 
 from ...errors import InterfaceError

@@ -10,8 +10,6 @@ changes are read from there, `entries` has the number of the log's entry for eac
 `source.complete_after()` is the revision up to which rows are missing, or 0 if the history is complete.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime

@@ -4,8 +4,6 @@ It works like `kubectl get`, but reads the table `kine` in dqlite, or a backup o
 damaged or encrypted object does not end the list. It gets a warning at the end.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from copy import copy

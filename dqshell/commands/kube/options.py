@@ -8,8 +8,6 @@ it comes from, and whether it is complete. `chosen_source` opens the source that
     kube get pods --directory /backup/k8s --at 02:10  the same, as it was at that time
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 

@@ -12,8 +12,6 @@ rows. A "share" is the `SpaceUsed` by one resource or namespace. A "head" is the
 carries the number and the size of all rows of that key.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, astuple

@@ -6,14 +6,12 @@ these 40 rows tell which programs wrote which keys. The screen also shows how fa
 lags behind.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter, deque
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from time import localtime, strftime
 
 from ...errors import Error, Interrupted
@@ -142,7 +140,7 @@ def _as_json(sample: Sample) -> str:
     compaction = sample.compaction
     return json.dumps(
         {
-            "time": datetime.now(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z"),
+            "time": datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z"),
             "revision": compaction and compaction.revision,
             "compaction_lag": compaction and compaction.lag,
             "database_bytes": compaction and sample.pages[0],

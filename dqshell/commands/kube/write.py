@@ -8,8 +8,6 @@ Each command opens the table, and its source if it has one. It lets tools/kube/w
 to carrying_out.py, which shows them, asks, and writes.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 
@@ -116,7 +114,7 @@ def _undeletion_from(call: Call, kine: Kine, path: str, words: Sequence[str]) ->
         with options.file_source(call, path, HistoryLimits(entries=entries), is_for_writing=True) as source:
             try:
                 return undeletion(kine, source, _key(call, source.kine, words))
-            except (NotInSource, PartlyInSource, ProgrammingError):
+            except NotInSource, PartlyInSource, ProgrammingError:
                 if not source.has_earlier:
                     raise
         entries *= 4

@@ -4,8 +4,6 @@ One number can have several meanings: 5 is one of our exit codes, and also SQLit
 explanation of a server's code is the docstring of the class in errors/ that dqshell raises for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from inspect import getdoc
 

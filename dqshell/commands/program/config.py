@@ -1,7 +1,5 @@
 """Show and check the configuration, and find the clusters of other applications."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -193,7 +191,7 @@ def _has_data(call: Call, profile: Profile) -> bool:
     """Whether the application has a data directory on this machine. If so, it matters why its cluster was not found."""
     try:
         return bool(profile.data_directories(call.environment.variables))
-    except (NotInstalled, AccessDenied):
+    except NotInstalled, AccessDenied:
         return False
 
 

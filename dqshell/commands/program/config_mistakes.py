@@ -7,8 +7,6 @@ connecting to it.
 There can be two files: the user's own, and the machine's file, /etc/dqshell/config.toml, which is for all users.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

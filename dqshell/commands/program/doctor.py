@@ -1,7 +1,5 @@
 """Check this installation, and whether a cluster can be reached from it."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -5,8 +5,6 @@ opens a prompt on one that ends with that prompt. `dqshell sandbox up` starts on
 command for a node exists for both: `dqshell sandbox kill 1` on the command line, and `.kill 1` at the prompt.
 """
 
-from __future__ import annotations
-
 import os
 
 import click

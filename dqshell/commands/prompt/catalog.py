@@ -5,8 +5,6 @@ declared in a module of this package. `.nodes` is the command `dqshell nodes`, w
 the same function, but takes the cluster and the format from the session, so it has no options such as -s and -f.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from click import Option

@@ -4,12 +4,11 @@
 what the interpreter needs if the script stops, so that it can say what was done, and where to resume.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from functools import partial
 from typing import Any
+lazy from tempfile import mkstemp
 
 from ...cluster.status.target import Target
 from ...driver.routing.database_names import which_databases
@@ -20,6 +19,16 @@ from ..data.arguments import is_node_address
 from ..framework.call import run_at_prompt
 from ..framework.dot_command import Shell, check_no_transaction, dot_command, no_standard_input, on_off
 from .database import known_names
+lazy from ...system.atomic_file import AlreadyExists
+lazy from ...tools.backups.dump import CopyOptions
+lazy from ...tools.import_export.dumping import SqlDump
+lazy from ...tools.import_export.importing.like_sqlite3 import DotImport
+lazy from ...tools.import_export.importing.plan import ImportPlan, form_of
+lazy from ...tools.import_export.importing.run import Import
+lazy from ...tools.import_export.importing.source import ImportSource
+lazy from ...tools.import_export.importing.table import TargetTable
+lazy from ..data.copies import backup, restore
+lazy from ..data.fetching import dump_files
 
 _ITEMS_FOR_ONE_RESULT = 2  # items of the input for which a file stays open: the command that opens it, and the next one
 _BYTE_ORDER_MARK = "\ufeff"  # by which spreadsheets know UTF-8
@@ -77,8 +86,6 @@ def _import(shell: Shell, file: str, table: str, **options: Any) -> None:
 
 
 def _import_like_sqlite3(shell: Shell, file: str, table: str, options: dict[str, Any]) -> None:
-    from ...tools.import_export.importing.like_sqlite3 import DotImport
-
     importing = DotImport(shell.session, shell.console, file, table, options)
     shell.position.if_interrupted = importing.interrupted  # makes the error for Ctrl-C, with how far the import got
     importing.run()
@@ -88,11 +95,6 @@ def _import_detected(
     shell: Shell, file: str, table: str, options: dict[str, Any], header: bool, columns: list[str]
 ) -> None:
     """Import as `dqshell import` does, which detects the format."""
-    from ...tools.import_export.importing.plan import ImportPlan, form_of
-    from ...tools.import_export.importing.run import Import
-    from ...tools.import_export.importing.source import ImportSource
-    from ...tools.import_export.importing.table import TargetTable
-
     skipped_lines, skipped_records = 0, options.get("skip", 0)
     if TargetTable(shell.session, table).columns() is None:
         # The table is new, and its header comes after the skipped part. So --skip counts lines above the header.
@@ -137,17 +139,11 @@ def _dump(shell: Shell, *words: str, **options: object) -> None:
     if len(words) in (1, 2) and is_node_address(words[0]):
         _dump_from_node(shell, *words, replace="force" in options)
         return
-    from ...tools.import_export.dumping import SqlDump
-
     SqlDump(shell.session, shell.console, words, options, may_be_damaged=shell.is_on_files).run()
 
 
 def _dump_from_node(shell: Shell, address: str, name: str | None = None, *, replace: bool) -> None:
     """Copy the files of a database from one node, as go-dqlite's shell does."""
-    from ...system.atomic_file import AlreadyExists
-    from ...tools.backups.dump import CopyOptions
-    from ..data.fetching import dump_files
-
     session, console = shell.session, shell.console
     database = _chosen_database(shell, name)
     options = CopyOptions(console, session.readonly, session.databases)
@@ -185,8 +181,6 @@ def _backup(shell: Shell, file: str) -> None:
     Examples:
       .backup library.db
     """
-    from ..data.copies import backup
-
     run_at_prompt(backup, shell, _chosen_database(shell), file)
 
 
@@ -212,8 +206,6 @@ def _restore(shell: Shell, file: str, database: str | None = None, **options: ob
     Examples:
       .restore library.db library
     """
-    from ..data.copies import restore
-
     check_no_transaction(shell)
     run_at_prompt(restore, shell, file, _chosen_database(shell, database), **options)
 
@@ -294,8 +286,6 @@ def _excel(shell: Shell, path: str = "") -> None:
     if path == "-":
         raise InterfaceError(".excel writes a file, not standard output", advice="Name a file, or use `.mode csv`.")
     if not path:
-        from tempfile import mkstemp
-
         descriptor, path = mkstemp(".xlsx", "dqshell-")
         os.close(descriptor)
         shell.console.notice(f"the next result goes to {path}")

@@ -1,7 +1,5 @@
 """Dot-commands that show what the database contains."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ...driver import Session
@@ -11,6 +9,7 @@ from ...output.console import Cell
 from ...sql.references import references
 from ...sql.schema import create_statements, indented, index_lines, table_lines
 from ..framework.dot_command import Shell, dot_command
+lazy from ..data.measuring import show_size
 
 _database = partial(dot_command, "Database")
 
@@ -134,8 +133,6 @@ def _size(shell: Shell) -> None:
     The output lists the rows and pages of each table and index, and the free pages. It also estimates how much space
     VACUUM would give back.
     """
-    from ..data.measuring import show_size
-
     show_size(shell.session, shell.console, is_on_files=shell.is_on_files)
 
 

@@ -1,7 +1,5 @@
 """Write the pages of `.help`: one screen to begin with, topics for the rest, and links to SQLite's manual."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
@@ -13,8 +11,8 @@ from ...render.settings import MODE_NAMES
 from ..framework.dot_command import DotCommandSpec
 from ..framework.help import dot_explanation, dot_overview
 
-Commands = Mapping[str, DotCommandSpec]
-Rows = Mapping[str, str]
+type Commands = Mapping[str, DotCommandSpec]
+type Rows = Mapping[str, str]
 
 
 class Topic(NamedTuple):

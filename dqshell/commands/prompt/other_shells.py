@@ -7,8 +7,6 @@ None of these phrases is valid in SQLite. The interpreter asks `from_mysql` for 
     USE shop;                  .use shop
 """
 
-from __future__ import annotations
-
 from ...render.literals import identifier
 from ...sql.reading import ask
 from ...sqltext.quoting import text_literal, unquoted

@@ -1,7 +1,5 @@
 """Dot-commands that choose how results look."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ...errors import InterfaceError

@@ -5,10 +5,10 @@ docstring of a command is its help. A command that runs statements returns False
 remaining input must then not run (see framework/dot_command.py).
 """
 
-from __future__ import annotations
-
 from functools import partial
 from io import BufferedReader
+lazy import subprocess
+lazy from tempfile import NamedTemporaryFile
 
 from ...errors import Error, InterfaceError
 from ...errors.classes import Cancelled
@@ -103,8 +103,6 @@ def _shell(shell: Shell, line: str) -> None:
     Examples:
       .shell ls -l
     """
-    import subprocess
-
     shell.console.flush()
     keyboard = shell.console.environment.keyboard
     if keyboard.is_in_paste:  # read the rest of the paste now, or a command like ssh would swallow it
@@ -140,9 +138,6 @@ def _edit(shell: Shell, statement: str = "") -> bool | None:
       .edit
       .edit SELECT * FROM people
     """
-    import subprocess
-    from tempfile import NamedTemporaryFile
-
     text = statement
     if not text and (last := shell.recent.latest):
         text = with_values(last).rstrip()
@@ -215,8 +210,6 @@ def _run_script(shell: Shell, path: str) -> bool:
     if not path.startswith("|"):
         with open_script(path) as file:
             return shell.run_lines(file, path)
-    import subprocess
-
     process = subprocess.Popen(path[1:], shell=True, stdout=subprocess.PIPE)
     assert process.stdout is not None
     with process.stdout as output:

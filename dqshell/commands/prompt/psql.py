@@ -6,8 +6,6 @@ each line that begins with a backslash. help_topics.py has their help. A command
 session. An argument LINE takes the rest of the line as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from copy import copy
 from fnmatch import fnmatchcase
@@ -28,6 +26,7 @@ from .help_topics import MANUAL
 from .other_shells import columns_query, is_of_mysql
 from .psql_words import beside, path_of, plain, psql_words, schema_and_name
 from .watching import watch
+lazy from .psql_copy import run_copy
 
 _FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
 
@@ -250,8 +249,6 @@ def _echo(shell: Shell, line: str = "") -> None:
 
 @_command("copy", "[LINE]")
 def _copy(shell: Shell, line: str = "") -> None:
-    from .psql_copy import run_copy
-
     before = shell.recent.latest
     try:
         run_copy(shell, line)

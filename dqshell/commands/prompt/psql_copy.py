@@ -9,8 +9,6 @@ Only some of psql's options are known, and any other one is an error. psql loads
 large file or a pipe is committed in batches, unless a transaction is open. psql.py calls `run_copy`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import nullcontext

@@ -7,8 +7,6 @@ In psql, single quotes enclose a text, and are removed. Double quotes enclose th
 psql.py splits the arguments of backslash commands with `psql_words`, and later removes double quotes with `plain`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -3,8 +3,6 @@
 Named queries come from the configuration file, and from `.save`, which writes each to its own editable file.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

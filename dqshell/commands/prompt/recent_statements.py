@@ -5,8 +5,6 @@ Long INSERTs often differ only in a value in their middle. So `abridged` does no
 keeps its beginning, its end, and the places where it first differs from the others, with " ... " between them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby

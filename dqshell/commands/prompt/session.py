@@ -7,8 +7,6 @@ of its name, and an `offline` command runs without connecting first.
 to the session. A time limit is also stored in `shell.chosen.typed`, so that it still holds after `.connect`.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from ...cluster.status.target import Target
@@ -28,6 +26,9 @@ from . import queries
 from .database import is_known, known_names
 from .recent_statements import show_recent
 from .watching import watch
+lazy from ...monitoring.node_table import show_like_go_dqlite
+lazy from ..data.models import models
+lazy from ..framework import juju_models
 
 _command = partial(dot_command, "Session")
 
@@ -70,8 +71,6 @@ def _cluster(shell: Shell) -> None:
     On a terminal, the output is the same as that of .nodes. In a pipe, it has the format of go-dqlite's shell, so that
     scripts written for that shell keep working.
     """
-    from ...monitoring.node_table import show_like_go_dqlite
-
     show_like_go_dqlite(shell.console, Target.of(shell.session))
 
 
@@ -103,8 +102,6 @@ def _use(shell: Shell, database: str | None = None) -> None:
     Examples:
       .use library
     """
-    from ..framework import juju_models
-
     if database is None:
         raise InterfaceError("usage: .use DATABASE", advice=which_databases(known_names(shell.session)))
     check_no_transaction(shell)
@@ -123,8 +120,6 @@ def _query_models(shell: Shell, sql: str) -> None:
     Examples:
       .query-models SELECT name FROM unit
     """
-    from ..data.models import models
-
     run_at_prompt(models, shell, query=sql)
 
 

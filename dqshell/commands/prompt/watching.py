@@ -10,8 +10,6 @@ cannot be resumed. Whether a transaction around the .watch commits can depend on
 `stop_behind` in dqshell/sql/ending.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from time import strftime

@@ -9,8 +9,6 @@ that the newest lacks, because they were never committed. Or their logs have "pa
 each side may have committed transactions of its own since then. In that case, neither replaces the other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import click
@@ -98,7 +96,7 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Comma
     command = newest.application.recover_command(newest.place.path)
     if command and not any(inspection.parting for inspection in inspections):
         lines += ["If a majority is lost for good, run this on the machine with the newest data:", f"  {command}"]
-    rows = list(map(_row, inspections, reaches))
+    rows = list(map(_row, inspections, reaches, strict=False))
     is_damaged = any(inspection.damage for inspection in inspections)
     return CommandResult(rows, list(rows[0]), lines, exit_code=ExitCode.FAILED if is_damaged else ExitCode.OK)
 
@@ -267,7 +265,7 @@ def _labelled_rows(label: str, rows: Sequence[Sequence[str]]) -> Iterator[str]:
     """Yield a line for each row, with aligned cells. Only the first line has the label."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        yield _labelled_line(label, "  ".join(map(str.ljust, row, widths)).rstrip())
+        yield _labelled_line(label, "  ".join(map(str.ljust, row, widths, strict=False)).rstrip())
         label = ""
 
 

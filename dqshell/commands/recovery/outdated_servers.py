@@ -5,8 +5,6 @@ Suppose that the configuration file has `servers = ["10.0.0.1:9001", "10.0.0.2:9
 steps. A setting that still names one remaining member is good enough.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from operator import eq

@@ -27,8 +27,6 @@ The members and databases that dqshell remembers are reset only for this user on
 old lists, even after --move.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import suppress

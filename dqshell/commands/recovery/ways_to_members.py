@@ -10,8 +10,6 @@ cluster still runs. The directory has their addresses, but the user may have giv
     4. plain TCP
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

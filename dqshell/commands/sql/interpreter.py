@@ -8,10 +8,8 @@ to `run`, `run_file` or `run_lines`, and call `finish` at its end. What happens 
 `InputEnd` (dqshell/sql/ending.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 from ...config.schema import CLUSTER
 from ...config.settings import ChosenSettings
@@ -37,12 +35,13 @@ from ...wire.values import Value
 from ..framework.call import Quit
 from .kubernetes import KubernetesGuard, Page, labels
 from .resuming import ResumeTracker
-
-if TYPE_CHECKING:
-    from ...sql.batches import CombinedStatements
-    from ...sql.parameters import Parameters
-    from ..framework.dot_command import DotCommandSpec
-
+lazy from ...sql.batches import CombinedStatements
+lazy from ...sql.parameters import Parameters
+lazy from ..framework.dot_command import DotCommandSpec
+lazy from ..prompt.catalog import COMMANDS
+lazy from ..prompt.other_shells import from_mysql, is_of_mysql
+lazy from .resumable import find_command, is_quit, prepare_transaction
+lazy from .shrunk import after_shrinking
 
 _GIVE_A_STATEMENT = ("edit", "query-models", "run", "watch")  # dot-commands that run SQL from their arguments
 _LOOKAHEAD_ITEMS = 400  # following items that a statement is told about
@@ -109,8 +108,6 @@ class Interpreter:
     def commands(self) -> Mapping[str, DotCommandSpec]:
         """The dot-commands. They are imported on first use."""
         if self._commands is None:
-            from ..prompt.catalog import COMMANDS
-
             self._commands = COMMANDS
         return self._commands
 
@@ -258,7 +255,7 @@ class Interpreter:
             pass
         except OutputFailed as error:
             goes_on = self.failures.output_failed(error, in_statement=not isinstance(item, DotCommand))
-        except (OSError, Quit):
+        except OSError, Quit:
             raise  # these end the program, and are no failure of the item
         except Exception as error:
             sql = None if batch or isinstance(item, DotCommand) else item.text
@@ -281,8 +278,6 @@ class Interpreter:
 
     def _quits(self, item: Item) -> bool:
         """Whether the item ends the input, so that an interrupt before it leaves nothing undone."""
-        from .resumable import is_quit
-
         return isinstance(item, DotCommand) and is_quit(self, item.text)
 
     def _dispatch(
@@ -320,12 +315,8 @@ class Interpreter:
         if use := self.resuming.use:  # the ResumeTracker has parsed the line already
             command, words = use.command, use.words
         else:
-            from .resumable import find_command
-
             command, words = find_command(self, text)
         if self._one_transaction is not None:
-            from .resumable import prepare_transaction
-
             prepare_transaction(self._one_transaction, self, command, words)
         if self.options.echo:
             self.console.line(text)
@@ -337,8 +328,6 @@ class Interpreter:
 
     def _run_translation(self, sql: str) -> bool:
         """Run what stands for a phrase of MySQL, such as `.tables` for SHOW TABLES. Returns whether to go on."""
-        from ..prompt.other_shells import from_mysql
-
         translation = from_mysql(self, sql)
         if translation.startswith((".", "\\")):
             return self._run_command(translation)
@@ -391,8 +380,6 @@ class Interpreter:
                 latest.values = params
         ran = self._executor.ran
         if ran is not None and ran.may_shrink and not self.is_on_files:
-            from .shrunk import after_shrinking
-
             after_shrinking(ran, session, self.console)
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
@@ -456,6 +443,4 @@ def _is_of_mysql(sql: str) -> bool:
     """Whether this is a phrase of MySQL that we translate. Most statements are ruled out without a slow import."""
     if sql[:3].upper() not in ("SHO", "USE", "DES"):
         return False
-    from ..prompt.other_shells import is_of_mysql
-
     return is_of_mysql(sql)

@@ -10,12 +10,9 @@ The interpreter calls `KubernetesGuard` before a statement that may write. The g
 tools/kube/guards.py, and asks on a terminal. `labels` makes the table's binary values readable in a result.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from ...driver import Session
 from ...errors import Error
@@ -26,11 +23,12 @@ from ...sqltext.statement import BEGIN, Statement
 from ...sqltext.target import DEFINING_VERBS
 from ...sqltext.tokens import tokens
 from ...wire.values import Value
+lazy from ...tools.kube import guards
+lazy from ...tools.kube.guards import LOCKS, REWRITES, Danger
+lazy from ...tools.kube.kine import has_kine
+lazy from ...tools.kube.values import label
 
-if TYPE_CHECKING:
-    from ...tools.kube.guards import Danger
-
-Page = Sequence[tuple[Value, ...]]
+type Page = Sequence[tuple[Value, ...]]
 
 _USUAL_DATABASE = "k8s"
 _MODES_FOR_PEOPLE = ("auto", "table", "box", "column", "line", "list")
@@ -43,8 +41,6 @@ def is_kubernetes(session: Session) -> bool:
     with session.own_reads():
         if not session.run("SELECT 1 FROM sqlite_master WHERE name = 'kine' COLLATE NOCASE").fetchall():
             return False
-        from ...tools.kube.kine import has_kine
-
         return has_kine(session)
 
 
@@ -65,8 +61,6 @@ def warn_of_import(console: Console, session: Session, table: str, updates: bool
     `updates` says that the import may also change existing rows, which Kubernetes would not notice.
     """
     if (session.database == _USUAL_DATABASE or fold(table) == "kine") and is_kubernetes(session):
-        from ...tools.kube.guards import LOCKS, REWRITES
-
         _warn(console, session, [REWRITES, LOCKS] if updates and fold(table) == "kine" else [LOCKS])
 
 
@@ -118,8 +112,6 @@ class KubernetesGuard:
 
     def _dangers(self, statement: Statement, holds_lock: bool) -> list[Danger]:
         """The warnings for a statement: that Kubernetes will miss its change, and that it keeps the write lock."""
-        from ...tools.kube import guards
-
         dangers = []
         if unnoticed := guards.unnoticed(statement):
             dangers.append(unnoticed)
@@ -159,7 +151,6 @@ def labels(statement: Statement, console: Console) -> Callable[[Page], Page] | N
     wants_exact_values = settings.blobs or settings.quote
     if not is_for_a_person or wants_exact_values or not _uses_kine(statement):
         return None
-    from ...tools.kube.values import label
 
     def labelled(value: Value) -> Value:
         if isinstance(value, bytes):

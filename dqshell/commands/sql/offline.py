@@ -13,8 +13,6 @@ transaction. If the cluster still runs on other machines, that needs --unsafe, u
 file, an archive, an earlier state, and the directory of a running node are read-only.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager

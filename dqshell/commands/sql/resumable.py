@@ -22,14 +22,11 @@ The methods of the ledger only take notes. Each says what the command does:
     obstruct         the script cannot be resumed after it, for this reason
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ...errors import Error
 from ...output.output_file import kind_of
@@ -46,9 +43,10 @@ from ..framework.parsing import Values
 from ..prompt import queries
 from ..prompt.data import destination, send_results
 from ..prompt.psql_words import beside, path_of
-
-if TYPE_CHECKING:
-    from ...sql.one_transaction import OneTransaction
+lazy from ...sql.one_transaction import OneTransaction
+lazy from ...tools.import_export.importing.like_sqlite3 import end_rows_with_newline
+lazy from ..prompt.psql import find_psql
+lazy from ..prompt.psql_copy import parts_of
 
 _QUIT_NAMES = r"exit quit \q \quit"
 
@@ -98,8 +96,6 @@ class CommandUse:
 def find_command(shell: Shell, text: str) -> tuple[DotCommandSpec, list[str]]:
     """The dot-command or backslash command in a line, and its words. Raises InterfaceError."""
     if text[0] == "\\":
-        from ..prompt.psql import find_psql
-
         return find_psql(text)
     return find(shell.commands, text)
 
@@ -206,8 +202,6 @@ def _import(use: CommandUse) -> Treatment:
     if "v" in options:
         use.ledger.shows()
     if options.keys().isdisjoint(("csv", "ascii", "h", "columns")):
-        from ...tools.import_export.importing.like_sqlite3 import end_rows_with_newline
-
         use.ledger.repeat(lambda: end_rows_with_newline(use.shell.console.settings))
     use.ledger.names(table, only_reads=False)
     use.ledger.changes(COUNTERS)
@@ -215,8 +209,6 @@ def _import(use: CommandUse) -> Treatment:
 
 
 def _copy(use: CommandUse) -> Treatment:
-    from ..prompt.psql_copy import parts_of
-
     source, is_export, path = parts_of(" ".join(use.words))
     if is_export:
         _exports(use, path)

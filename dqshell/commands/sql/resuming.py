@@ -21,12 +21,9 @@ the number: it records it on this machine, so that a later run refuses it. Only 
 obeyed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from enum import Enum, auto
-from typing import TYPE_CHECKING
 
 from ...errors import Error, Refused
 from ...output.report import InputPlace
@@ -37,17 +34,18 @@ from ...sql.resuming.upcoming import NestedInput, ScriptPieces
 from ...sql.script import DotCommand, Item
 from ...sqltext.statement import Statement, parsed
 from ...sqltext.tokens import tokens
-
-if TYPE_CHECKING:
-    from ...output.output_file import OutputFile
-    from ...sql.resuming.withheld import WithheldRecord
-    from ..framework.dot_command import Shell
-    from .resumable import CommandUse
+lazy from ...output.output_file import OutputFile
+lazy from ...sql.resuming.looking_ahead import LookAhead
+lazy from ...sql.resuming.shell_lines import replaces_file
+lazy from ...sql.resuming.withheld import WithheldRecord
+lazy from ..framework.dot_command import Shell
+lazy from ..prompt.other_shells import from_mysql
+lazy from .resumable import CommandUse, describe_line
 
 _MAX_WITHHELD_NUMBERS = 20  # numbers that are remembered for a script
 _ERROR_SWITCHES = ("bail", "\\set", "\\unset")  # commands that can decide whether the script stops at an error
 
-Fingerprint = tuple[int, int, int] | None
+type Fingerprint = tuple[int, int, int] | None
 
 
 class _Stage(Enum):
@@ -225,8 +223,6 @@ class ResumeTracker:
         return reason
 
     def _record(self) -> WithheldRecord:
-        from ...sql.resuming.withheld import WithheldRecord
-
         return WithheldRecord(self._identity)
 
     # The run that is resumed.
@@ -321,7 +317,6 @@ class ResumeTracker:
 
     def _missing_state(self, first: int, pending: Item | None = None) -> str:
         """What the items from `first` on need, and would lack; or "". The `pending` item is not in the ledger yet."""
-        from ...sql.resuming.looking_ahead import LookAhead
 
         def describe(ledger: Ledger, item: Item, script: str) -> NestedInput | None:
             use = _describe(self._shell, ledger, item, script)
@@ -358,8 +353,6 @@ class _ResumePoint:
         has got since would be doubled. It writes every other file anew. Among those other outputs, only a |COMMAND can
         therefore get its results twice.
         """
-        from ...sql.resuming.shell_lines import replaces_file
-
         for index, output in enumerate(self._outputs):
             if index == 0 and self._is_continued:
                 is_doubled = output.written > self._written and (output.path[0] == "|" or os.path.isfile(output.path))
@@ -381,13 +374,9 @@ def _describe(shell: Shell, ledger: Ledger, item: Item, script: str) -> CommandU
                     ledger.repeat(lambda: shell.session.foreign_keys.skipped(statement))
                 ledger.runs(statement, lambda: shell.session.run(statement).fetchall())
                 return None
-            from ..prompt.other_shells import from_mysql
-
             text = from_mysql(shell, text)
             if not text:
                 return None
-        from .resumable import describe_line  # plain SQL needs none of the dot-commands' modules
-
         return describe_line(shell, ledger, text, script)
     except Error:  # running the item will raise the same error, so it leaves nothing behind
         return None

@@ -27,14 +27,11 @@ The decisions also depend on these parts of the `Call`:
     call.chosen["servers"]  the servers, wherever they come from; also those of a cluster that dqshell has offered
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 import click
 
@@ -67,10 +64,10 @@ from ..framework.unknown_words import (
     variable_error,
 )
 from .interpreter import Interpreter
-
-if TYPE_CHECKING:
-    from ..framework.dot_command import DotCommandSpec
-
+lazy from ...tools.backups.compressed import is_sqlite_file, why_not_sqlite_file
+lazy from ...tools.history.opened import session_on
+lazy from ..framework.dot_command import DotCommandSpec
+lazy from .offline import OFFLINE_COMMANDS, open_offline
 
 _LEADER_SEARCH_SECONDS = 0.3  # seconds to find a leader who can say that a database is new
 _BEGIN = """To begin:
@@ -240,8 +237,6 @@ def _is_offline(call: Call, words: Sequence[str]) -> bool:
         return True
     if not words or not os.path.isfile(words[0]):
         return False
-    from ...tools.backups.compressed import is_sqlite_file
-
     has_cluster_option = call.values["cluster"] or call.values["servers"]
     if has_cluster_option or (call.names_cluster and "/" not in words[0]):
         return False
@@ -264,8 +259,6 @@ def _check_for_a_file(call: Call, word: str) -> None:
             return
     elif call.chosen["servers"]:  # the user has accepted the only cluster that is known
         return
-    from ...tools.backups.compressed import why_not_sqlite_file
-
     advice = "If you mean a database of a cluster, name the cluster with -s or -C."
     if os.path.isfile(word) and not os.access(word, os.R_OK):
         advice = f"Try sudo. {advice}"
@@ -279,9 +272,6 @@ def _run_offline(call: Call, words: Sequence[str]) -> int:
     one. Changes are written to the files only at the end, and only if the whole input has succeeded. Only a script
     may change them, so the prompt is read-only.
     """
-    from ...tools.history.opened import session_on
-    from .offline import OFFLINE_COMMANDS, open_offline
-
     values = call.values
     values["servers"] = values["servers"] or "none"  # a placeholder, so that `call.chosen` offers no known cluster
     if words and words[0] and not is_to_be_run(words[0]):

@@ -6,8 +6,6 @@ has received those pages, so this module waits for the followers. It warns of wh
 auto_vacuum, any transaction can shrink the database.
 """
 
-from __future__ import annotations
-
 from ...cluster.readiness import roll_call
 from ...cluster.status.poller import ClusterPoller
 from ...cluster.status.target import Target
@@ -55,7 +53,7 @@ def _await_followers(session: Session, console: Console) -> None:
         doubt = f"{listed(lagging)} {plural(len(lagging), 'has', 'have')} not received these pages yet"
         if not lagging:
             return
-    except (Cancelled, Interrupted):
+    except Cancelled, Interrupted:
         note()  # the interrupt is for whatever comes next
         doubt = "dqshell was interrupted before all nodes had received these pages"
     except Error as error:

@@ -10,8 +10,6 @@ long as thousands, if a huge value is built for it. So each row gets a weight, w
 The weight is squared if the statement also searches in values, as LIKE and instr() do.
 """
 
-from __future__ import annotations
-
 import re
 
 from ...sqltext.quoting import folded_name

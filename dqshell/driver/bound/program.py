@@ -20,8 +20,6 @@ register that has the address to return to, and so identifies the subroutine or 
 jump to.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import inf
 from typing import Any, NamedTuple, Protocol

@@ -10,8 +10,6 @@ For example, a step of a trigger on the table `books` loses its OLD:
     DELETE FROM loans WHERE book = (SELECT t."id" FROM main."books" AS t)
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...sqltext.definition import after_keyword

@@ -10,8 +10,6 @@ the writes of the lost transaction. If `books` has 900 rows there, and the trans
 Each of these queries only reads, has a bound itself, and is sent only once.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from math import inf

@@ -17,8 +17,6 @@ bounded as the query that finds its rows, and so are the steps of its triggers, 
 foreign keys. Each method whose name begins with `_of_` returns work in examined rows; `_Change.rows` are changed rows.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -49,7 +47,7 @@ _BYTES_PER_ROW = 10  # when a whole database is checked or rewritten, this many 
 _MAX_PASSES = 4  # for triggers that fill the tables which other triggers read
 _MAX_CHANGES = 2000  # changes that one statement may set off; a trigger's step or a foreign key's action counts as one
 
-Parts = Sequence[tuple[str, int]]
+type Parts = Sequence[tuple[str, int]]
 """The SQL of statements, each with how often it runs."""
 
 

@@ -10,8 +10,6 @@ and tried in halves. For a pack of 8 rows, of which the sixth is bad:
 After a pack in which more than a quarter of the rows were bad, the next pack is tried row by row.
 """
 
-from __future__ import annotations
-
 import os
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -30,8 +28,9 @@ from ..quirks.releases import COUNTS_IN_A_BYTE, identify
 from ..sessions.binding import BulkWork
 from ..sessions.session import Session
 from .pack import Pack
+lazy from ..quirks.many_parameters import with_values
 
-Row = Sequence[Value]
+type Row = Sequence[Value]
 
 
 MAX_CAREFUL_BATCH_ROWS = 500  # limit of a batch with bad rows, which may be tried one by one while other writers wait
@@ -162,8 +161,6 @@ class InsertStatement(BulkWork):
     def _send_literals(
         self, connection: Connection, sql: str, pack: Pack, reply_timeout: Callable[[], Patience]
     ) -> Result:
-        from ..quirks.many_parameters import with_values  # only the oldest servers need it
-
         return connection.exec(with_values(sql, pack.values, None), reply_timeout=reply_timeout())
 
     def _work_while_waiting(self) -> bool:

@@ -24,8 +24,6 @@ Unless the caller has a transaction, each of these methods calls the next:
 A batch that was rolled back is never counted. `_account_for` counts the others, and reports their bad rows.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial

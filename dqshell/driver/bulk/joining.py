@@ -14,8 +14,6 @@ The caller must check the rows themselves, because a subquery among them is eval
 last row alone, so that changes() tells the same afterwards.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from ...sqltext.counters import CHANGES, TOTAL_CHANGES, counters_called

@@ -19,8 +19,6 @@ A "place" is the position of a column in a row. A "lookalike" is a second value 
 A "pack" has the values of several rows, which are sent in one statement. DEFAULT stands for a value that a row omits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from typing import NamedTuple

@@ -11,8 +11,6 @@ column in a row. A "lookalike" is a second value that a field of a file may stan
 text '1'. Only `import --on-conflict` has those (see merge.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from itertools import chain
@@ -25,7 +23,7 @@ from ..node.connection import Connection
 from ..node.exchange import Patience
 from ..sessions.binding import BulkWork
 
-Origin = Callable[[int], object]
+type Origin = Callable[[int], object]
 
 
 class Pack:

@@ -8,8 +8,6 @@ PRAGMA defer_foreign_keys would be simpler. But while one parent is missing, SQL
 new row. Without an index, one orphan then makes a batch hold the write lock for minutes, and its COMMIT names no row.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 The functions return parts of sentences, for errors and warnings about a node that keeps a query or a lock open.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...shell_command import shell_command

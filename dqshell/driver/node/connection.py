@@ -16,15 +16,13 @@ These attributes of Exchange recur here. `_ahead` has the requests that were sen
 read before the program asked for them. A "schema byte" is the version of a request's format.
 """
 
-from __future__ import annotations
-
 import logging
 from abc import ABC
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial, wraps
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate
 
 from ...errors.classes import (
     Busy,
@@ -59,18 +57,16 @@ _JOINED_PAGE_BYTES = 1 << 15  # larger pages of a result would take more memory,
 # This query ends at once, and its result is too small to be cut off. So it need not be awaited before a close.
 SCHEMA_VERSION = "PRAGMA schema_version"
 
-Meanwhile = Callable[[], bool]
+type Meanwhile = Callable[[], bool]
 
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
 
 _IN_CHECKPOINT = 5, "checkpoint in progress"  # the code and the text of the refusal
 _RETRY_PAUSE_SECONDS = 0.002  # seconds before a refused request is sent again
 
 
-def _waits_for_checkpoint(
-    request: Callable[Concatenate[Connection, _P], _T],
-) -> Callable[Concatenate[Connection, _P], _T]:
+def _waits_for_checkpoint[**P, T](
+    request: Callable[Concatenate[Connection, P], T],
+) -> Callable[Concatenate[Connection, P], T]:
     """Repeat a request while the leader makes a checkpoint, for at most the connection's `timeout`.
 
     New servers make checkpoints in another thread, and meanwhile refuse all SQL, even SELECT 1 and ROLLBACK. They do so
@@ -78,7 +74,7 @@ def _waits_for_checkpoint(
     """
 
     @wraps(request)
-    def repeat(connection: Connection, /, *arguments: _P.args, **named: _P.kwargs) -> _T:
+    def repeat(connection: Connection, /, *arguments: P.args, **named: P.kwargs) -> T:
         deadline = None
         while deadline is None or not deadline.has_passed:
             try:
@@ -260,7 +256,7 @@ class Connection(Requests, ABC):
                     return
                 decoder.begin()
                 page, complete = decoder.decode(frame.body) if frame.type == messages.Rows.type else ([], False)
-            except (LocalProtocolError, RemoteProtocolError):
+            except LocalProtocolError, RemoteProtocolError:
                 page, complete = [], False
             if not complete or decoder.is_converted:
                 if frame is not None:

@@ -13,18 +13,13 @@ application sends such requests to the next leader anyway. A copy of a database 
 the user's SQL in it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 from ...errors import Error, NodeUnreachable
 from ...errors.classes import ConnectionDropped, ConnectionLost, NoAnswer, NotSent, ReadCutOff
 from ...errors.facts import Contact
 from ...shell_command import shell_command
-
-_Answer = TypeVar("_Answer")
 
 LARGE_COPY_BYTES = 1 << 24  # a smaller copy takes a node only milliseconds, and little memory
 
@@ -45,7 +40,7 @@ def died_in_routine(error: Error) -> bool:
     return isinstance(error, (NodeUnreachable, NotSent)) and not isinstance(error.__cause__, NoAnswer)
 
 
-def with_one_more_leader(ask: Callable[[], _Answer]) -> _Answer:
+def with_one_more_leader[Answer](ask: Callable[[], Answer]) -> Answer:
     """Call `ask`, which runs queries of our own on a session. If the leader fails meanwhile, call it once more.
 
     Each query must only read the schema, or pass once over a table. Such queries are harmless to repeat, although the

@@ -19,8 +19,6 @@ So a transfer of the leadership is advised as a way to end the query, but only w
 rows ends only by itself, or by a restart. A node is "deposed" once another node has taken the leadership.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -15,14 +15,12 @@ A `reply_timeout` is a function that decides, while the node is silent, how much
 one, the fixed `timeout` applies.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
+from typing import Any, ClassVar, Protocol, cast
 from weakref import WeakSet
 
 from ...errors import Error, InterfaceError
@@ -38,16 +36,14 @@ from ..transport.stream import MAX_SEND_BYTES, Stream, WaitExpired, is_from_netw
 from ..transport.tcp import GIVEN_UP
 from .silence import CHECK_INTERVAL_SECONDS, Inquiry, Silence
 from .spool import Spool, is_last
-
-if TYPE_CHECKING:
-    from .trace import TraceFile
+lazy from .trace import TracedStream, TraceFile, for_library
 
 _log = logging.getLogger(__name__)
 
 TRACE_VARIABLE = "DQSHELL_TRACE"
 
 # Called with the seconds of silence so far. Returns how many more to wait, or raises an error.
-Patience = Callable[[float], float]
+type Patience = Callable[[float], float]
 
 _BUFFER_BYTES = 1 << 18
 # A proxy may acknowledge a request at once, and pass it on slowly. So each page of a request delays an inquiry.
@@ -78,8 +74,6 @@ def current_trace() -> TraceFile | None:
     """The file in which new connections are traced, if there is one."""
     if Exchange.trace_file is not None or not (path := os.environ.get(TRACE_VARIABLE)):
         return Exchange.trace_file
-    from .trace import for_library  # seldom needed
-
     return for_library(path)
 
 
@@ -87,8 +81,6 @@ def _traced(stream: Stream, address: str) -> Stream:
     file = current_trace()
     if file is None:
         return stream
-    from .trace import TracedStream
-
     return cast(Stream, TracedStream(stream, address, file))
 
 

@@ -1,7 +1,5 @@
 """Define the time limits of a session."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 SILENCE = 600.0  # seconds; no finite statement on a database in memory is known to take this long

@@ -4,8 +4,6 @@ The driver prints nothing itself. The shell passes in a subclass that shows the 
 program may pass its own.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 

@@ -5,11 +5,8 @@ for SQL. The base class (exchange.py) sends bytes and reads frames. Its attribut
 request has no complete answer, and `_heard` once the node has ever answered.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Generator
-from typing import TYPE_CHECKING
 
 from ...errors.classes import (
     ConnectionLost,
@@ -26,10 +23,8 @@ from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
 from ..transport.stream import Stream
 from .exchange import Exchange, Patience
-
-if TYPE_CHECKING:
-    from ...wire.files import FileEnd, FileStart
-    from ..transport.certificate import Certificate
+lazy from ...wire.files import FileEnd, FilesDecoder, FileStart
+lazy from ..transport.certificate import Certificate
 
 _log = logging.getLogger(__name__)
 
@@ -103,15 +98,13 @@ class Requests(Exchange):
         self._question(messages.Db, messages.Open(database))
         self.database = database
 
-    def dump(self, database: str) -> Generator[FileStart | bytes | FileEnd, None, None]:
+    def dump(self, database: str) -> Generator[FileStart | bytes | FileEnd]:
         """Copy the database's main file and WAL from this node: for each, its name and size, its content in pieces, and
         its end.
 
         The server builds the whole answer in memory first. Servers up to 1.18.2 answer with two empty files if the
         database does not exist.
         """
-        from ...wire.files import FilesDecoder
-
         self._send(messages.encode(messages.Dump(database)), None)
         self._is_dumping = True
         try:
@@ -145,19 +138,19 @@ class Requests(Exchange):
             return self.database is None
         return isinstance(request, (messages.Leader, messages.Cluster, messages.Describe, messages.Dump))
 
-    def _expect(
+    def _expect[R: messages.Response](
         self,
-        expected: type[messages.AnyResponse],
+        expected: type[R],
         request: messages.Request,
         *,
         kind: str = "other",
         statement: str | None = None,
         reply_timeout: Patience | None = None,
-    ) -> messages.AnyResponse:
+    ) -> R:
         self._send(messages.encode(request), reply_timeout, only_asks=self._only_asks(request))
         return self._check(expected, self._only_frame(reply_timeout), kind, statement)
 
-    def _question(self, expected: type[messages.AnyResponse], request: messages.Request) -> messages.AnyResponse:
+    def _question[R: messages.Response](self, expected: type[R], request: messages.Request) -> R:
         """Send a request that changes nothing, so a lost answer leaves nothing in doubt.
 
         A lost answer therefore raises NodeUnreachable in place of OutcomeUnknown.
@@ -185,9 +178,7 @@ class Requests(Exchange):
             unreachable = NodeUnreachable(message, code=error.code, node=self.address, advice=advice)
             raise unreachable.amended(mismatch=mismatch) from error
 
-    def _check(
-        self, expected: type[messages.AnyResponse], frame: Frame, kind: str, statement: str | None
-    ) -> messages.AnyResponse:
+    def _check[R: messages.Response](self, expected: type[R], frame: Frame, kind: str, statement: str | None) -> R:
         """Decode the `expected` response. Raises the error for a failure, or for any other response."""
         response = self._decode(frame)
         if isinstance(response, expected):

@@ -13,8 +13,6 @@ a low weight as voters, so they avoid a marked one.
 For example, a node of weight 5 that keeps a query open gets the weight (0x2D3 << 53) + 5.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 from ...shell_command import shell_command

@@ -15,8 +15,6 @@ take the outcome of one statement for that of its call.
 An exception that arrives just before or after a statement has no `outcome`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any

@@ -10,8 +10,6 @@ evidence: the kernel's counters for the connection, and an "inquiry", which asks
     only this answer       the node answers others, which it could not if it were still working on ours (packet_loss.py)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -23,7 +21,7 @@ from ..transport.tcp import Tcp
 CHECK_INTERVAL_SECONDS = 1.0
 
 # Asks the node on other connections, for some seconds. Returns what the network has lost, or "".
-Inquiry = Callable[[], str]
+type Inquiry = Callable[[], str]
 
 
 class Awaited(NamedTuple):

@@ -4,8 +4,6 @@ A frame is one message of dqlite's protocol, and a long result has many. On some
 crash its node. So if a program fetches rows slowly, `Exchange.read_on` stores the rest here, and the query ends.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 
 from ...system.backlog import Backlog

@@ -16,8 +16,6 @@ Unless values are asked for, the user's data is masked, as the number in the fir
 only counted.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat
@@ -305,7 +303,7 @@ def _describe_answer(frame: Frame, with_values: bool) -> str:
         if frame.type == framing.ROWS:
             return _rows(frame.body, with_values)
         return _response(messages.decode_response(frame), with_values)
-    except (LocalProtocolError, RemoteProtocolError):
+    except LocalProtocolError, RemoteProtocolError:
         return "it cannot be decoded"
 
 

@@ -13,8 +13,6 @@ that is done only for a result that is known to be wide. Most queries with `*` a
 this machine's pages.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from itertools import dropwhile, pairwise

@@ -1,7 +1,5 @@
 """Turn the objects that a program gives as parameters into SQL values, as Python's sqlite3 does."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime, time
@@ -9,6 +7,7 @@ from functools import lru_cache
 from itertools import islice
 from operator import index
 from typing import Any
+lazy import sqlite3
 
 from ...errors import ProgrammingError
 from ...wire.values import Value
@@ -78,8 +77,6 @@ def _apply_adapter(value: Any, adapters: Mapping[type, Any]) -> Any:
         return adapters[type(value)](value)
     if not hasattr(value, "__conform__"):
         return value
-    import sqlite3
-
     return sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
 
 
@@ -102,7 +99,7 @@ def _to_sql_value(value: Any) -> Value:
         return _from_numpy(value)
     try:
         return memoryview(value).tobytes()  # any buffer is a blob, such as an array
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise _no_value(value) from None
 
 

@@ -7,8 +7,6 @@ statement raises TransactionLost until `rollback`.
 A node sends one result at a time. So before the next statement, the unread rows of the last one are read into memory.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
@@ -41,8 +39,8 @@ from .first_query import FirstQuery
 
 _log = logging.getLogger(__name__)
 
-Parameters = Sequence[object] | Mapping[str, object]
-RowFactory = Callable[[Any, Any], Any]
+type Parameters = Sequence[object] | Mapping[str, object]
+type RowFactory = Callable[[Any, Any], Any]
 
 
 class Warning(Exception):

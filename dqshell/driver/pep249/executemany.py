@@ -9,8 +9,6 @@ Outside a transaction, an error can come after some rows were committed. `after_
 the program does not repeat all rows.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -34,6 +32,7 @@ from ..sessions.binding import bound
 from ..sessions.session import Session
 from ..sessions.transaction import Lock
 from .adapting import is_sequence, plain_types, sql_parameters, sql_values
+lazy from ..bulk.joining import can_join
 
 _SUBQUERY = frozenset(("SELECT", "IN"))  # a joined INSERT would evaluate a subquery only once for all its rows
 
@@ -144,8 +143,6 @@ class ManyRows:
 
     def _may_join(self, insert: ParameterRow) -> bool:
         """Whether one INSERT of several rows certainly does the same as one for each of them."""
-        from ..bulk.joining import can_join
-
         target = self.statement.target
         upsert = set(tokens(insert.behind))
         if target is None or upsert & _SUBQUERY or counters_called(insert.behind):

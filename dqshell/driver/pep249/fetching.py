@@ -5,14 +5,13 @@ statement, connection.py calls `receive`, which reads the rest into memory. `row
 and `text_factory`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import lru_cache, partial
 from itertools import chain
 from typing import Any, NoReturn
+lazy import sqlite3
 
 from ...errors import Abandoned, Error, Interrupted
 from ...errors.classes import ReadCutOff
@@ -21,7 +20,7 @@ from ...wire.rows import Page
 from ...wire.values import Value
 from ..sessions.background import Pages
 
-Values = tuple[Value, ...]
+type Values = tuple[Value, ...]
 
 
 class Unfetched:
@@ -79,8 +78,6 @@ def row_maker(cursor: Any) -> Callable[[Values], Any] | None:
     make_row, make_text = cursor.row_factory, cursor.connection.text_factory
     if make_row is None and make_text is str:
         return None
-    import sqlite3
-
     if isinstance(make_row, type) and issubclass(make_row, sqlite3.Row):
         cursor = _cursor_of_sqlite(tuple([column[0] for column in cursor.description]))
     finish = tuple if make_row is None else partial(make_row, cursor)
@@ -94,7 +91,5 @@ def row_maker(cursor: Any) -> Callable[[Values], Any] | None:
 @lru_cache(maxsize=256)
 def _cursor_of_sqlite(names: tuple[str, ...]) -> Any:
     """A real sqlite3 cursor with these column names, because sqlite3.Row accepts no other kind of cursor."""
-    import sqlite3
-
     with closing(sqlite3.connect(":memory:")) as connection:
         return connection.execute(f"SELECT {', '.join(f'0 AS {quoted(name)}' for name in names)} WHERE 0")

@@ -13,8 +13,6 @@ The version changes whenever another connection commits. It means something only
 reconnection the write raises TransactionLost.
 """
 
-from __future__ import annotations
-
 from ...errors import BusySnapshot, TransactionLost
 from ...errors.facts import Effect
 from ...sqltext.pragmas import WRITING_PRAGMAS

@@ -1,11 +1,8 @@
 """Define the functions and constants of PEP 249's module, and `run_transaction`. `dqshell.driver` exports them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from datetime import date, datetime, time
 from time import localtime
-from typing import TypeVar
 
 from ...errors import ConfigurationError, InterfaceError, NotApplied, ProgrammingError
 from ..routing.from_settings import choose, credentials, idle_limit, network_of, usable
@@ -14,8 +11,6 @@ from ..routing.network import Limits
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
 from .connection import DatabaseConnection, autocommit_flag
-
-T = TypeVar("T")
 
 # In SQLite, a value has a type, and a column has none. So the type codes in a cursor's `description` are None, and
 # never equal one of these.
@@ -71,7 +66,7 @@ def connect(
     return DatabaseConnection(session, is_autocommit, str(chosen["begin"]))
 
 
-def run_transaction(connection: DatabaseConnection, function: Callable[[DatabaseConnection], T]) -> T:
+def run_transaction[T](connection: DatabaseConnection, function: Callable[[DatabaseConnection], T]) -> T:
     """Call `function(connection)` in a transaction, commit it, and return what the function returned.
 
     If the transaction was lost with its leader and certainly not applied, the function is called again, unless one of
@@ -85,7 +80,7 @@ def run_transaction(connection: DatabaseConnection, function: Callable[[Database
         return attempts.repeat(lambda: _attempt(connection, function), after=NotApplied)
 
 
-def _attempt(connection: DatabaseConnection, function: Callable[[DatabaseConnection], T]) -> T:
+def _attempt[T](connection: DatabaseConnection, function: Callable[[DatabaseConnection], T]) -> T:
     try:
         connection.execute("BEGIN IMMEDIATE")  # so that no other writer comes between a read and a write
         connection.is_supervised = True

@@ -23,15 +23,12 @@ for one page gets short ones, and we put the real names back. `wide` knows which
 wide rows.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import islice, takewhile
-from typing import TYPE_CHECKING
 
 from ...errors.classes import DatabaseError, LocalProtocolError, ProgrammingError
 from ...sqltext.patterns import STRING_RUN
@@ -50,10 +47,11 @@ from ..node.wide_rows import LARGEST_PAGE_BYTES
 from .releases import OUR_NAME_PREFIX
 from .result_columns import MAX_COLUMNS, fill_a_page, long_names, may_list_long_names
 from .typed_columns import GuardedTable, TypedColumns, queries_for
-
-if TYPE_CHECKING:
-    from ...sqltext.side_effects import RowChange, SideEffects
-    from .value_triggers import ValueTriggers
+lazy from ...sqltext.schema import SchemaReader
+lazy from ...sqltext.side_effects import RowChange, SideEffects, direct_changes
+lazy from .expressions import as_expressions, names_of, returning_expressions, returning_short_names
+lazy from .typed_values import check_default, check_generated
+lazy from .value_triggers import ValueTriggers
 
 _log = logging.getLogger(__name__)
 
@@ -213,8 +211,6 @@ class DeclaredTypes:
 
     def _ask_for_names(self, connection: Connection, sql: str) -> list[str]:
         """Ask the server for the names of a query's columns, without running the query."""
-        from .expressions import names_of
-
         try:
             rows = connection.query(names_of(sql), reply_timeout=self._reply_timeout())
             rows.fetchall()
@@ -258,8 +254,6 @@ class DeclaredTypes:
         If that form fails, `_compile` raises any error in the user's own SQL. Otherwise the names may be out of date.
         They are read again, and the query is repeated if their number has changed.
         """
-        from .expressions import as_expressions
-
         _log.debug("rewriting the query to return expressions: it may have DATETIME or BOOLEAN columns, or long names")
         try:
             rows = connection.query(as_expressions(sql, len(names)), params, behind, limit)
@@ -333,8 +327,6 @@ class DeclaredTypes:
         if not written:
             return
         if self._triggers is None:
-            from .value_triggers import ValueTriggers
-
             self._triggers = ValueTriggers(connection, self._reply_timeout, typed.has_temporary_schema)
         self._triggers.before_write(written, in_transaction)
 
@@ -342,8 +334,6 @@ class DeclaredTypes:
         self, connection: Connection, typed: TypedColumns, statement: Statement, table: str
     ) -> list[GuardedTable]:
         """The guarded tables that a write to `table` can reach, also through views, triggers and foreign keys."""
-        from ...sqltext.side_effects import direct_changes
-
         changes = direct_changes(statement, table)
         if changes not in self._written:
             ask = partial(self._ask, connection)
@@ -365,9 +355,6 @@ class DeclaredTypes:
         may_be_long = typed.wide.may_give_long_names(sql) or may_list_long_names(sql[sql.upper().find("RETURNING") :])
         if (typed.are_none and not may_be_long) or sql in self._returning:
             return
-        from ...sqltext.schema import SchemaReader
-        from .expressions import returning_expressions, returning_short_names
-
         target = statement.target
         if target is None:
             return
@@ -395,8 +382,6 @@ class DeclaredTypes:
     def _prepare_change(self, connection: Connection, statement: Statement, in_transaction: bool) -> None:
         """Prepare for a statement that may change the schema or the connection."""
         if statement.verb == "ALTER" and not self.unguarded:
-            from .typed_values import check_default, check_generated
-
             check_default(statement.sql)
             check_generated(statement, partial(self._ask, connection))
         if self._triggers is not None:
@@ -418,8 +403,6 @@ class DeclaredTypes:
             return False
         if self._whole is not None:
             return True  # `_prepare_write` can tell without reading the schema
-        from ...sqltext.side_effects import SideEffects
-
         keys = SideEffects(["main", "temp"] if self._has_temporary else ["main"], OUR_NAME_PREFIX)
         return keys.is_parent(fold(table), partial(self._ask, connection))
 
@@ -494,8 +477,6 @@ class DeclaredTypes:
     def _side_effects_in(self, connection: Connection, typed: TypedColumns) -> SideEffects:
         """The triggers and foreign keys: all at once if `typed` is the whole schema, and otherwise table by table."""
         if self._side_effects is None:
-            from ...sqltext.side_effects import SideEffects
-
             # Triggers in an attached database cannot write to main.
             self._side_effects = SideEffects([one for one in typed.schemas if one in ("main", "temp")], OUR_NAME_PREFIX)
         if typed is self._whole and not self._side_effects.is_complete:

@@ -24,8 +24,6 @@ After RETURNING, the items are rewritten one by one, and keep their names. Here,
     DELETE FROM t RETURNING "id", +"day" AS "day", +day AS d
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from math import ceil

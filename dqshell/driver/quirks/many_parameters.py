@@ -11,8 +11,6 @@ with 7, 8, ... is sent as `WHERE id IN ((7), (8), ...)`. The statement must keep
     the name of a column of the result          the column is given the name that it had
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator, Sequence
 from math import copysign, isfinite, isinf, isnan
@@ -27,7 +25,7 @@ from .result_columns import result_columns
 
 _log = logging.getLogger(__name__)
 
-Edit = tuple[int, int, str]  # replaces the SQL from one offset to another with a text
+type Edit = tuple[int, int, str]  # replaces the SQL from one offset to another with a text
 
 _MAX_POWER_OF_TWO = 1 << 62  # the greatest power of two that is an integer in SQL
 

@@ -33,11 +33,8 @@ RAISE.
 sessions/settling.py calls `with_remains` to add the answer to the error.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Iterator
-from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, IntegrityError, ProgrammingError
 from ...errors.facts import Effect
@@ -48,9 +45,8 @@ from ...wire.rows import Page
 from ...wording import counted
 from ..node.connection import Connection
 from .releases import OUR_NAME_PREFIX
-
-if TYPE_CHECKING:
-    from ...sqltext.triggers import Trigger
+lazy from ...sqltext.side_effects import RowChange, SideEffects, direct_changes
+lazy from ...sqltext.triggers import Trigger
 
 _log = logging.getLogger(__name__)
 
@@ -157,7 +153,6 @@ def _may_keep_uncounted_writes(
     `direct` has the changes that the statement makes by itself. `reached` has the changes during which a failure could
     come after an uncounted write, including all that their triggers and foreign keys set off.
     """
-    from ...sqltext.side_effects import RowChange, SideEffects, direct_changes
 
     def ask(sql: str) -> Page:
         return connection.query(sql).fetchall()

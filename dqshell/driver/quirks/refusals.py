@@ -9,8 +9,6 @@ Two milder cases are recognized here, too: a statement that is safe after PRAGMA
 PRAGMA that newer servers refuse although it asks for what they do anyway (`holds_anyway`).
 """
 
-from __future__ import annotations
-
 import logging
 from itertools import islice
 from typing import NamedTuple

@@ -21,8 +21,6 @@ is true for a whole kind if one release of that kind has the flaw. So when a rel
 set the end of the flaw's range: the guard stays on until a new kind begins with that release.
 """
 
-from __future__ import annotations
-
 import logging
 
 from ...errors import DatabaseError, NodeUnreachable

@@ -9,8 +9,6 @@ If the names cannot be read from the text, as with some uses of `*`, the query f
 columns. RETURNING is limited to MAX_COLUMNS columns, while the rows of a SELECT can be sent in parts (expressions.py).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache

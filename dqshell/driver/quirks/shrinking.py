@@ -23,8 +23,6 @@ such limit.
 LXD 6 drops and creates its triggers at each start, after which the schema version cannot rule a VACUUM out.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from typing import NamedTuple

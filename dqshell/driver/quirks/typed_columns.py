@@ -10,11 +10,8 @@ questions. After `CREATE TABLE loans(id INTEGER, due DATE)`:
 A name is *folded* if its ASCII letters are in one case, because SQLite ignores their case when it compares names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from ...errors import ProgrammingError
 from ...sqltext.quoting import fold, folded_name, quoted, text_literal
@@ -23,14 +20,12 @@ from ...sqltext.tokens import tokens
 from ...wire.rows import Page
 from .releases import OUR_NAME_PREFIX
 from .wide_tables import WideTables, views_and_wide_tables
+lazy from ...sqltext.side_effects import RowChange
 
-if TYPE_CHECKING:
-    from ...sqltext.side_effects import RowChange
-
-Ask = Callable[[str], Page]
+type Ask = Callable[[str], Page]
 """Runs a query, and returns all its rows. Raises DatabaseError."""
 
-Column = tuple[str, str, bool]
+type Column = tuple[str, str, bool]
 """The name of a typed column, its declared type in capitals, and whether it is generated."""
 
 _IS_STORED = "s.rootpage > 0"  # the table is not virtual

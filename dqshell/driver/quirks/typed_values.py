@@ -9,8 +9,6 @@ and NULL, and the other three also take texts that are no numbers. But files con
     1.5 for DATETIME       raises DataError
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable

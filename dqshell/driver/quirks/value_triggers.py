@@ -12,8 +12,6 @@ count as gone after its end. They are created again just before the next transac
 remove them.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress

@@ -8,11 +8,10 @@ The server cannot be asked for names that fill a page, because that answer would
 machine names the columns, from empty tables with the same columns.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
 from itertools import pairwise
+lazy import sqlite3
 
 from ...errors import ProgrammingError
 from ...sqltext.parameters import parameters
@@ -21,6 +20,9 @@ from ...sqltext.tokens import tokens
 from ...wire.rows import Page
 from ..node.wide_rows import BEFORE_STAR, MAX_SAFE_COLUMNS
 from .result_columns import fill_a_page
+lazy from ...sqltext.target import tables_read
+lazy from .expressions import names_of
+lazy from .many_parameters import with_values
 
 _LONG_NAMES_BYTES = 2000  # half a page, because a query may join two tables
 
@@ -84,8 +86,6 @@ class WideTables:
         """
         if not self.may_give_long_names(sql):
             return None
-        from ...sqltext.target import tables_read  # most queries do without it
-
         wanted = {(schema, name) for _, name in tables_read(tokens(sql)) for schema in self._schemas}
         for schema, name in wanted - self._columns.keys():
             source = f"pragma_table_xinfo({text_literal(name)}, {text_literal(schema)})"
@@ -105,11 +105,6 @@ def _names_on_this_machine(sql: str, tables: dict[tuple[str, str], list[str]]) -
 
     Returns no names if the query is wrong, or needs more than these tables.
     """
-    import sqlite3
-
-    from .expressions import names_of
-    from .many_parameters import with_values
-
     if count := max((number for _, number in parameters(sql)), default=0):
         sql = with_values(sql, [None] * count, ask=None)
     try:
@@ -117,5 +112,5 @@ def _names_on_this_machine(sql: str, tables: dict[tuple[str, str], list[str]]) -
             for (schema, name), columns in tables.items():
                 trial.execute(f"CREATE TABLE {quoted(schema)}.{quoted(name)}({','.join(map(quoted, columns))})")
             return [name for name, *_ in trial.execute(names_of(sql)).description]
-    except (sqlite3.Error, ValueError):
+    except sqlite3.Error, ValueError:
         return []

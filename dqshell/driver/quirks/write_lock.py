@@ -7,11 +7,8 @@ This is for code that works on a plain connection to the leader, such as a backu
 waiting, because it also follows the leader (see sessions/outcome.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TypeVar
 
 from ...errors import Busy
 from ...errors.classes import NOT_WHILE_IT_RUNS, how_to_wait
@@ -22,13 +19,11 @@ from ..node.advice import is_only_voter
 from ..node.connection import Connection
 from .releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, Releases, needs_lock_for_handover
 
-_T = TypeVar("_T")
-
 _RETRY_PAUSE_SECONDS = 0.02  # seconds between two attempts
 _SHORT_PAUSE_SECONDS = 0.001  # the same among writers, because a busy database is free only for moments
 
 
-def when_unlocked(leader: Connection, request: Callable[[], _T]) -> _T:
+def when_unlocked[T](leader: Connection, request: Callable[[], T]) -> T:
     """Repeat a request while it raises Busy. Even a reader gets that while SQLite rebuilds the index of the WAL."""
     return _repeat(leader, request, leader.timeout, _RETRY_PAUSE_SECONDS)
 
@@ -43,12 +38,12 @@ def take_write_lock(leader: Connection, seconds: float, then: Sequence[str] = ()
     _repeat(leader, partial(leader.exec, script), seconds, _SHORT_PAUSE_SECONDS)
 
 
-def write_when_unlocked(leader: Connection, write: Callable[[], _T], seconds: float) -> _T:
+def write_when_unlocked[T](leader: Connection, write: Callable[[], T], seconds: float) -> T:
     """Repeat a single write for so long while it raises Busy."""
     return _repeat(leader, write, seconds, _SHORT_PAUSE_SECONDS)
 
 
-def _repeat(leader: Connection, request: Callable[[], _T], seconds: float, pause: float) -> _T:
+def _repeat[T](leader: Connection, request: Callable[[], T], seconds: float, pause: float) -> T:
     deadline = Deadline(seconds)
     while True:
         try:

@@ -14,8 +14,6 @@ the database "shop", whose name is written in hexadecimal:
 If such a file is lost, its facts are fetched from the cluster again.
 """
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -25,6 +23,7 @@ from typing import NamedTuple
 from ...system import directories, small_files
 from ...wire.messages import VOTER, ServerInfo
 from .cluster_identity import distinctive, keys, same_cluster
+lazy from ...applications import DATABASES
 
 # In the file of databases, these stand in the place of a name. Earlier versions skip such lines.
 _CHANGED = "+"  # the cluster has these members now
@@ -197,8 +196,6 @@ class Databases:
         """
         if name in self.surely_there(members):
             return True
-        from ...applications import DATABASES
-
         return name in DATABASES and name not in self._doubted
 
     def has_anywhere(self, name: str) -> bool:

@@ -17,12 +17,10 @@ of the old addresses. It can also pass if it has the first node's address, the u
 other named servers have no quorum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Protocol
 
-MemberKey = tuple[int, str]
+type MemberKey = tuple[int, str]
 
 FIRST_IDS = (1, 0x2DC171858C3155BE)  # in libdqlite, and in go-dqlite
 _MIN_GENERATED_ID = 1 << 32  # a generated id has 64 random bits, so a smaller one was chosen by hand

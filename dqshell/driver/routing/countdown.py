@@ -5,17 +5,12 @@
 A loop that must also act between its looks calls `keep_waiting` itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TypeVar
 
 from ...system.deadline import Deadline
 from ..node.listener import Listener
 
 _FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.01, 0.5
-
-Seen = TypeVar("Seen")
 
 
 class Countdown(Deadline):
@@ -26,7 +21,7 @@ class Countdown(Deadline):
         self._listener = listener
         self._next_pause = _FIRST_PAUSE_SECONDS
 
-    def until(self, look: Callable[[], Seen], obstacle: Callable[[Seen], str], seen: Seen | None = None) -> Seen:
+    def until[Seen](self, look: Callable[[], Seen], obstacle: Callable[[Seen], str], seen: Seen | None = None) -> Seen:
         """Look again and again, until there is no obstacle, or the time is up. Returns what was seen last.
 
         `obstacle` says what we are still waiting for; "" if nothing. `seen` takes the place of the first look.

@@ -3,8 +3,6 @@
 Servers cannot list their databases. So these hints use the names that earlier commands have cached (cluster_cache.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from ...config import settings

@@ -17,8 +17,6 @@ a second node would then be busy at the same time. Such a caller passes `prepari
 the node, and ask no other if it stays silent.
 """
 
-from __future__ import annotations
-
 from binascii import crc32
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, closing
@@ -32,6 +30,7 @@ from ..quirks.refusals import SEVERAL_DATABASES
 from ..quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, KINDS, MIXES_DATABASES, Releases, identify
 from .cluster_cache import Databases
 from .network import Listener, Network
+lazy from ..quirks.shrinking import Shape
 
 _LARGE_DATABASE_BYTES = 1 << 24  # larger databases are compared only by their size
 _SLOW_COPY_SECONDS = 3.0  # a copy that takes longer to arrive counts as large
@@ -94,8 +93,6 @@ def _looking_for(database: str, *, is_routine: bool) -> AbstractContextManager[N
 
 def _is_blank(connection: Connection) -> bool:
     """Whether nothing was ever written to the open database."""
-    from ..quirks.shrinking import Shape  # most runs open a database that is known
-
     return Shape.of(connection).is_blank
 
 
@@ -126,7 +123,7 @@ def may_confuse(database: str, address: str, network: Network, preparing: float 
             return False
         try:
             return bool(copies.content(database[:-1]))
-        except (ConnectionLost, NotSent, Interrupted, Abandoned):
+        except ConnectionLost, NotSent, Interrupted, Abandoned:
             raise
         except DatabaseError as error:  # it is busy with a copy, or has failed to make one
             if preparing and isinstance(error, NoAnswer):
@@ -241,7 +238,7 @@ class _Copies:
             if content and kind.may(COMPARES_BEGINNINGS):
                 return self.true_name(database, content)
             return database if content else ""
-        except (ConnectionLost, NotSent):
+        except ConnectionLost, NotSent:
             raise
         except DatabaseError as error:  # no answer, or an error from servers that cannot copy the database
             if self._preparing and isinstance(error, NoAnswer):

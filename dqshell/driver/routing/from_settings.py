@@ -5,11 +5,8 @@ The command line and the library's `connect` share these steps, so both find a c
 `credentials` the certificates, and `network_of` the `Network` that dials the nodes.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from ...config import settings
 from ...config.schema import CLUSTER
@@ -20,10 +17,9 @@ from .. import transport
 from ..transport import Tls, Via
 from ..transport.dial import check_address
 from .network import Network
-
-if TYPE_CHECKING:
-    from ...applications import Application
-    from ...config.merged import Configuration
+lazy from ... import applications
+lazy from ...applications import PROFILES, Application
+lazy from ...config.merged import Configuration
 
 
 def choose(servers: str, options: Mapping[str, object]) -> ChosenSettings:
@@ -60,8 +56,6 @@ def select(options: Mapping[str, object], variables: Mapping[str, str], file: Co
     ConfigurationError."""
     if settings.named(options, variables) is None:
         return settings.cluster(options, variables, file)
-    from ...applications import PROFILES
-
     return settings.cluster(options, variables, file, PROFILES)
 
 
@@ -74,8 +68,6 @@ def application_of(chosen: ChosenSettings, variables: Mapping[str, str]) -> Appl
     transport = chosen.text("transport") or "tcp"
     if chosen.name is None and transport in ("tcp", "tls"):
         return None
-    from ... import applications
-
     application = applications.by_name(chosen.name)
     if application is None:
         return applications.by_transport(transport)

@@ -15,12 +15,9 @@ must give the same result as a new one would. These are the ways in which it cou
       another machine               one may fail because a firewall's new rule spares established connections.)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from math import inf
-from typing import TypeVar
 
 from ...errors.classes import ConnectionLost, NodeUnreachable, NotSent
 from ...system.deadline import Deadline
@@ -28,14 +25,12 @@ from ...system.threads import Inbox
 from ..node.connection import Connection
 from .network import Network
 
-Answer = TypeVar("Answer")
-
 # How long to wait for a connection that another thread uses. A probe may end just before the last node has answered.
 _RETURN_WAIT_SECONDS = 0.1
 
 
 @contextmanager
-def borrow(
+def borrow[Answer](
     network: Network, address: str, question: Callable[[Connection], Answer], timeout: float | None = None
 ) -> Iterator[tuple[Connection, Answer]]:
     """A connection on which the node has just answered the `question`, and that answer. Raises DatabaseError.
@@ -52,7 +47,7 @@ def borrow(
         try:
             kept.set_timeout(step / 2)  # half, because a frozen node will also keep the new connection waiting
             answer = question(kept)
-        except (NodeUnreachable, NotSent, ConnectionLost):
+        except NodeUnreachable, NotSent, ConnectionLost:
             kept.close()
         else:
             kept.set_timeout(step)

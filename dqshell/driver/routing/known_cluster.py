@@ -19,20 +19,15 @@ node does not tell which cluster it is. The other nodes have random, "generated"
 its id together with its address.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from copy import copy
-from typing import TYPE_CHECKING
 
 from ...errors import Refused
 from ...shell_command import shell_command
 from ...wire.messages import SPARE, VOTER, ServerInfo
 from ..transport.dial import is_same_endpoint
 from .cluster_identity import another_cluster, descends_from, keys, means_another_node, same_cluster, share_generated_id
-
-if TYPE_CHECKING:
-    from .witness import Witness
+lazy from .witness import Witness
 
 
 class KnownCluster:

@@ -15,8 +15,6 @@ The `census` sorts the nodes that answer by their lists of members: into our `ow
 of another cluster. A stranger is never taken as the leader, and the leader that it names is ignored.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -35,10 +33,12 @@ from .known_cluster import Census, KnownCluster
 from .network import Listener, Network
 from .probe import NodeReply, Probe, ask_for_leader_and_members
 from .remembered_members import remembered_cluster, still_belong
+lazy from .advice.next_steps import failed_search
+lazy from .advice.outage import Outage
 
 _log = logging.getLogger(__name__)
 
-ReportSearch = Callable[[float, Sequence[NodeAnswer]], object]
+type ReportSearch = Callable[[float, Sequence[NodeAnswer]], object]
 
 _HEAD_START_SECONDS = 0.005  # for the node that is asked first: it often leads, and asking all costs twice as much
 _FIRST_PAUSE_SECONDS = 0.02
@@ -250,9 +250,6 @@ class Search:
         census = self.census
         if census.in_other_clusters and census.members and not census.answering:
             return census.refusal(census.in_other_clusters[0])
-        from .advice.next_steps import failed_search  # most searches succeed
-        from .advice.outage import Outage
-
         replies = {address: self.probe.replies.get(address) for address in self._candidates}
         outage = Outage.of_search(replies, census, self.members, seconds, self._network.via)
         roles = {member.address: role_name(member.role) for member in outage.members}

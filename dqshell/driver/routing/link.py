@@ -12,12 +12,9 @@ its connection fail, it calls `drop`, and the next `get` makes a new one:
 While a statement waits for its answer, the link can also ask the other nodes whether one of them has taken over.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ...errors.classes import (
     ConnectionDropped,
@@ -61,9 +58,7 @@ from .named_servers import check_servers, unlisted
 from .network import Limits, Listener, Network
 from .remembered_members import remember
 from .stale_reads import Vote, Voters
-
-if TYPE_CHECKING:
-    from .witness import Witness
+lazy from .witness import Witness
 
 _log = logging.getLogger(__name__)
 
@@ -259,8 +254,6 @@ class Link:
         if self._witness is not None and (self._witness.address != first or self._witness.is_lost):
             self._end_witness()
         if first is not None and self._witness is None:
-            from .witness import Witness  # few clusters have two members
-
             self._witness = self.cluster.witness = Witness(first, self.members, self.network)
 
     def _end_witness(self) -> None:
@@ -280,7 +273,7 @@ class Link:
         try:
             with search.run(_LEADER_CHECK_SECONDS) as leader:
                 return None if leader.address == current else leader.address
-        except (NoLeader, Refused):
+        except NoLeader, Refused:
             return None
 
     def has_moved(self) -> bool:
@@ -478,7 +471,7 @@ def _open(connection: Connection, database: str, questions: Sequence[str]) -> Re
         connection.open(database)
         try:
             connection.exec(_KEEP_IN_CACHE)  # some servers access the database only with the first SQL
-        except (ProgrammingError, NotSupportedError):  # the server does not allow the setting
+        except ProgrammingError, NotSupportedError:  # the server does not allow the setting
             pass
         return narrow(connection)
     except ConnectionDropped as error:  # the network has failed, so no crash is suspected

@@ -6,8 +6,6 @@ records such a loss, and `explained` adds "probably by our own connection that w
 the way to end the transaction.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import suppress

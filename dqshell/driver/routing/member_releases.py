@@ -10,8 +10,6 @@ For example, VACUUM is refused if the leader runs 1.18.3, but a follower runs 1.
 again after it. sessions/sending.py makes that check. A "kind" is the range of releases that a node may run.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 

@@ -7,8 +7,6 @@ side has another leader, or a majority to elect one. A server that does not answ
 again before its first write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from ...errors import Refused

@@ -5,10 +5,7 @@ reached by plain TCP, by TLS or through tunnels. from_settings.py makes one from
 `Listener` are defined in node/, and only exported again here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ...errors import NodeUnreachable
 from ...wire.messages import Cluster, Leader, ServerInfo
@@ -21,9 +18,8 @@ from ..transport.via import Via
 from .cluster_cache import Remembered
 from .cluster_identity import about_stranger, same_cluster
 from .lost_locks import LostLocks
-
-if TYPE_CHECKING:
-    from ...applications import Application
+lazy from ...applications import Application
+lazy from .packet_loss import find_loss
 
 __all__ = ["SILENCE", "Limits", "Listener", "Network"]
 
@@ -93,6 +89,4 @@ class Network:
 
     def _find_loss(self, address: str, awaited: Awaited) -> str:
         """What the network has lost of an overdue answer, in words; "" if the node may still be working on it."""
-        from .packet_loss import find_loss  # seldom needed, and it loads what reads SQL
-
         return find_loss(self.dial, self.timeout, address, awaited)

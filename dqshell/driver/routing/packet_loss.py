@@ -9,8 +9,6 @@ and some seconds later for `SELECT 1` again. If only the small answers arrive, t
 arrive, and this node could not have answered while it was still working on our request, then our answer was lost.
 """
 
-from __future__ import annotations
-
 import logging
 import socket
 from collections.abc import Callable

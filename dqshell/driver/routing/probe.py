@@ -10,12 +10,9 @@ The caller decides whom to ask next, and when it has heard enough. So leader.py 
 stale_reads.py asks only as many voters as it needs, and cluster/status/probe.py asks all members that the nodes name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
-from typing import Generic, TypeVar
 
 from ...errors import Error
 from ...system import clock
@@ -69,9 +66,6 @@ class NodeReply:
         return f"says that {self.named_leader} leads" if self.named_leader else "knows no leader"
 
 
-Reply = TypeVar("Reply", bound=NodeReply)
-
-
 def ask_for_leader(reply: NodeReply, connection: Connection) -> None:
     named = connection.leader()
     reply.named_leader, reply.named_id = named.address, named.id
@@ -83,7 +77,7 @@ def ask_for_leader_and_members(reply: NodeReply, connection: Connection) -> None
     reply.members = connection.cluster()
 
 
-class Probe(Generic[Reply]):
+class Probe[Reply: NodeReply]:
     """Puts one `question` to nodes, whose replies are of the class `kind`. Each step may take `timeout` seconds.
 
     pending  the replies that are still being filled in, by address

@@ -6,8 +6,6 @@ searches among those members. Their leader is accepted only if it still lists th
 otherwise mean a new cluster at that address.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...wire.messages import ServerInfo

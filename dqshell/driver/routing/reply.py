@@ -10,8 +10,6 @@ connection a `ReplyTimeout` in place of a fixed limit. With the default limits:
 `Result` is what `Session.run` returns.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

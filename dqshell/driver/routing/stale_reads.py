@@ -13,8 +13,6 @@ A doubt alone is no failure, because a client may reach only the leader, and a h
 names a *rival* while A still claims to lead, A has been replaced without knowing it. Its rows must not be used.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 

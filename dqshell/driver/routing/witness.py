@@ -9,8 +9,6 @@ answers, A is the node that we knew (see `Census.add`). So `nodes --watch` keeps
 leader is the only other member.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from contextlib import suppress

@@ -10,8 +10,6 @@ failover, and statements are refused until the user rolls back (see transaction.
     a lost one        raises TransactionLost         it stays lost, until the user ends it
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

@@ -15,8 +15,6 @@ A virtual table, such as a full-text index, writes to tables of its own during t
 which the server reports only at the end of a request. So if there is such a table, the COMMIT gets its own request.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 
@@ -29,7 +27,7 @@ from ..routing.reply import Result
 _log = logging.getLogger(__name__)
 
 # Sends the statement, with more SQL before and after it; see Sender._send.
-Send = Callable[..., Result]
+type Send = Callable[..., Result]
 
 _BEGIN = "BEGIN IMMEDIATE"  # a plain BEGIN would wait for another writer forever
 _END = "\n; COMMIT"

@@ -18,8 +18,6 @@ temporary file, from which the program fetches them later.
 A "snapshot" here is not that of Raft, but SQLite's: the state of the database that an open read transaction sees.
 """
 
-from __future__ import annotations
-
 import atexit
 import logging
 import os
@@ -28,8 +26,8 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from threading import Lock, RLock
-from typing import TYPE_CHECKING
 from weakref import WeakSet
+lazy from multiprocessing import parent_process
 
 from ...errors import Error, Interrupted
 from ...errors.classes import Cancelled, reason_of
@@ -40,10 +38,8 @@ from ...system.threads import start_thread
 from ...wire.rows import Page
 from ..node.cut_results import finish_discarding, may_never_end
 from ..quirks.releases import DIES_OF_READERS
-
-if TYPE_CHECKING:  # every run of the program ends with `finish_all`, but many need no session
-    from .idle_timeout import IdleTransaction
-    from .state import State
+lazy from .idle_timeout import IdleTransaction
+lazy from .state import State
 
 _log = logging.getLogger(__name__)
 
@@ -383,8 +379,6 @@ class _Watcher:
 def _is_worker() -> bool:
     if "multiprocessing" not in sys.modules:  # it is slow to import
         return False
-    from multiprocessing import parent_process
-
     return parent_process() is not None
 
 

@@ -9,8 +9,6 @@ connection. If the leader hangs meanwhile, retry_rule.py uses `parts` and `conti
 repeated. The subclasses are in bulk/.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from ...errors import ProgrammingError

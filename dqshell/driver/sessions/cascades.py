@@ -5,8 +5,6 @@ foreign_keys.py refuses or reports such statements, and asks here first: `of_dro
 provided that a book really refers to an author. Only direct children count, and the queries change nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -8,8 +8,6 @@ The schema is read only after a counter was lost. A trigger is missed if it is s
 a foreign key, such as ON DELETE CASCADE.
 """
 
-from __future__ import annotations
-
 from ...sqltext.counters import (
     CHANGES,
     COUNTERS,
@@ -27,7 +25,7 @@ from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens, tokens
 from ...sqltext.triggers import Trigger
 
-Uses = dict[str, str]
+type Uses = dict[str, str]
 """For each counter that is read, what calls it, such as "the view v"; or "" for the statement itself."""
 
 

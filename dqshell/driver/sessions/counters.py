@@ -16,14 +16,11 @@ commit (its commit token), a batch that is run again, or a COMMIT in which a vir
 all cases.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
 from enum import Enum
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
 from ...errors import Error, IntegrityError, Outcome, Refused
 from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, called_by, evaluates_expressions
@@ -35,9 +32,8 @@ from ..quirks.declared_types import DeclaredTypes
 from ..quirks.partial_effects import SQLITE_CONSTRAINT_FOREIGNKEY
 from ..routing.reply import Result
 from .temporary import TemporaryObjects
-
-if TYPE_CHECKING:
-    from .counter_uses import CounterUses
+lazy from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
+lazy from .counter_uses import CounterUses
 
 _log = logging.getLogger(__name__)
 
@@ -228,9 +224,6 @@ class Counters:
         """The counters that the statement reads, each with the object that calls it; "" if the statement does."""
         if _GONE.isdisjoint(self._states.values()):
             return dict.fromkeys(called_by(statement), "")
-        from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
-        from .counter_uses import CounterUses
-
         # The schema is read even for a BEGIN, because a read inside the transaction could make its first write fail.
         if not statement.may_begin and not evaluates_expressions(statement):
             return {}

@@ -16,14 +16,13 @@ On dqlite 1.17.0 to 1.18.1, a second database crashes the nodes (MIXES_DATABASES
 release, every name is looked up, also in the library, and a database is created only if the user agrees.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from threading import Lock
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
+lazy import sqlite3
 
 from ...config import settings
 from ...errors import ProgrammingError, Refused
@@ -39,9 +38,7 @@ from ..routing.databases import look_up
 from ..routing.member_releases import risk_of_another_database, some_member_runs
 from ..routing.reply import Result
 from .state import State
-
-if TYPE_CHECKING:
-    import sqlite3
+lazy from ..routing.database_names import which_databases
 
 _log = logging.getLogger(__name__)
 
@@ -235,8 +232,6 @@ class Creation:
 
     def _names(self) -> str:
         """The names of known databases in words, or how to find them."""
-        from ..routing.database_names import which_databases  # only a mistake needs it
-
         return which_databases(self._known.names(self._link.members) if self._known else [], self._database)
 
 
@@ -282,8 +277,6 @@ def _obstacle(statement: Statement, behind: Iterable[str], pragmas: Iterable[Sta
     The reason is appended to "there is no database X", and is "" if that says it all.
     `pragmas` are those before them. Dot-commands among those `behind` are skipped.
     """
-    import sqlite3
-
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as trial:
         trial.set_progress_handler(lambda: 1, _MAX_TRIAL_STEPS)
         rest = (text for text in behind if not text.startswith((".", "\\")))
@@ -305,8 +298,6 @@ def _obstacle(statement: Statement, behind: Iterable[str], pragmas: Iterable[Sta
 def _try(statement: Statement, trial: sqlite3.Connection) -> None:
     """Check a statement by compiling it. CREATE is run, because the next statements may need the result. Raises the
     error."""
-    import sqlite3
-
     if statement.pragma is not None and statement.pragma[0] == "writable_schema":
         trial.execute(statement.sql)
     if statement.control or statement.pragma or not statement.verb:

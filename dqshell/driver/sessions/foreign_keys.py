@@ -19,13 +19,10 @@ the cases:
 Any other DROP TABLE that reaches other tables gives a notice, unless the user has just confirmed that.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Iterable, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING
 
 from ...errors import Refused
 from ...sqltext.quoting import fold, folded_name
@@ -36,9 +33,7 @@ from ...wire.values import Params
 from ..node.connection import Connection
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
-
-if TYPE_CHECKING:
-    from .cascades import Cascades
+lazy from .cascades import Cascades
 
 _log = logging.getLogger(__name__)
 
@@ -191,8 +186,6 @@ class ForeignKeys:
         self._sources[target] = sources
 
     def _cascades(self, connection: Connection) -> Cascades:
-        from .cascades import Cascades  # most sessions never need to read the schema
-
         return Cascades(lambda sql, params: connection.query(sql, params, (), ReplyTimeout(self._link)).fetchall())
 
     def _copies(self, cascades: Cascades, table: str) -> list[str]:

@@ -5,8 +5,6 @@ foreign keys also delete all of its instances. total_changes() includes those ro
 statement. That costs two round trips, which only the prompt pays, and only on a schema with triggers or foreign keys.
 """
 
-from __future__ import annotations
-
 from ...errors.classes import Cancelled, DatabaseError
 from ...sqltext.quoting import text_literal
 from ...sqltext.statement import Statement

@@ -20,8 +20,6 @@ A snapshot here is SQLite's: the state of the database that a transaction sees. 
 if there is none, and 0 for "never".
 """
 
-from __future__ import annotations
-
 import logging
 
 from ...errors import BusySnapshot, DatabaseError

@@ -4,8 +4,6 @@ SQLite reports no error for a mistyped name, as in `PRAGMA user_versoin=3`, or f
 shell and the PEP 249 interface ask here after a PRAGMA without rows, and tell the user.
 """
 
-from __future__ import annotations
-
 from ...errors import DatabaseError
 from ...sqltext.statement import Statement
 from ..node.signals import is_interrupt, without_outcome

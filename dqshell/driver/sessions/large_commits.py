@@ -26,14 +26,11 @@ A reader on a second connection would prevent the flaw. But it also prevents the
 clients together make the node crash (DIES_OF_READERS).
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from ...errors import (
     Busy,
@@ -62,7 +59,6 @@ from ..routing.reply import ReplyTimeout
 
 _log = logging.getLogger(__name__)
 
-_T = TypeVar("_T")
 
 # A commit is large if it changes the pages in use by LARGE_COMMIT_PAGES. In a database of at least that many pages, it
 # is also large if it changes LARGE_COMMIT_ROWS rows, or sends as much data as would fill that many pages.
@@ -151,7 +147,7 @@ class LargeCommits:
         self.rows = 0
         self.rewrites = self._was_measured = False
 
-    def begin(self, connection: Connection, before: str, send: Callable[[str], _T]) -> _T:
+    def begin[T](self, connection: Connection, before: str, send: Callable[[str], T]) -> T:
         """Send a statement that gets a transaction of its own, with the first check in front of it.
 
         `before` is the SQL that begins the transaction. `send(prefix)` sends the statement with `prefix` in front. If
@@ -265,7 +261,7 @@ class LargeCommits:
         is_large = f"{has_much_work} AND {_IN_USE} >= {LARGE_COMMIT_PAGES} OR {has_other_size}"
         return f"{_failing_if(is_large, _LARGE_NAME)}; "
 
-    def vacuum(self, connection: Connection, send: Callable[[], _T]) -> _T:
+    def vacuum[T](self, connection: Connection, send: Callable[[], T]) -> T:
         """Run a VACUUM, which writes every page."""
         if self.are_dangerous:
             with Unsent(connection):
@@ -274,7 +270,7 @@ class LargeCommits:
                 return self._send(connection, send)
         return send()
 
-    def _send(self, connection: Connection, send: Callable[[], _T]) -> _T:
+    def _send[T](self, connection: Connection, send: Callable[[], T]) -> T:
         """Send a large commit, and mark the node or warn if it fails.
 
         If it has no answer, `settled` decides later. A connection that `is_relayed` goes through a tunnel, so its end
@@ -286,7 +282,7 @@ class LargeCommits:
             return send()
         except NotSent:
             raise
-        except (NotApplied, StoppedByServer):  # it has not reached the log, but the node may have run it
+        except NotApplied, StoppedByServer:  # it has not reached the log, but the node may have run it
             self._damaged = node
             self._mark(node)
             raise
@@ -294,7 +290,7 @@ class LargeCommits:
             if connection.is_relayed or not error.may_have_crashed:  # a node that has crashed keeps nothing
                 self._unanswered = node, error
             raise
-        except (TimedOut, KeyboardInterrupt, SystemExit):
+        except TimedOut, KeyboardInterrupt, SystemExit:
             self._warn_of_running_commit(node)
             raise
 

@@ -12,8 +12,6 @@ A load is work that goes on with the next leader by itself: an import, a restore
 `run_transaction`. Only a load that has got the warning is held back, and never a single statement.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager

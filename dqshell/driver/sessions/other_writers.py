@@ -16,8 +16,6 @@ has committed since the last poll (or "look"). These are the signs of danger:
 All sessions of a process share that connection, but each transaction counts for itself.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from contextlib import suppress

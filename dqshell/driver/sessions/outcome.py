@@ -12,8 +12,6 @@ changed also depends on the statement, and on the transaction around it:
 Errors that the connection survives, such as those in the SQL, stay as they are.
 """
 
-from __future__ import annotations
-
 import logging
 
 from ...errors.classes import (

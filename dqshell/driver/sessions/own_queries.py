@@ -9,8 +9,6 @@ that began the transaction. A second connection would avoid the snapshot, too, b
 would not see temporary tables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any
@@ -25,7 +23,7 @@ from ..routing.reply import ReplyTimeout
 from .background import Keeper
 from .state import State
 
-Rows = Sequence[Sequence[Any]]
+type Rows = Sequence[Sequence[Any]]
 
 # A server reads no further request while its answer waits to be read, so all of them must fit into the sockets.
 _MAX_CHARACTERS_AHEAD = 30_000

@@ -8,8 +8,6 @@ many pages, and drops it again. No other client ever sees the table. The pages s
 which later commands can tell that the danger is over.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from ...errors import Abandoned, Error, Interrupted, NotApplied, OutcomeUnknown

@@ -23,13 +23,10 @@ A large load can end a node although each of its statements is harmless. That is
 is only held back until the cluster can afford another failure (see large_loads.py).
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, TypeVar
 
 from ...errors import DatabaseError, Error, NoLeader, Outcome, Refused, TimedOut
 from ...errors.classes import ConnectionDropped, NoAnswer, NotSent
@@ -43,13 +40,11 @@ from ..quirks.releases import WAITS_FOR_STATEMENTS
 from ..routing.link import Link
 from ..routing.network import Listener
 from .binding import BulkWork
-
-if TYPE_CHECKING:
-    from ...sqltext.schema import Query
+lazy from ...sqltext.schema import Query
+lazy from ..bound.work import Work
 
 _log = logging.getLogger(__name__)
 
-_T = TypeVar("_T")
 
 _ANSWER_SECONDS = 1.0  # for a node to show that it answers again
 
@@ -123,7 +118,7 @@ class _QuickRuns:
         return self._batch is not None and batch.continues(self._batch)
 
 
-def _keep_recent(recent: dict[int, _T], key: int, value: _T) -> None:
+def _keep_recent[T](recent: dict[int, T], key: int, value: T) -> None:
     recent.pop(key, None)
     recent[key] = value
     if len(recent) > _MAX_RECENT_STATEMENTS:
@@ -335,7 +330,7 @@ class Attempts:
         self._earlier = rule.suspect  # a suspect from before this work, which does not count against it
         self._failures = self._deaths = 0  # all failed attempts, and those that got no answer from the node
 
-    def repeat(self, attempt: Callable[[], _T], after: type[Error]) -> _T:
+    def repeat[T](self, attempt: Callable[[], T], after: type[Error]) -> T:
         """Call `attempt`, and again after each error of this class that has applied nothing, while that is safe."""
         while True:
             try:
@@ -419,8 +414,6 @@ def _next_leader(lost: Link) -> Iterator[Query]:
 
 def _why_long(link: Link, suspect: Suspect) -> str:
     """Why the suspect may run for long, as estimated on the next leader; "" if it cannot. Raises NoLeader."""
-    from ..bound.work import Work  # only a failure needs it
-
     try:
         with _next_leader(link) as query:
             work = Work(query, suspect.changes.statements, suspect.changes.is_complete)

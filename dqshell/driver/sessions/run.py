@@ -17,8 +17,6 @@ that uses the driver, such as KeyboardInterrupt. It keeps its class, and gets th
 a row that a transaction writes, so that we can find out later whether it was applied (see exactly_once/).
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -10,8 +10,6 @@ the next one that says so. With 5 objects at version 5, a DROP leaves 4 objects 
 Setting it back to 4 would make other connections trust a schema that they have cached earlier.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

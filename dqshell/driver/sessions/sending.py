@@ -12,13 +12,10 @@ run.py calls `attempt` for each leader that it tries. The work-arounds for the f
 Errors pass through as the connection raises them. What they mean for the statement depends on `Sender.phase`.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Sequence
 from enum import Enum
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ...errors.classes import (
     Busy,
@@ -58,9 +55,8 @@ from .creation import Creation
 from .further_rows import MeasuredDelete
 from .large_commits import REWRITING
 from .state import State
-
-if TYPE_CHECKING:
-    from .exactly_once.writes import ExactlyOnce
+lazy from ..quirks.many_parameters import with_values
+lazy from .exactly_once.writes import ExactlyOnce
 
 _log = logging.getLogger(__name__)
 
@@ -186,8 +182,6 @@ class Sender:
             return ()
         if not link.kind.may(COUNTS_IN_A_BYTE):
             return ManyParams(params)
-        from ..quirks.many_parameters import with_values  # only the oldest servers need it
-
         sql = self.statement.sql
         limit = ReplyTimeout(link)
         with Unsent(connection):

@@ -15,15 +15,12 @@ Opening a database creates it. So if it is missing and must not be created yet, 
 (`link.is_bare`): no database is open on it.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from os import getpid
-from typing import TYPE_CHECKING
 
 from ...errors import DatabaseError, Error, Outdated, Refused
 from ...errors.classes import interrupted
@@ -59,11 +56,9 @@ from .idle_timeout import IdleTransaction
 from .run import Run
 from .sending import Sender
 from .state import State
-
-if TYPE_CHECKING:
-    from .exactly_once.journal import Journal
-    from .exactly_once.writes import ExactlyOnce
-    from .own_queries import OwnQueries
+lazy from .exactly_once.journal import Journal
+lazy from .exactly_once.writes import ExactlyOnce
+lazy from .own_queries import OwnQueries
 
 _log = logging.getLogger(__name__)
 
@@ -237,8 +232,6 @@ class Session:
         """Make the object that adds commit tokens if they are `on`, and otherwise forget it."""
         self._once = self._state.settle_earlier = None
         if on and not self.readonly:  # a read-only session has nothing to settle
-            from .exactly_once.writes import ExactlyOnce
-
             journal = self.journal() if self.journal is not None else None
             self._once = ExactlyOnce(self.database, self._state.link, journal, self._consent)
             self._state.settle_earlier = self._once.settle_earlier
@@ -342,7 +335,6 @@ class Session:
     @property
     def own_queries(self) -> OwnQueries:
         """Runs queries that leave no trace in the transaction. Only for dqshell's own commands."""
-        from .own_queries import OwnQueries  # only the prompt needs it
 
         def query(sql: str) -> Page:
             with self.own_reads():

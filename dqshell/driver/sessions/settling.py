@@ -16,10 +16,7 @@ With exactly_once, each transaction also writes a "token", its number, into a sm
 tells whether it was committed (exactly_once/token.py). `_once` manages the tokens, and is None without the setting.
 """
 
-from __future__ import annotations
-
 import logging
-from typing import TypeVar
 
 from ...errors import (
     Abandoned,
@@ -54,7 +51,6 @@ from .transaction import RUN_AGAIN
 
 _log = logging.getLogger(__name__)
 
-_AnyError = TypeVar("_AnyError", bound=Error)
 
 _STOPPED_WAITING = "interrupted while waiting for the answer"
 
@@ -112,7 +108,7 @@ class Settlement:
             state.link.take_cause()  # the verdict says why the connection ended, so the next one needs no notice
         return self._with_caution(verdict)
 
-    def _with_caution(self, error: _AnyError) -> _AnyError:
+    def _with_caution[AnyError: Error](self, error: AnyError) -> AnyError:
         """Begin the advice with a caution, if the statement may go on, and its node then does nothing else."""
         if Effect.MAY_STILL_RUN not in error.effects or error.caution or not self._state.link.kind.may(RUNS_ALONE):
             return error

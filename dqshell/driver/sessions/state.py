@@ -9,8 +9,6 @@ It also tracks whether reads may be stale. A read is "confirmed" once a majority
 leader. Asking them is called a "vote" here, although it is no election (see routing/stale_reads.py).
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from functools import partial

@@ -6,8 +6,6 @@ They exist only on one connection, so a failover ends them. A session checks eac
     DELETE FROM books;                                     -- would empty the permanent table
 """
 
-from __future__ import annotations
-
 import logging
 
 from ...errors import DatabaseError, NotApplied

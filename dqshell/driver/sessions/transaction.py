@@ -18,8 +18,6 @@ There are two questions, which must not be confused:
 any other.
 """
 
-from __future__ import annotations
-
 from enum import Enum, IntEnum, auto
 from typing import NamedTuple
 

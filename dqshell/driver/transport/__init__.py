@@ -6,8 +6,6 @@
 `renewal` reads the certificates again when they have been replaced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 
@@ -15,6 +13,10 @@ from ...config.schema import TRANSPORTS
 from ...errors import ConfigurationError
 from .dial import Dial, Tls
 from .via import Via
+lazy from ...applications import UPGRADES
+lazy from .renewal import Renewing
+lazy from .tls import Client
+lazy from .upgrade import Upgrade
 
 __all__ = ["Tls", "Via", "dialer"]
 
@@ -40,21 +42,14 @@ def dialer(
         raise ConfigurationError(f"no transport {transport!r}", advice=f"There are: {', '.join(TRANSPORTS)}.")
     if transport == "tcp":
         return via.marking(via.dial)
-    from .renewal import Renewing
-    from .tls import Client
-
     upgrade = None  # for an application such as LXD: how to ask its HTTPS server to hand the connection over
     if transport != "tls":
-        from ...applications import UPGRADES
-
         upgrade = UPGRADES[transport]
 
     def dial_with(client: Client) -> Dial:
         secured = via.marking(client.dial)
         if upgrade is None:
             return secured
-        from .upgrade import Upgrade
-
         return Upgrade(secured, upgrade.paths, http_hosts or {}, upgrade.checks_host).dial
 
     new_client = partial(Client, newest_only=upgrade is not None and upgrade.tls_1_3, via=via)

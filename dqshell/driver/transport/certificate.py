@@ -3,14 +3,12 @@
 The standard library shows these fields only after it has verified the certificate.
 """
 
-from __future__ import annotations
-
 import binascii
 import hashlib
 import os
 import socket
 from collections.abc import Iterator
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from ...errors.classes import ConfigurationError
 from ...system import small_files
@@ -55,7 +53,7 @@ class Certificate:
         signed_part = _first_content(_first_content(der))
         fields = [(tag, content) for tag, content in _elements(signed_part) if tag != _VERSION]
         _serial, _algorithm, _issuer, (_, validity), (_, subject), _key, *rest = fields
-        self.not_before, self.not_after = map(_parse_time, *zip(*_elements(validity), strict=True))
+        self.not_before, self.not_after = map(_parse_time, *zip(*_elements(validity), strict=True), strict=False)
         self.subject = _subject_name(subject)
         for tag, content in rest:
             if tag == _EXTENSIONS:
@@ -225,8 +223,8 @@ def _parse_time(tag: int, content: bytes) -> datetime:
     if len(text) != 14 or not text.isdigit():
         raise ValueError("not a time")
     month, day, hour, minute, second = (int(text[start : start + 2]) for start in range(4, 14, 2))
-    return datetime(int(text[:4]), month, day, hour, minute, second, tzinfo=timezone.utc)
+    return datetime(int(text[:4]), month, day, hour, minute, second, tzinfo=UTC)
 
 
 def _now() -> datetime:
-    return datetime.now(timezone.utc)
+    return datetime.now(UTC)

@@ -4,8 +4,6 @@ An address is `host:port`, `[ipv6]:port` or `unix:/path`. Other transports start
 `Stream`. Callers need to know nothing else.
 """
 
-from __future__ import annotations
-
 import errno
 import logging
 import os
@@ -24,7 +22,7 @@ from .stream import Stream
 _log = logging.getLogger(__name__)
 
 # Takes an address and a deadline (time.monotonic), returns a connected stream.
-Dial = Callable[[str, float], Stream]
+type Dial = Callable[[str, float], Stream]
 
 HOW_TO_RENEW = (
     "Renew the certificate: put a new certificate and its key on every node that has the old one, and "
@@ -95,7 +93,7 @@ def _endpoints(address: str) -> set[object]:
     try:
         host, port = split_address(address)
         return {entry[4][:2] for entry in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)}
-    except (OSError, UnicodeError, InterfaceError):
+    except OSError, UnicodeError, InterfaceError:
         return set()
 
 

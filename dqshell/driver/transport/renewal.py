@@ -10,8 +10,6 @@ A program must still be restarted if the new key has another passphrase, or if i
 of its own, but as text or from Juju's configuration.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import ssl
@@ -27,7 +25,7 @@ from .tls import Client
 
 _log = logging.getLogger(__name__)
 
-_Passphrase = Callable[[str], str] | None
+type _Passphrase = Callable[[str], str] | None
 
 
 class Renewing:

@@ -8,25 +8,16 @@ even a TimeoutError just after a successful `send`. So our own time limit has it
 `is_from_network` tells the kernel's errors from the program's; and `has_asked` records that bytes may have left.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from contextlib import suppress
 from select import POLLIN, POLLOUT, poll
-from typing import TYPE_CHECKING, TypeVar
 
 from ...errors.short_form import Mismatch
 from ...system import clock
 from ...system.interrupts import raise_if_interrupted
 from .tcp import Stalled, Tcp
-
-if TYPE_CHECKING:
-    from .certificate import Certificate
-
-
-A = TypeVar("A")
-R = TypeVar("R")
+lazy from .certificate import Certificate
 
 # Servers do not disable Nagle's algorithm. If an answer ends with a small frame, the kernel's delayed acknowledgement
 # costs 40 ms, which this option prevents. The kernel resets the option, so we set it before each receive, except the
@@ -108,7 +99,7 @@ class Stream:
         """The IP address and port that the socket is connected to; "" if it has none."""
         try:
             host, port, *_ = self._socket.getpeername()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return ""
         if self._socket.family == socket.AF_UNIX:
             return ""
@@ -146,7 +137,9 @@ class Stream:
                 raise_if_interrupted()
         return self._when_ready(self._socket.recv_into, buffer, POLLIN, timeout, moment)
 
-    def _when_ready(self, do: Callable[[A], R], argument: A, events: int, timeout: float, moment: float = 0.0) -> R:
+    def _when_ready[A, R](
+        self, do: Callable[[A], R], argument: A, events: int, timeout: float, moment: float = 0.0
+    ) -> R:
         """Call `do(argument)`, and again after waiting for the socket if it would block."""
         end = 0.0
         while True:

@@ -9,8 +9,6 @@ turns on frequent keepalive probes. If the peer's machine acknowledges them, the
 nothing for some seconds, the connection counts as dead.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -12,8 +12,6 @@ plural, the rest of the sentence, and the remedy. `_mismatched` makes an error o
 after the details of the certificates.
 """
 
-from __future__ import annotations
-
 import errno
 import logging
 import os
@@ -22,7 +20,7 @@ import socket
 import ssl
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from select import POLLIN, POLLOUT
 
 from ...config.schema import fingerprint_in
@@ -186,7 +184,7 @@ class Client:
                 continue
             try:
                 self._context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname=name)
-            except (TypeError, ValueError):
+            except TypeError, ValueError:
                 raise ConfigurationError(f"{name!r} cannot be the name of a server") from None
 
     @property
@@ -438,7 +436,7 @@ def _mismatched(address: str, problem: str, mismatch: Mismatch, *details: str) -
 
 
 def _check_clocks() -> str:
-    return f"Check the clocks of both machines: here it is {datetime.now(timezone.utc):%Y-%m-%d %H:%M} UTC."
+    return f"Check the clocks of both machines: here it is {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
 
 
 def _lacks_name(error: ssl.SSLCertVerificationError) -> bool:

@@ -5,8 +5,6 @@ dqliteNetworkDial and HandlerFuncs; microcluster internal/db/dqlite.go). Never u
 which changes the member's view of its cluster. Never send a version above 1: LXD would start to update itself.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable, Mapping, Sequence

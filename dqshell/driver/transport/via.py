@@ -7,8 +7,6 @@ With `--via 10.0.0.1:9001=127.0.0.1:19001`, a connection to the first address is
 tunnel as a server is not enough, because nodes name their leader by its address in the cluster.
 """
 
-from __future__ import annotations
-
 import logging
 import socket
 from collections.abc import Iterable, Mapping, Sequence

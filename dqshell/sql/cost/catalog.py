@@ -8,8 +8,6 @@ A stored table is an ordinary one, as opposed to a view or a virtual table. A fo
 case, because SQLite compares names that way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple
@@ -20,7 +18,7 @@ from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 
 # Runs queries in one round trip, and returns the rows of each.
-Queries = Callable[[Sequence[str]], Sequence[Sequence[Sequence[Any]]]]
+type Queries = Callable[[Sequence[str]], Sequence[Sequence[Sequence[Any]]]]
 
 _SCHEMA_TABLES = ("sqlite_master", "sqlite_schema")
 

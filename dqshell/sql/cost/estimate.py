@@ -12,8 +12,6 @@ The queries for the estimate only read, do a bounded amount of work, and are har
 session refuses statements that would crash a node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import isfinite
 from typing import NamedTuple
@@ -79,7 +77,7 @@ def huge_work(
         if len(outline.sources) < 2:
             return None
         return _judge(queries, outline)
-    except (TooComplex, RecursionError):
+    except TooComplex, RecursionError:
         return None
 
 

@@ -14,8 +14,6 @@ The plan does not show limits and conditions, so they come from the outline of t
 each item of a FROM clause a source, and gives it a unique alias, its label. The steps of the plan name these labels.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

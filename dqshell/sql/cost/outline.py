@@ -24,8 +24,6 @@ more different values than the stored column `copy.name`:
 So `id` has an origin, of which samples can be taken, and `name` has none.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count

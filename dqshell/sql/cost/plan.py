@@ -9,8 +9,6 @@ nests.py estimates the work of a statement. The properties of a step interpret i
     MATERIALIZE recent                                False     recent    []
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

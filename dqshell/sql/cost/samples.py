@@ -10,8 +10,6 @@ and extrapolates. `found` counts the rows instead, if an index makes that cheap.
 A sample is limited in rows and in bytes, and no expression is evaluated on a row beyond those limits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from math import log2
 from typing import NamedTuple

@@ -9,8 +9,6 @@ query takes the first of these ways that works:
 3. Count up to 2,000,000 rows.
 """
 
-from __future__ import annotations
-
 from ...sqltext.quoting import fold, text_literal
 from ...sqltext.schema import Query
 from .catalog import Catalog, StoredTable, one_by_one

@@ -15,20 +15,16 @@ Methods such as `runs`, `changes`, `shows` and `connects` do not do what they ar
 current item does it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from copy import copy
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ...driver.sessions.counters import set_by
 from ...output.report import InputPlace
 from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, called_by, counters_called
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
 from .needs import ComputedValues, Key, Needs, ProcessState, TemporaryTracker
-
-_T = TypeVar("_T")
 
 # The kind of the states for last_insert_rowid() and the other counters, and the keys of states that exist only once.
 _COUNTER = "counter"
@@ -369,7 +365,7 @@ def _savepoints_left(savepoints: list[str], statement: Statement) -> int:
     return up_to_newest if statement.control == ROLLBACK_TO else up_to_newest - 1
 
 
-def _copied(owner: _T) -> _T:
+def _copied[T](owner: T) -> T:
     """A copy with its own containers, which share their elements with the original."""
     other = copy(owner)
     for name, value in vars(owner).items():

@@ -19,8 +19,6 @@ value of last_insert_rowid() is guarded, because a resumed session refuses to re
 because its name could mean an ordinary table in the resumed run.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -38,7 +36,7 @@ from .needs import ProcessState
 from .shell_lines import files_printed
 from .upcoming import InputNotVisible, NestedInput, ScriptPieces
 
-Describe = Callable[[Ledger, Item, str], NestedInput | None]
+type Describe = Callable[[Ledger, Item, str], NestedInput | None]
 """Tells a ledger what an item of the script with this path does. Returns the input that the item runs, if any."""
 
 

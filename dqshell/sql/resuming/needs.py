@@ -7,8 +7,6 @@ resumed there. ledger.py decides which states an item makes and uses. It leaves 
 and temporary objects to `TemporaryTracker`.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ...sqltext.parameters import numbered_names
@@ -16,7 +14,7 @@ from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
 
-Key = tuple[str, str]
+type Key = tuple[str, str]
 """A kind of state, and its name, such as ("counter", "last_insert_rowid")."""
 
 _PARAMETER = "parameter"  # the kind of the states of computed parameters

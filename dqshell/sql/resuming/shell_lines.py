@@ -9,8 +9,6 @@ resumed with `--resume-from`, such a command may run a second time. These functi
     files_changed("cp a.sql b.sql")       ["b.sql"]
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -8,8 +8,6 @@ So the interpreter iterates over a `ScriptPieces`. Its method `further` reads up
 until the iteration reaches them. An error that occurs while reading ahead is also kept until its turn.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Iterator
 from io import IOBase
@@ -22,7 +20,7 @@ from ..script_file import has_writer
 
 _MAX_BYTES_AHEAD = 16 << 20
 
-Piece = tuple[str | bytes, list[Item]]
+type Piece = tuple[str | bytes, list[Item]]
 
 
 class NestedInput(NamedTuple):

@@ -8,8 +8,6 @@ So the failed run withholds that number: it does not offer it, and stores the re
 directory. commands/sql/resuming.py refuses a later run that is given the number anyway.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import suppress
@@ -31,7 +29,7 @@ class WithheldRecord:
         """Why the last run cannot be resumed at this number; "" if nothing is known against it."""
         try:
             return state_file.load(self.path, lambda reasons: str(reasons.get(str(first), "")))
-        except (OSError, state_file.DamagedState):
+        except OSError, state_file.DamagedState:
             return ""
 
     def replace(self, reasons: dict[int, str]) -> None:

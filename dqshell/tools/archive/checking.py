@@ -9,8 +9,6 @@ The header of each archived file also has *time marks*, which say up to which en
 must name entries of that file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import closing

@@ -17,8 +17,6 @@ them, and `store.files.bases(run)` are the snapshots from which one can be rebui
 is the older format of the archive's files (see recovery/packed_file.py).
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from contextlib import closing, suppress
@@ -52,7 +50,7 @@ from .store import ArchiveStore
 
 _log = logging.getLogger(__name__)
 
-_Entries = dict[int, Fingerprint]  # by index
+type _Entries = dict[int, Fingerprint]  # by index
 
 _EARLIEST_FILES = "metadata1", "metadata2", "info.yaml", LOCK  # a node writes them when it first starts
 

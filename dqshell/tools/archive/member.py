@@ -15,8 +15,6 @@ If the archive has the files of another member, they are replaced only if nothin
 files of two members are never mixed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ A node keeps only its newest entries. If these cover 10 minutes, then a run ever
 The warning allows for twice the present load, so in this case it comes for any interval above 5 minutes.
 """
 
-from __future__ import annotations
-
 import logging
 
 from ...data_directory.damage import entries

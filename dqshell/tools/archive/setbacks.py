@@ -18,8 +18,6 @@ A *pair* is a key and its certificate. If one half of it stays, so does the othe
 a new certificate. A file is *vital* if the member is known to depend on it. recovery/member_flaws.py judges each file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection
 from fnmatch import filter as matching

@@ -11,8 +11,6 @@ checksum by which the next run recognises the same log. It also has an *outline*
 without their pages (history/outline.py).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

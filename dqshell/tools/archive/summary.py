@@ -8,8 +8,6 @@ If the node deleted the entries of a gap before they were copied, the archive la
 archive. From then on, only a gap that is not within such a line counts as a failure.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Sequence
@@ -22,7 +20,7 @@ from ...data_directory.names import ClosedSegment
 from ...system.atomic_file import AtomicFile, explained
 from ..recovery.packed import SUFFIX, PackedFolder
 
-Gap = tuple[int, int]  # its first and its last entry
+type Gap = tuple[int, int]  # its first and its last entry
 
 _ACCEPTED_GAPS_FILE = "accepted-gaps"  # a line like 812-990 for each
 _SEGMENTS_AT_EACH_END = 8  # segments whose times are read; enough to outvote a wrong one

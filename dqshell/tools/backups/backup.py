@@ -11,8 +11,6 @@ with the final name is always complete. A damaged copy is kept, because it may b
 manifest. A copy from a damaged log is a sound file, so its manifest says what it lacks, and `verify` rejects it.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os
@@ -24,10 +22,11 @@ from dataclasses import asdict, dataclass
 from functools import partial
 from hashlib import sha256
 from time import gmtime, strftime, time
-from typing import TYPE_CHECKING, BinaryIO
+from typing import BinaryIO
 
 from ... import __version__
 from ...cluster.status.target import Target
+from ...data_directory.files import Folder
 from ...data_directory.header import SCHEMA_VERSION_OFFSET
 from ...data_directory.pages import SizeCollector
 from ...data_directory.source import PIECE_BYTES
@@ -45,18 +44,20 @@ from ..recovery.soundness import IntegrityResult, check_file, how_to_save_rows
 from .companions import logs_of, manifest_of
 from .compressed import compress
 from .dump import CopyOptions, fetch, no_database
-
-if TYPE_CHECKING:
-    from ...data_directory.description import DataDirectory
-    from ...data_directory.files import Folder
-    from ..recovery.data_places import DataPlace
+lazy from ...data_directory.description import DataDirectory
+lazy from ...data_directory.directory import read_directory
+lazy from ..recovery.data_owner import owner_of
+lazy from ..recovery.data_places import DataPlace
+lazy from ..recovery.inspect import own_member
+lazy from ..recovery.losses import lacks_of_a_backup
+lazy from ..recovery.steady_reading import steady_reading
 
 _log = logging.getLogger(__name__)
 
-Notice = Callable[[str], object]
+type Notice = Callable[[str], object]
 """Tells the user one line about what was not checked."""
 
-Examine = Callable[[str], object]
+type Examine = Callable[[str], object]
 """Gets the path of the whole copy before it is compressed, so that nobody has to unpack it again."""
 
 
@@ -275,13 +276,6 @@ def extract(
     empty if the node is stopped. `directory.has_all_pages` is False if the snapshot that is needed is damaged, and
     `directory.lost` has the entries of the log that damage makes unreadable.
     """
-    # These are imported here, because they are slow to import, and a backup from a node does not need them.
-    from ...data_directory.directory import read_directory
-    from ..recovery.data_owner import owner_of
-    from ..recovery.inspect import own_member
-    from ..recovery.losses import lacks_of_a_backup
-    from ..recovery.steady_reading import steady_reading
-
     _log.debug("backing up %s from a data directory", database)
     begun = time()
     with new_backup(path) as (main, manifest_file):
@@ -329,7 +323,7 @@ def read_manifest(path: str) -> Manifest:
     try:
         with explained("read", name):
             return Manifest(**json.loads(small_files.read(name)))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise Error(f"{name} is not the manifest of a backup") from None
 
 

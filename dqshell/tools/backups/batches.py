@@ -15,8 +15,6 @@ The session needs commit tokens: a number that each transaction writes into a sm
 that number tells whether it was applied. So each batch is applied exactly once.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from functools import partial
@@ -144,7 +142,7 @@ class BatchedRestore:
                     "another restore",
                     advice=f"Nothing of {self._source.name} was restored. Find out who else works on {database}.",
                 )
-        except (Error, Cancelled):
+        except Error, Cancelled:
             advice.append(
                 f"To drop the temporary tables that this restore has left, run:\n  {clean_up_command(database)}"
             )

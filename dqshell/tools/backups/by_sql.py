@@ -19,8 +19,6 @@ Nobody can write meanwhile, so the WAL cannot grow, and the node finishes the re
 or rows are then read from these temporary tables, which locks nothing. The tables end with the connection.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
@@ -59,7 +57,7 @@ _ALL_SETTINGS = select_split(_SETTINGS, ", ".join(f"pragma_{name}" for name in _
 _SELECTED = "CASE typeof(t.{0}) WHEN 'text' THEN hex(t.{0}) ELSE t.{0} END"
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
-Copied = Callable[[int, int], object]
+type Copied = Callable[[int, int], object]
 """Is called with the bytes that were copied so far, and with their total."""
 
 
@@ -97,7 +95,9 @@ def _store(leader: Connection, queries: Sequence[Subquery]) -> list[str]:
     # Never in memory, because a node's allocator keeps what is freed.
     leader.exec("PRAGMA temp_store=FILE")
     try:
-        take_write_lock(leader, _LOCK_WAIT_SECONDS, then=[*map(_statement_to_store, tables, queries), "COMMIT"])
+        take_write_lock(
+            leader, _LOCK_WAIT_SECONDS, then=[*map(_statement_to_store, tables, queries, strict=False), "COMMIT"]
+        )
     except Busy as error:
         advice = (
             f"No copy was made, because other clients have kept the write lock for {_LOCK_WAIT_SECONDS:g} s. Run the "

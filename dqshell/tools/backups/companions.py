@@ -7,8 +7,6 @@ SQLite follows symbolic links, and keeps its logs beside the real file. So if la
 the WAL that counts is /backups/shop.db-wal, and not latest.db-wal.
 """
 
-from __future__ import annotations
-
 import os
 
 from ...errors import Error

@@ -8,8 +8,6 @@ Nothing is read from a damaged compressed file. The user can unpack as much as t
 the result.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Generator, Iterator

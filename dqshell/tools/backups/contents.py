@@ -12,8 +12,6 @@ tells texts from real blobs, and the INSERT takes it off again:
 loading.py gets both the INSERT and its parameters from FileValues.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any

@@ -22,8 +22,6 @@ A checkpoint moves the changes from the write-ahead log (WAL) into the main file
 Such a leader gets DUMP if that is known to be safe. Otherwise, a backup copies the rows of each table instead.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable, Iterator
@@ -364,7 +362,7 @@ class _Copy:
                         leader.open(self._database)
                         self._check_with(leader)
                         return
-        except (ProgrammingError, Interrupted, Abandoned):
+        except ProgrammingError, Interrupted, Abandoned:
             raise
         except DatabaseError as error:
             if not may_ask_another(error):

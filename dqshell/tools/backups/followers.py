@@ -14,8 +14,6 @@ cluster of two members get no roll call. There, dqshell can only wait, and says 
   through a long backlog. A stand-by never names a leader, so dqshell can only wait for the same time.
 """
 
-from __future__ import annotations
-
 from ...cluster.readiness import roll_call
 from ...cluster.status.target import Target
 from ...driver import STANDBY, VOTER, Connection, Listener, Network
@@ -48,7 +46,7 @@ def leader_for(follower: Connection) -> str:
             with network.connect_to_member(voter, members) as connection:
                 if address := connection.leader().address:
                     return address
-        except (Interrupted, Abandoned):
+        except Interrupted, Abandoned:
             raise
         except DatabaseError:
             continue

@@ -11,8 +11,6 @@ A commit for each table would be slow if a large file has hundreds of small ones
 batches of its own, and the smaller ones are collected in a SharedBatch, and committed together.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial

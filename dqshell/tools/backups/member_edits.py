@@ -22,8 +22,6 @@ triggers, so statements that succeed prove nothing. The Roster is therefore read
 member must have its identity there, and no foreign key may be newly broken. Otherwise the restore is refused.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
@@ -39,7 +37,7 @@ from ...wording import listed, plural
 from .roster import Pair, Roster, Row, TrustEntry, read_roster
 from .sqlite_file import EditRejected, SqliteFile
 
-Edit = tuple[str, Sequence[Value]]
+type Edit = tuple[str, Sequence[Value]]
 
 
 def set_column(table: str, column: str, pairs: Sequence[Pair]) -> Iterator[Edit]:

@@ -28,8 +28,6 @@ from one of these ranges to another. The members are compared only in the applic
 sandbox. If no certificates are found, the restore only warns.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -7,8 +7,6 @@ table. `restore` makes the same check before it begins.
 Only the schema is read, because every value can be restored (see contents.py).
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, suppress

@@ -17,8 +17,6 @@ need them (see batches.py). The table of tokens is never restored or dropped, be
 answers.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator, Sequence
 from functools import partial

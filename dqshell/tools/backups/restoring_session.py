@@ -7,8 +7,6 @@ the session opens a new one after a failover. So `atomic` checks them after BEGI
 The other modules of a restore send their statements through this wrapper of a Session.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

@@ -16,8 +16,6 @@ member_edits.py can tell a backup of the same members, which has them already, f
 lock the present ones out.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -35,11 +33,11 @@ from ...wire.values import Value
 _CERTIFICATE_COLUMN = re.compile(r"(^|_)(cert|certificate|fingerprint|identifier|pem|public_key)$", re.IGNORECASE)
 _TABLES_OF_IMAGES = ("images", "images_source")  # their fingerprints and certificates are no member's
 
-Pair = tuple[ListedMember, ListedMember]
+type Pair = tuple[ListedMember, ListedMember]
 """A member as a backup has it, and as it is now."""
 
 
-Row = Mapping[str, Value]
+type Row = Mapping[str, Value]
 """The values of a row by column, without its id."""
 
 
@@ -128,7 +126,7 @@ def read_roster(query: Query, application: Application) -> Roster | None:
         return None
     try:
         roster = Roster(tables, [application.member(row) for row in query(sql, [])])
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return None
     if application.identities is None:
         return roster

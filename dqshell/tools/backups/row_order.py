@@ -11,8 +11,6 @@ of 5 batches. The nodes write less than three times the data, and no commit is l
 The order can suit only one index. So the others are created after the rows, if SQL allows that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from math import ceil

@@ -8,8 +8,6 @@ know the difference:
         result = copy.run("SELECT * FROM books")
 """
 
-from __future__ import annotations
-
 import marshal
 import sqlite3
 from collections.abc import Iterator

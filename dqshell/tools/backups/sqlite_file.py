@@ -9,13 +9,11 @@ unfinished.py). A virtual table, such as a full-text index, has no rows of its o
 tables, which are copied.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
 from ...driver.sessions.exactly_once.token import TABLE
@@ -29,8 +27,6 @@ from ..recovery.page_file import open_database
 from ..recovery.soundness import check, how_to_save_rows
 from .companions import beside, check_logs_are_found, check_logs_are_readable, logs_of, reading_options
 from .unfinished import staged_among
-
-Result = TypeVar("Result")
 
 _SIZE = ("page_count", "freelist_count", "page_size")
 _SETTINGS = ("user_version", "application_id")
@@ -260,7 +256,7 @@ def _open(path: str, name: str) -> sqlite3.Connection:
     return _ask_sqlite(lambda: open_database(path, reading_options(path)), name)
 
 
-def _ask_sqlite(read: Callable[[], Result], path: str) -> Result:
+def _ask_sqlite[Result](read: Callable[[], Result], path: str) -> Result:
     """Call SQLite, and turn its errors into ours."""
     try:
         return read()

@@ -14,8 +14,6 @@ A virtual table is not staged. The shadow tables that store its data are, as ord
 sqlite_schema at the end. VACUUM and sqlite3's .dump copy it in the same way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from ...driver.quirks.declared_types import SchemaQuery

@@ -12,8 +12,6 @@ A server lets nobody else write while it creates even a temporary object. So as 
     CREATE VIRTUAL TABLE ... USING fts5     created
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -9,8 +9,6 @@ their names, and tell the user how to go on:
     dqshell_restore_unfinished  the old content was dropped before the new one was whole
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Sequence

@@ -9,8 +9,6 @@ make a *test write* on the leader. A node that has applied this write has applie
 still differs then, the node has other data. This module does the I/O, and evidence.py has the exact rules.
 """
 
-from __future__ import annotations
-
 import os
 from array import array
 from collections.abc import Callable, Iterator
@@ -151,7 +149,7 @@ class NodeComparison:
             except _NotCopied as error:
                 result.state, result.problem = error.args
                 return result
-            except (Interrupted, NoLeader, ProgrammingError):
+            except Interrupted, NoLeader, ProgrammingError:
                 raise
             # This error is from the leader, which may have lost the leadership. Try again, unless the time is over, or
             # our request may have crashed that node.
@@ -321,7 +319,7 @@ def _errors_of_node() -> Iterator[None]:
     """Turn errors of the compared node into _NotCopied, to tell them apart from those of the leader."""
     try:
         yield
-    except (Interrupted, ProgrammingError, MachineError):
+    except Interrupted, ProgrammingError, MachineError:
         raise
     except FollowerMayLag:
         raise _NotCopied(BEHIND, "it lacks recent transactions") from None

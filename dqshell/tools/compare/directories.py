@@ -5,8 +5,6 @@ are rebuilt as of entry 500, and compared page by page. Free pages do not count.
 nodes went on as separate clusters after a recovery, are reported as different even if they agree up to that point.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing
 

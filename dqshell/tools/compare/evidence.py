@@ -36,13 +36,11 @@ is *up to date* if it has applied the test write, or has a page that the leader 
 This module does no I/O. comparison.py makes the copies, and the test write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
 from itertools import zip_longest
 
-Hashes = Sequence[int]  # of the pages of a copy
+type Hashes = Sequence[int]  # of the pages of a copy
 
 CONFIRMING_ROUNDS = 5
 """How many rounds confirm a difference. One is not enough: a page may alternate between two contents, and be copied at

@@ -4,8 +4,6 @@
 page belongs to the table `users`, and which of its rows differ. It uses the code that reads the history for that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass

@@ -13,8 +13,6 @@ The cells of a table with rowids are in its leaves. The inner pages of indexes h
 ROWID is stored as an index.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
@@ -23,10 +21,10 @@ from typing import NamedTuple
 
 from ...data_directory.header import FREE_LIST_OFFSET
 
-Read = Callable[[int], bytes | None]
+type Read = Callable[[int], bytes | None]
 """Returns the page with a number, or None if its content is unknown."""
 
-OffsetPair = tuple[Sequence[int], Sequence[int]]
+type OffsetPair = tuple[Sequence[int], Sequence[int]]
 """The offsets of some cells on a page before a transaction, and of some after it."""
 
 INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE = 2, 5, 10, 13

@@ -13,8 +13,6 @@ node's oldest snapshot, the old content of some pages is unknown, and then the r
 history.py calls `RowChanges.take` for each entry of the log in turn.
 """
 
-from __future__ import annotations
-
 import marshal
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -29,9 +27,9 @@ from .moment import DatabasePages, Moment, earlier_parents
 from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, TableScan, UnreadableRows, has_rows, version
 from .trees import OverflowOwners, Trees
 
-Key = Value | tuple[Value, ...]
-Fields = Mapping[str, Value]
-_DecodedRow = tuple[Key, Fields | None, int | None]  # its key, its values and its rowid
+type Key = Value | tuple[Value, ...]
+type Fields = Mapping[str, Value]
+type _DecodedRow = tuple[Key, Fields | None, int | None]  # its key, its values and its rowid
 
 INSERT, UPDATE, DELETE, SCHEMA, UNKNOWN = "insert", "update", "delete", "schema", "unknown"
 UNREADABLE = "unreadable"
@@ -69,7 +67,7 @@ class Change:
     why: str = ""  # the reason for UNREADABLE
 
 
-Sift = Callable[["RowChanges", "TouchedRows", Read], list[Change] | None]
+type Sift = Callable[["RowChanges", "TouchedRows", Read], list[Change] | None]
 
 
 class RowChanges:

@@ -13,8 +13,6 @@ An archive (a PackedFolder) notes the time of each copy that `dqshell archive` h
 time of the copy that brought it, unless that entry, or an earlier one of the same copy, has an exact time.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from contextlib import suppress
@@ -24,7 +22,7 @@ from ..recovery.packed import PackedFolder
 from .changes import Change
 from .log import Log, LogEvent, elections
 
-_Column = tuple[str, str]  # table and column
+type _Column = tuple[str, str]  # table and column
 
 _SLACK_SECONDS = 2.0  # seconds between reading a clock and writing the entry, or between two clocks
 _ISO = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d(?::\d\d)?)(\.\d{1,9})? ?(?:Z|([+-])(\d\d):?(\d\d))?")

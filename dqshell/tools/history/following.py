@@ -7,8 +7,6 @@ If row 7 is on leaf page 31 below the root page 2, then only pages 2 and 31 are 
 and 40 is skipped unread. After one that writes page 2, the row is looked up again, because it may have moved.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from contextlib import suppress

@@ -11,8 +11,6 @@ Damage does not end the list: what cannot be read becomes a change of the kind U
 and the commands for Kubernetes use this. A `PackedFolder` is an archive, which is read like a node's directory.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
@@ -39,7 +37,7 @@ from .sieve import TIMES, Sieve
 
 ELECTION, MEMBERS = "election", "members"
 
-ReportEntry = Callable[[int, int, int], None]
+type ReportEntry = Callable[[int, int, int], None]
 """Called before each entry is read, with three indexes: that entry, the first entry to read, and the last one."""
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry

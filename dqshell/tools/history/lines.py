@@ -11,8 +11,6 @@ UNREADABLE that rows cannot be decoded. `longest` is the most characters that ar
 limit.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -38,7 +36,7 @@ _EXAMPLE_ROWS = 3  # rows that are shown as examples of bulk changes
 _INDENT = "    "
 _MASK, _OTHER_MASK = "(secret)", "(another secret)"
 
-Bulk = Mapping[tuple[str, str], Sequence[Change]]  # by the kind of change and the table
+type Bulk = Mapping[tuple[str, str], Sequence[Change]]  # by the kind of change and the table
 
 
 def masked(change: Change, application: Application) -> Change:

@@ -12,8 +12,6 @@ without a gap between them. Two logs have *parted* if their nodes went on as sep
 (recovery/parting.py).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress

@@ -6,8 +6,6 @@ transaction. If the log ends with entry 500, then entry 501 repeats the list of 
 Both have a higher term than all that was written before, so this log wins the election (data_directory/recovery.py).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from contextlib import closing

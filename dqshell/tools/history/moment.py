@@ -13,8 +13,6 @@ An `event` is an entry of the log. If it is a transaction, its `frames` have the
 that it has written. A `position` is an index into these numbers.
 """
 
-from __future__ import annotations
-
 import os
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping
@@ -39,7 +37,7 @@ _MAX_OPEN_SEGMENTS = 8  # that are open at the same time; to unpack one takes 4 
 _MAX_DIRTY_PAGES = 1024  # pages that are newer in memory than in the file
 _PAGES_AT_ONCE = 64  # that are read from a snapshot or a segment
 
-_Fetch = Callable[[LogEvent, int], bytes]  # returns the page at a position among those of a transaction
+type _Fetch = Callable[[LogEvent, int], bytes]  # returns the page at a position among those of a transaction
 
 
 class DamagedSegment(Error):

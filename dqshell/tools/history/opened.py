@@ -8,8 +8,6 @@ protocol from Python's sqlite3.
         session = session_on(node, "shop", listener)        # an ordinary session
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from collections import deque
@@ -173,7 +171,7 @@ def _explaining_surprises(node: FileNode) -> Iterator[FileNode]:
     """
     try:
         yield node
-    except (AssertionError, AttributeError, LookupError, TypeError, ValueError):
+    except AssertionError, AttributeError, LookupError, TypeError, ValueError:
         node.check(node.name, ignore).refuse_damage(node.name, "Use another backup or copy of the data.")
         raise
 
@@ -287,7 +285,7 @@ class FileNode:
             yield messages.encode(messages.Failure(_DQLITE_PARSE, error.message))
         except sqlite3.Error as error:
             yield messages.encode(_failure(error, self.name))
-        except (UnicodeError, sqlite3.Warning):  # the latter is what Python 3.10 raises for such SQL
+        except UnicodeError, sqlite3.Warning:  # the latter is what Python 3.10 raises for such SQL
             reason = (
                 "the statement failed on text that is not UTF-8. Check your SQL for such text. If there is none, the "
                 f"name of a table or column in {self.name} is damaged, and you need another copy of the database"

@@ -12,8 +12,6 @@ are needed. The outline is a compressed JSON array, with an array for each entry
 begin 8232 bytes after those of the previous transaction. The schema version is known only if page 1 is among them.
 """
 
-from __future__ import annotations
-
 import json
 import zlib
 from collections.abc import Iterator
@@ -24,7 +22,7 @@ from ...data_directory.header import SCHEMA_VERSION_OFFSET
 from ...data_directory.segments import COMMAND, CONFIGURATION, Entry, Frames, read_command
 from ...data_directory.source import ByteSource
 
-EntryEffect = tuple[Frames | None, int | None, tuple[StoredMember, ...] | None]
+type EntryEffect = tuple[Frames | None, int | None, tuple[StoredMember, ...] | None]
 """The pages of a transaction; the version of the schema, if page 1 is among them; the new members."""
 
 

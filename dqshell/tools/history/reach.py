@@ -5,8 +5,6 @@ with entry 900, and the oldest snapshot is that of entry 1024, then the history 
 `history` and `inspect` show this, and `archive` concludes from it how often it must run.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from time import localtime, strftime, time
 

@@ -12,8 +12,6 @@ A large restore fills *staged* tables under temporary names, and then *swaps* th
 backups/unfinished.py). `Schema` hides the staged tables, so that the history shows the restore as one change.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Container, Iterable, Iterator, Sequence
@@ -33,7 +31,7 @@ from ..recovery.soundness import is_damaged_page
 from ..recovery.unknown_schema import missing_function
 from .btree import Cell, Read, cells, chain, children, leaf, next_page
 
-Row = tuple[Value, ...]
+type Row = tuple[Value, ...]
 
 SCHEMA_ROOT_PAGE = 1
 """The root page of the schema's own tree."""

@@ -13,8 +13,6 @@ segment, and `log.times` the time by which it was written.
 A `PackedFolder` is an archive, of which only the needed part is opened.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from collections import deque
@@ -479,4 +477,4 @@ def _means_key(key: Key, text: str) -> bool:
         return text in (str(key), literal)
     parts = [part.strip() for part in _KEY_PART.findall(text.removeprefix("(").removesuffix(")") + ",")]
     is_plain = text == ",".join([part.hex() if isinstance(part, bytes) else str(part) for part in key])
-    return is_plain or (len(parts) == len(key) and all(map(_means_key, key, parts)))
+    return is_plain or (len(parts) == len(key) and all(map(_means_key, key, parts, strict=False)))

@@ -14,8 +14,6 @@ On the logs of `./dev bench grep`, it makes the search for a rare text about 1.8
 those of LXD are, and 1.3 times as fast if they are as large as those of Kubernetes.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from struct import unpack
@@ -30,7 +28,7 @@ from .schema import TableDecoder, UnreadableRows
 TIMES = "times"
 """The kind of a Change that is only for the clock: of the columns, it has those that may hold a time."""
 
-_Times = dict[str, int | float | str]  # by column
+type _Times = dict[str, int | float | str]  # by column
 
 _IN_A_NUMBER = re.compile(r"[-+.e0-9]+|[-inf]+")  # as Python prints numbers
 _NOT_STORED = re.compile("[\ufffd\ud800-\udfff]")  # these characters stand for bytes that are not UTF-8
@@ -101,7 +99,7 @@ class Sieve:
                     changes += [Change(name, TIMES, None, old.get(key), new[key]) for key in sorted(new) if new[key]]
                 elif any(time_of(value) for times in new.values() for value in times.values()):
                     return None  # to order these rows, and to pair old with new ones, their keys must be decoded
-        except (_MustDecode, UnreadableRows, IndexError):
+        except _MustDecode, UnreadableRows, IndexError:
             return None
         return changes if count <= self._most_rows else None
 

@@ -11,8 +11,6 @@ span, because "2026-12-24" means a whole day, and "02:13" a minute.
 dateutil parses dates and times of day. It would guess if a text can mean two moments, so such texts are refused here.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from datetime import datetime, timedelta
@@ -137,7 +135,7 @@ def _parse(words: str, text: str) -> tuple[datetime, set[str]]:
         readings = {moment, parse(words, _DEFAULT, tzinfos=_offset, yearfirst=True)}
         if not _BEGINS_WITH_YEAR.search(words):
             readings.add(parse(words, _DEFAULT, tzinfos=_offset, dayfirst=True))
-    except (parser.ParserError, ArithmeticError):
+    except parser.ParserError, ArithmeticError:
         raise _no_time(text) from None
     if len(readings) > 1:
         days = " or ".join(f"{reading.day} {reading:%B}" for reading in sorted(readings))

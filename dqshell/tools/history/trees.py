@@ -7,8 +7,6 @@ If a transaction writes page 31, whose parent is 12, whose parent is the root pa
 is the table `users`. So changes.py knows how to decode the rows on page 31.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Collection, Iterable, Mapping
 

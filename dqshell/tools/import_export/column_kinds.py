@@ -11,8 +11,6 @@ A field such as 007 is a text for one column and a number for another. SQLite de
     (no type)                                       yes                only from JSON
 """
 
-from __future__ import annotations
-
 import re
 
 STRICT_ANY = "STRICT ANY"

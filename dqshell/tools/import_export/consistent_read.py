@@ -13,8 +13,6 @@ table that fits decides:
 If the leader changes after the output has begun, the command fails. If that node has died, the exit code is 4.
 """
 
-from __future__ import annotations
-
 import marshal
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
@@ -36,6 +34,8 @@ from ...sqltext.subquery import Subquery
 from ...system.atomic_file import MachineError, close, scratch_directory, scratch_space
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted
+lazy from ..backups.dump import CopyOptions, DumpUnsafe
+lazy from ..backups.scratch_copy import UnreadableCopy, scratch_copy
 
 # The tables are small if together they have at most an eighth of the database's size, kept within these two bounds.
 ALWAYS_SMALL_BYTES = 4 << 20
@@ -53,7 +53,7 @@ class Queryable(Protocol):
     def run(self, sql: str, params: Any = (), /) -> Result: ...
 
 
-Plan = Callable[[Queryable], Sequence[Subquery]]
+type Plan = Callable[[Queryable], Sequence[Subquery]]
 """Returns the queries for the rows that are wanted. It may read the schema."""
 
 
@@ -184,9 +184,6 @@ def _numbers(session: Session, sql: str) -> list[tuple[float, ...]]:
 
 def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Queryable | None:
     """A copy of the database on which the plan's queries run. Returns None if there can be none."""
-    from ..backups.dump import CopyOptions, DumpUnsafe  # small tables need none of this
-    from ..backups.scratch_copy import UnreadableCopy, scratch_copy
-
     limit = session.limits.statement
     deadline = Deadline(inf if limit is None else limit)
 

@@ -19,8 +19,6 @@ A server cuts a text off at a NUL character. So the rows are read through WholeT
 texts whole.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
@@ -57,7 +55,7 @@ class _Rows(NamedTuple):
     sql: str  # the query that reads them
 
 
-_Part = str | _Rows  # a text to write as it is, or rows to read
+type _Part = str | _Rows  # a text to write as it is, or rows to read
 
 _COMMIT = "COMMIT;\n"
 

@@ -8,8 +8,6 @@ Not every format can hold every value. A text that would be cut off or changed i
 that a format writes like others, the user is told (see lossy_values.py).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

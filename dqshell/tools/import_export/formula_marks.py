@@ -3,8 +3,6 @@
 Only regular csv and tsv files have these marks. Pipes are for programs, and have none.
 """
 
-from __future__ import annotations
-
 from ...render.formulas import marked
 
 

@@ -11,8 +11,6 @@ Most formats write some different values alike. An import must choose one of the
 user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from ...output.console import Console

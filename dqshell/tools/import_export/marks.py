@@ -8,8 +8,6 @@ that has changed. `exact` also holds the time of the last change, because an edi
 the marks, and some file systems keep none. Then an import may need an option.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -7,8 +7,6 @@ digits, here 610062, and they are turned back into texts when they arrive.
 The search reads all rows anyway, so it also looks for other values that the caller asks about (see lossy_values.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from typing import NamedTuple
@@ -100,7 +98,7 @@ class WholeTexts:
         most on a server that `needs_cleanup`, where each query must be read to its end. The exception is for older
         servers (RUNS_ALONE), which answer nobody else while they run a statement.
         """
-        tests = list(map(Conditions.test, self._conditions, self._places))
+        tests = list(map(Conditions.test, self._conditions, self._places, strict=False))
         flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
         any_flag = joined(" OR ", tests)
         reader = self._reader

@@ -6,8 +6,6 @@ them. Defaults, such as the ClusterRole `admin`, are not exported either. But pe
 set them back.
 """
 
-from __future__ import annotations
-
 from .protobuf import Object
 from .resources import ObjectKey
 from .values import dig

@@ -13,8 +13,6 @@ resource's `path` follows it, here "pods". `split` takes a key apart, and return
 `head` is the newest row of a key, without its value. The last functions hide the data of Secrets from the output.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from copy import copy

@@ -7,8 +7,6 @@ writes texts as byte strings, so those are decoded as texts, too:
     MAGIC    a map of one   "kind"        "Foo"         is {"kind": "Foo"}
 """
 
-from __future__ import annotations
-
 from base64 import b64encode
 from math import isfinite
 from struct import unpack

@@ -11,8 +11,6 @@ from the object's metadata.managedFields, where the API server notes which progr
 `decoded.lacks` is a sentence about the parts of a value that we cannot decode, or "".
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator
@@ -29,7 +27,7 @@ from .values import ValueDecoder, dig, records, seconds
 
 CREATED, CHANGED, DELETED = "created", "changed", "deleted"
 
-Path = tuple[str, ...]  # names of fields; an item of a list is "[name]" or "[3]"
+type Path = tuple[str, ...]  # names of fields; an item of a list is "[name]" or "[3]"
 
 _BOOKKEEPING = ("metadata", "managedFields")
 _MAX_CLOCK_SKEW_SECONDS = 60  # seconds by which the clocks of nodes may differ

@@ -13,8 +13,6 @@ much time those revisions span, which the renewals of leases among them tell (se
     at most 15 minutes       30,000
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .kine import Kine

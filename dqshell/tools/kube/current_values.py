@@ -10,8 +10,6 @@ There may be hundreds of thousands of objects. So values are fetched in batches,
 soundness.py tells quickly that a value is undamaged, and the phase of a pod is read directly from its protobuf bytes.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections import Counter
 from collections.abc import Callable, Iterator

@@ -5,8 +5,6 @@ these files into a temporary SQLite database with Kubernetes' table `kine`, so t
 read them like any other backup. The ids of its rows are only the files' numbers plus one, not Kubernetes' revisions.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3

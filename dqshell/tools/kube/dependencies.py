@@ -10,8 +10,6 @@ References are recognized by their form, so that those in custom resources are f
 with `kind` and `name`. Objects of other namespaces are not exported, but references to them are noted for the user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -8,8 +8,6 @@ also ends if its namespace is being deleted.
 command such as `dqshell kube undelete pvc data -n shop`, which cancels the deletion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 

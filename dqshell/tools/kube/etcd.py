@@ -8,8 +8,6 @@ to 100, and finally compares their number with etcd's. A key with a lifetime, su
 copy that has stopped cannot be resumed: etcd needs a new data directory. A `head` is the newest row of a key.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import ssl
@@ -126,7 +124,7 @@ class Etcd:
             answer = json.loads(response.read(1 << 20))
         except OSError as error:
             raise OutcomeUnknown(f"{self.url}: {reason_of(error)}") from None
-        except (HTTPException, ValueError):
+        except HTTPException, ValueError:
             raise OutcomeUnknown(f"{self.url} does not answer as the JSON gateway of etcd 3.4 or later") from None
         if response.status != 200 or not dig(answer, "header"):
             reason = dig(answer, "message", of=str) or response.reason

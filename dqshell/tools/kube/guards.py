@@ -9,20 +9,15 @@ The prompt and scripts warn of such statements, `restore` warns before it replac
 Each Danger has the text for one of these cases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from ...errors import Refused
 from ...shell_command import shell_command
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
 from .kine import is_kine
-
-if TYPE_CHECKING:
-    from ..history.changes import Change
+lazy from ..history.changes import Change
 
 
 @dataclass(frozen=True)

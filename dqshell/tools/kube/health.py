@@ -7,8 +7,6 @@ dqlite can be healthy while Kubernetes is not. So `health` also reads the table 
     replaced rows that pile up, because compaction has fallen behind            compaction.py
 """
 
-from __future__ import annotations
-
 from time import time
 
 from ...cluster.status.health_findings import HealthFindings

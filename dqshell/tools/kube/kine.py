@@ -14,10 +14,8 @@ Each query reads a bounded number of rows, so that none holds up the leader. No 
 running cluster, each key is as it was at some moment of the reading.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from ...applications import Application
 from ...driver import Session
@@ -35,8 +33,7 @@ _FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; 
 _HIGHEST_ID = 2**63 - 1
 END = "\U0010ffff"  # sorts last, so prefix + END is above all keys with that prefix
 
-Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, and returns the rows
-_Item = TypeVar("_Item")
+type Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, and returns the rows
 
 
 class NewestRow(NamedTuple):
@@ -277,9 +274,9 @@ def _sql_order(backwards: bool) -> str:
     return "DESC" if backwards else "ASC"
 
 
-def batches(sized: Iterable[tuple[_Item, int]], most_items: int, most_bytes: int) -> Iterator[list[_Item]]:
+def batches[Item](sized: Iterable[tuple[Item, int]], most_items: int, most_bytes: int) -> Iterator[list[Item]]:
     """Group items by their sizes. An item of more than `most_bytes` is a group by itself."""
-    batch: list[_Item] = []
+    batch: list[Item] = []
     total = 0
     for item, size in sized:
         if batch and (total + size > most_bytes or len(batch) == most_items):

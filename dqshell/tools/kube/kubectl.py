@@ -8,8 +8,6 @@ cluster:
     dqshell -s 10.0.0.1:9001 kube top   kubectl get apiservices
 """
 
-from __future__ import annotations
-
 from ... import applications
 from ...applications.kubernetes import Kubernetes
 from ...shell_command import shell_command, tool_command, writer

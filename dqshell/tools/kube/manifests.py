@@ -12,8 +12,6 @@ finished runs again. `Caveats` sees each object before and after it is made into
 message for each kind of difference, with the objects that it concerns.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -249,7 +247,7 @@ def _keeps_address(service: Object) -> bool:
         return True
     try:
         applied = json.loads(dig(metadata, "annotations", LAST_APPLIED, of=str))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return bool(dig(applied, "spec", "clusterIP") or dig(applied, "spec", "clusterIPs"))
 

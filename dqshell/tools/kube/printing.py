@@ -4,8 +4,6 @@ kubectl must read back the same values, and PyYAML's defaults do not ensure that
 "n" and "1e3" without quotes, and Go's reader takes them for false and a number.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator

@@ -13,8 +13,6 @@ The table is derived from the API types of Kubernetes (The Kubernetes Authors, A
 tests/tools/kube/generate_types.py.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import pkgutil
@@ -27,7 +25,7 @@ from functools import cache
 from math import isfinite
 from typing import Any
 
-Object = dict[str, Any]
+type Object = dict[str, Any]
 
 MAX_NESTING_DEPTH = 150
 METADATA = "meta.v1.ObjectMeta"
@@ -171,7 +169,7 @@ def _time(data: bytes, precision: str = "seconds") -> str | None:
     try:
         seconds, nanoseconds = _signed(contents.get(1, 0)), _signed(contents.get(2, 0))
         time = _EPOCH + timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
-    except (OverflowError, TypeError):
+    except OverflowError, TypeError:
         raise Undecodable("it has an impossible time") from None
     return f"{time.isoformat(timespec=precision)}Z"
 

@@ -10,8 +10,6 @@ GROUP/PLURAL for custom ones, whose group always has a dot:
 This module knows the built-in resources. catalog.py adds the custom ones of a cluster.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cache, cached_property
 from typing import NamedTuple

@@ -11,8 +11,6 @@ If the object itself has a time that fits between the two, that time is used. `k
 `kube top` derives the rate of writes from the renewals.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .kine import Kine

@@ -21,8 +21,6 @@ VARINT for a number, or SIZED for a length and so many bytes. A varint has seven
 says that another byte follows.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -91,7 +89,7 @@ class Soundness:
                 message.sound.clear()
         try:
             return self._fits_a_shape(value) or self._is_sound_throughout(value)
-        except (ValueError, LookupError):
+        except ValueError, LookupError:
             return False
 
     def _fits_a_shape(self, value: bytes) -> bool:

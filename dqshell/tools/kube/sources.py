@@ -11,8 +11,6 @@ and `kube undelete`, those rows are put back into the temporary copy, and a pod 
 For `--at 02:10`, the entry of the log is found by Kubernetes' Lease objects, each renewal of which records its time.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager

@@ -15,8 +15,6 @@ these leases, not from our clock, so that a backup is judged as of the moment wh
 the commands that write objects report the resulting Cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -8,8 +8,6 @@ newest row without the value, with the totals of all its rows. Values are decode
 which shows the programs that write. The rate of writes comes from the times in Lease objects (see revision_times.py).
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator

@@ -11,8 +11,6 @@ A value may be damaged, and an object may have any form. So the rest of this pac
 never fails: dig(pod, "spec", "nodeName", of=str) is "" if the pod has no such text.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -195,7 +193,7 @@ def seconds(stamp: object) -> float | None:
     """The seconds since 1970 of a time in an object; None for anything else."""
     try:
         return datetime.fromisoformat(str(stamp).replace("Z", "+00:00")).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

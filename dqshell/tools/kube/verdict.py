@@ -11,8 +11,6 @@ ending_claims.py. Each problem becomes a Cause, which has a finding, a cure, and
 The verdict also lists what was checked and what could not be, so that "no problems" claims no more than is known.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass

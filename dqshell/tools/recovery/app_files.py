@@ -13,10 +13,10 @@ vain. `inspect` reports each contradiction as a Diagnosis with its remedy, and `
 `directory.foreign` has the names of all files that are not dqlite's, so it includes these three.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+
+lazy import yaml
 
 from ...applications import Application
 from ...data_directory.configuration import StoredMember
@@ -203,14 +203,12 @@ def _cluster_remedy(members: Sequence[StoredMember]) -> tuple[str, list[str]]:
 
 def _read_nodes(files: Folder, name: str) -> list[_Node]:
     """The node in info.yaml, or those in cluster.yaml. Raises _Flawed, OSError."""
-    import yaml
-
     data = read(files, name, small_files.MAX_YAML_BYTES)
     if not data.strip(b"\0 \r\n"):
         raise _Flawed("it is empty")
     try:
         content = yaml.safe_load(data)
-    except (yaml.YAMLError, ValueError, RecursionError):
+    except yaml.YAMLError, ValueError, RecursionError:
         raise _Flawed("it is not YAML") from None
     nodes = [content] if name == INFO else content
     if not isinstance(nodes, list) or not nodes:
@@ -237,7 +235,7 @@ def new_app_files(files: Folder, members: Sequence[StoredMember]) -> dict[str, s
         is_right = _read_nodes(files, INFO) == [_Node(members[0].id, members[0].address)]
     except PermissionError:
         raise
-    except (_Flawed, OSError):
+    except _Flawed, OSError:
         is_right = False
     if not is_right:
         texts[INFO] = _info_text(members[0])

@@ -19,8 +19,6 @@ overwrite the other's data. This happens after a recovery, if the members that i
     the leader that answers, node2    node1, node2 and node3 are the members
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -52,7 +50,7 @@ from .recover_directory import copies_before
 _MAX_SHOWN_DIAGNOSES = 3  # damaged places
 _LOG = r".*/\(open\|snapshot\|[0-9]+\)-[^/]*"  # the files of a log, for find(1)
 
-Ask = Callable[[Sequence[str]], Sequence[Node]]
+type Ask = Callable[[Sequence[str]], Sequence[Node]]
 """Asks the nodes at these addresses."""
 
 

@@ -15,8 +15,6 @@ written. /proc shows these files, but only root can see those of other users' pr
 /proc/1234.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os
@@ -24,7 +22,8 @@ import socket
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+
+lazy import yaml
 
 from ... import applications
 from ...applications import PLAIN, Application
@@ -32,9 +31,7 @@ from ...data_directory.files import Folder
 from ...data_directory.names import LOCK, open_segments
 from ...system import small_files
 from ...system.atomic_file import lock
-
-if TYPE_CHECKING:
-    from ...data_directory.description import DataDirectory
+lazy from ...data_directory.description import DataDirectory
 
 APP, BARE = "app", "bare"
 INFO, CLUSTER = "info.yaml", "cluster.yaml"
@@ -108,8 +105,6 @@ def read(files: Folder, name: str, limit: int = small_files.MAX_FILE_BYTES) -> b
 
 def _recorded_node(files: Folder, *readers: Callable[[Folder], tuple[int, str]]) -> tuple[int, str]:
     """The node's id and address, as the first of these readers finds them; 0 and "" if none does."""
-    import yaml
-
     for reader in readers:
         try:
             return reader(files)
@@ -119,8 +114,6 @@ def _recorded_node(files: Folder, *readers: Callable[[Folder], tuple[int, str]])
 
 
 def _read_info(files: Folder) -> tuple[int, str]:
-    import yaml
-
     info = yaml.safe_load(read(files, INFO, small_files.MAX_YAML_BYTES))
     return int(info["ID"]), str(info["Address"])
 
@@ -130,8 +123,6 @@ def _listed_roles(files: Folder) -> dict[int, int]:
 
     Returns none if the file is unusable, or has the id 0. A new node's file has only addresses, each with that id.
     """
-    import yaml
-
     try:
         nodes = yaml.safe_load(read(files, CLUSTER, small_files.MAX_YAML_BYTES))
         roles = {int(node["ID"]): int(node["Role"]) for node in nodes}
@@ -206,7 +197,7 @@ def _bind_error(address: str) -> int | None:
             # Otherwise, the recently closed connections of a stopped node would count.
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((host, int(port)))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     except OSError as error:
         return error.errno

@@ -12,8 +12,6 @@ The commands read through `DataPlace.files`, and need not know which case it is.
 written is called "packed" (see packed.py).
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

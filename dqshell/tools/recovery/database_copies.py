@@ -9,8 +9,6 @@ gives it every page:
         results = copies.check(progress)    # by the name of the database
 """
 
-from __future__ import annotations
-
 import sqlite3
 from typing import Any
 
@@ -92,7 +90,7 @@ class DatabaseCopies(SizeCollector):
         """Query a database after `check`. Returns nothing if that is impossible."""
         try:
             return self.connections[database].execute(sql).fetchall()
-        except (KeyError, sqlite3.Error):
+        except KeyError, sqlite3.Error:
             return []
 
     def close(self) -> None:

@@ -13,8 +13,6 @@ The last case is damage, which data_directory/directory.py finds. The others dep
 here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from ...data_directory.damage import DELETED, FileFinding

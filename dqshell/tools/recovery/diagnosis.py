@@ -13,8 +13,6 @@ predicted to start with the whole log after all remedies together. Otherwise the
 replace it. If not, the cluster needs a recovery.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ A disk counts as full if it lacks the room for two open segments and the largest
 100 MiB.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

@@ -8,8 +8,6 @@ the longest series of times that agrees with that order, and corrects the remain
     corrected                     10:00  10:10  10:20  10:20  10:30
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from itertools import accumulate

@@ -12,8 +12,6 @@ That order holds only within one cluster. After a recovery, the old members may 
 logs have then "parted" (see parting.py), and each "side" has its own newest directory.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing

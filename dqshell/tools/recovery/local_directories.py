@@ -10,8 +10,6 @@ The results are only candidates, because a machine may run nodes of several clus
 that a directory names (`owner_at`) with the members.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator
 from contextlib import suppress
@@ -20,6 +18,7 @@ from ...cluster.status.node import View
 from ...data_directory.files import Folder
 from ...driver import ServerInfo
 from .data_owner import INFO, Owner, directories_in_use, owner_of
+lazy from .spares import why_left_behind
 
 
 def likely_directories(servers: str) -> list[str]:
@@ -52,8 +51,6 @@ def owner_at(directory: str) -> Owner:
 
 def why_left_behind_at(directory: str, members: Collection[ServerInfo]) -> str:
     """Why the directory's node gets no changes, as a spare or a removed member does; "" if nothing shows that."""
-    from .spares import why_left_behind  # it reads the log, and only an outage needs it
-
     return why_left_behind(Folder(directory), owner_at(directory), members)
 
 

@@ -19,8 +19,6 @@ A DataDirectory records its own losses, in these attributes:
               an unused file that has more than the log
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 

@@ -7,8 +7,6 @@ the copy.
 The file may have secrets, so every copy is in memory, or in a temporary file that is unlinked at once.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing
@@ -41,7 +39,7 @@ def copy_database(path: str) -> bytes:
             if "readonly database" in str(error) and os.path.exists(f"{os.path.realpath(path)}-journal"):
                 raise OSError("it has an unfinished write, which the application undoes at its next start") from None
             raise OSError(str(error)) from None
-        except (sqlite3.DatabaseError, UnicodeError):
+        except sqlite3.DatabaseError, UnicodeError:
             pass
     with open(path, "rb") as file:
         return file.read()

@@ -12,8 +12,6 @@ its name:
 Certificates and keys come in DER, which is binary, or in PEM, which is DER in base64 between a BEGIN and an END line.
 """
 
-from __future__ import annotations
-
 import binascii
 import os
 import re
@@ -23,6 +21,9 @@ from dataclasses import dataclass
 from enum import IntEnum
 from functools import partial
 from pathlib import PurePath
+lazy import ssl
+
+lazy import yaml
 
 from ...driver.transport.certificate import Certificate
 from ...system import small_files
@@ -56,7 +57,7 @@ _PEM_BLOCK = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----((?:[^-]|-(?!----))*)----
 _DER_KEY_LABELS = (b"PRIVATE KEY", b"RSA PRIVATE KEY", b"EC PRIVATE KEY")
 _UUID = re.compile(rb"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 
-_Check = Callable[[bytes], Flaw | None]
+type _Check = Callable[[bytes], Flaw | None]
 
 
 def flaw_of(path: str, content: bytes) -> Flaw | None:
@@ -196,8 +197,6 @@ def _fits(key: bytes, certificate: bytes) -> bool:
 
 
 def _loads(key: bytes, certificate: bytes) -> bool:
-    import ssl
-
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     with suppress(ssl.SSLError):  # some TLS libraries have no security levels
         context.set_ciphers("DEFAULT:@SECLEVEL=0")  # accept short keys and old signatures, as Go does
@@ -233,8 +232,6 @@ def _check_yaml(content: bytes) -> Flaw | None:
 
     The file may be large, so it is only parsed, and no objects are built.
     """
-    import yaml
-
     try:
         events = list(yaml.parse(content, getattr(yaml, "CBaseLoader", yaml.BaseLoader)))
     except yaml.YAMLError:
@@ -245,11 +242,9 @@ def _check_yaml(content: bytes) -> Flaw | None:
 
 def _check_records(content: bytes, fields: tuple[str, ...], is_list: bool = False) -> Flaw | None:
     """Check a mapping in YAML that has these fields, or a list of such mappings, and the PEM in it."""
-    import yaml
-
     try:
         value = yaml.load(content, yaml.BaseLoader)
-    except (yaml.YAMLError, RecursionError):
+    except yaml.YAMLError, RecursionError:
         return _NO_YAML
     records = value if is_list else [value]
     if not (isinstance(records, list) and records and all(isinstance(record, dict) for record in records)):

@@ -12,8 +12,6 @@ the user runs afterwards:
     3. Unpack the member's files into the application's folder.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace

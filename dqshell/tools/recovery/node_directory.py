@@ -5,8 +5,6 @@ about the application. If the directory is a folder of `dqshell archive`, it als
 its certificates, which are in the tar file MEMBER. PLAIN stands for an application that we do not know.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence

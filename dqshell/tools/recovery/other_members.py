@@ -17,8 +17,6 @@ An application that answers with the status 503, or with an unknown certificate,
 not work. The user must then stop it, or give --force.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 

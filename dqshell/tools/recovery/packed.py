@@ -12,8 +12,6 @@ Entries have no time, so an archive notes when it has seen which entry (TimeMark
 a time into an index with these notes.
 """
 
-from __future__ import annotations
-
 import os
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence

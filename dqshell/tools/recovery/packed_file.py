@@ -17,8 +17,6 @@ xz is used because each transaction writes whole pages, which hardly differ from
 only 32 KB, so it rarely finds those versions, and its files are up to 20 times larger.
 """
 
-from __future__ import annotations
-
 import lzma
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Iterator, Sequence
@@ -225,7 +223,7 @@ def read_head(file: BinaryIO) -> FileHeader:
         parts = [int(crc, 16) for crc in _pop_line(lines, b"parts ").split()]
         outline = b64decode(_pop_line(lines, b"outline "))
         marks = [TimeMark(int(entry), float(time), *map(int, rest)) for entry, time, *rest in map(bytes.split, lines)]
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise OSError("the file is damaged: its header is invalid") from None
     return FileHeader(version, size, marks, outline, parts)
 

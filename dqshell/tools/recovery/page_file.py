@@ -7,8 +7,6 @@ page N goes to the offset (N - 1) * page size, and a later version of a page ove
 MachineError means that this machine has failed, as with a full disk. It says nothing about the database.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from tempfile import mkstemp

@@ -15,8 +15,6 @@ one side for an outdated copy of the other.
 Entries that are only in a snapshot cannot be compared. `inspect` then says only that the logs "may have diverged".
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass
 

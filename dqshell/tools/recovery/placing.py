@@ -15,8 +15,6 @@ If a command is run again after an interruption, what it replaced the first time
 If a command is run again after it has finished, it does nothing, because the node may have newer data by then.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -16,8 +16,6 @@ members are, what is written and what may be lost. Then come the doubts, which a
 and no reason to refuse the recovery. Each line has an Urgency, by which the command decides where to show it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum, auto

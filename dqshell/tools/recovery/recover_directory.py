@@ -23,8 +23,6 @@ Two more markers tell the next run that the process was killed after the exchang
 `model`, which is a file of the old directory. Each file is also synced before the exchange.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import logging
@@ -60,7 +58,7 @@ NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
 ASIDE = ".aside"
 COPY = ".copy-"  # of a mount point; the user makes it
 
-Texts = Mapping[str, str | bytes | None]
+type Texts = Mapping[str, str | bytes | None]
 """New contents of files, by name. Bytes may be secret, so only the owner can read their file."""
 
 _RENAME_EXCHANGE = 2

@@ -11,8 +11,6 @@ A "drill" is the recovery of a copy under new addresses while the real cluster w
 cluster calls the other.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from contextlib import suppress

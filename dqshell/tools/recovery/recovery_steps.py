@@ -22,8 +22,6 @@ The steps depend on these facts of a Recovery:
     homes      all directories that were read
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from shlex import quote

@@ -13,8 +13,6 @@ Before dqlite 1.16.5, a node has no file open until its first write after a star
 `undrain` then asks the node for a copy, and `health --write` finds the directory in its next run.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

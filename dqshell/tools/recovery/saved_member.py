@@ -11,8 +11,6 @@ A file is "withheld" if the member has it, but the archive does not, as with sec
 itself lacked it, and "vital" if the member cannot come back without it.
 """
 
-from __future__ import annotations
-
 import grp
 import gzip
 import json
@@ -143,7 +141,7 @@ def _decode(packed: bytes) -> SavedMember:
             raise UnusableMember(f"the archive's {MEMBER} needs a newer dqshell")
         application_name, address, root, owner = (str(facts[name]) for name in _TEXTS)
         return SavedMember(application_name, address, root, owner, files, list(map(str, facts["withheld"])))
-    except (OSError, EOFError, zlib.error, tarfile.TarError, ValueError, KeyError, TypeError):
+    except OSError, EOFError, zlib.error, tarfile.TarError, ValueError, KeyError, TypeError:
         raise UnusableMember(f"the archive's {MEMBER} is damaged") from None
 
 

@@ -18,8 +18,6 @@ compute another result, as for round(2.675, 2). So these count as not checked:
 A failure of this machine says nothing about the database, and raises MachineError.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3

@@ -11,12 +11,9 @@ For example, a node is left behind if its cluster.yaml lists it as a spare, and 
 was written. If an entry came later, the file is merely out of date.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from os.path import basename
-from typing import TYPE_CHECKING
 
 from ...data_directory.configuration import StoredMember
 from ...data_directory.damage import Damaged
@@ -25,9 +22,7 @@ from ...data_directory.names import METADATA, open_segments
 from ...data_directory.segments import FIRST_BATCH_OFFSET, goes_on
 from ...driver import SPARE, VOTER, ServerInfo
 from .data_owner import APP, CLUSTER, Owner, owner_of, why_running
-
-if TYPE_CHECKING:
-    from .data_places import DataPlace  # slow to import, and `health` does not need it
+lazy from .data_places import DataPlace
 
 
 def may_be_left_behind(owner: Owner) -> bool:

@@ -5,13 +5,11 @@ the reading shortens, renames and deletes its open segments, which would look li
 that seemed to be stopped is read again if it has changed.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ...data_directory.files import Folder, HeldFolder
 from ...data_directory.names import open_segments
@@ -26,11 +24,8 @@ class _Reading(Protocol):
     def damage(self) -> Sequence[object]: ...
 
 
-_R = TypeVar("_R", bound=_Reading)
-
-
 @contextmanager
-def steady_reading(files: Folder, read: Callable[[Folder, str], _R]) -> Iterator[tuple[_R, str]]:
+def steady_reading[R: _Reading](files: Folder, read: Callable[[Folder, str], R]) -> Iterator[tuple[R, str]]:
     """Yield the result of `read`, and why the node seems to be running, or "". Raises OSError.
 
     `read` gets the files, which stay open inside the block, and the same reason. It may be called several times.

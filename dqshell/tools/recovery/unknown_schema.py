@@ -9,8 +9,6 @@ soundness.py, `simplify` gives the skipped tables and indexes trivial definition
 their pages can be checked.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable, Sequence
 from contextlib import closing

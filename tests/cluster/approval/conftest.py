@@ -1,7 +1,5 @@
 """What becomes of a command if the cluster is changed while its question waits."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

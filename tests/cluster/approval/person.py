@@ -1,21 +1,15 @@
 """Run dqshell in this process, on a terminal where somebody says yes."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from io import StringIO
-from typing import TYPE_CHECKING
 
 from dqshell.cli.main import run
 from dqshell.system.environment import Environment
 from tests.cli.program import SETTLED
+from tests.cluster.approval.worlds import World
 from tests.memory import Answers, Terminal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from tests.cluster.approval.worlds import World
 
 
 @dataclass

@@ -1,25 +1,19 @@
 """Each command that changes a cluster, times each event during its question. A bare client is the referee."""
 
-from __future__ import annotations
-
 import os
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER
 from tests.cluster.approval.person import Talk, answer_yes
+from tests.cluster.approval.worlds import State, World
 from tests.commands.examples import EXAMPLES
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from tests.cluster.approval.worlds import State, World
 
 # With 70 seeds, all cells run on real nodes, in about half an hour.
 REAL_CELLS = 12 * int(os.environ.get("DQSHELL_TEST_SEEDS", "1"))

@@ -1,7 +1,5 @@
 """An answer about a database holds while the members change, but not for a cluster that was rebuilt."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Which differences end an approval, for clusters that the catalog does not have."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.cluster.membership.quorum_check import with_roll_calls

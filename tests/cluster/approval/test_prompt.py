@@ -1,7 +1,5 @@
 """The question of a dot-command, at the real prompt on a terminal."""
 
-from __future__ import annotations
-
 import os
 
 from dqshell.driver import VOTER

@@ -1,7 +1,5 @@
 """The cluster changes while the steps are under way, and in ways that the lists of members do not show."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.cluster.readiness import roll_call

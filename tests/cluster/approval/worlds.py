@@ -4,11 +4,10 @@ Its nodes have letters. A, B and C are voters, and A leads. D and E are spares. 
 database "db" exists, so that a handover has a write lock to take.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, ServerInfo
 from dqshell.driver.node.restart_marker import DRAINED_WEIGHT, split_weight
@@ -18,12 +17,7 @@ from dqshell.sandbox.starting import wait_for_port
 from dqshell.wire import messages
 from dqshell.wire.messages import Failure
 from tests.driver.nodes import wait_until
-from tests.driver.simulated import NEWEST, NOT_LEADER, _Stream
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from tests.driver.simulated import SimulatedCluster
+from tests.driver.simulated import NEWEST, NOT_LEADER, SimulatedCluster, _Stream
 
 LETTERS = "ABCDEF"
 _LATENCY_MS = 150  # an election after 2 s, so that a busy machine causes none

@@ -1,7 +1,5 @@
 """A real cluster in which a test acts at an exact moment of a command. A bare client judges the result."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from dqshell.cluster.leadership.old_leader import Protection

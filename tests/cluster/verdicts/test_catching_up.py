@@ -1,7 +1,5 @@
 """What a test write shows about a follower."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell import errors

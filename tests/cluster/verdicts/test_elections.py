@@ -3,8 +3,6 @@
 On real nodes, both depend on the speed of the machine. So the tests there check only upper limits.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """When a new leader counts as stuck, which databases may be opened, and what a test write shows."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

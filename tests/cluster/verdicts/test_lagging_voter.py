@@ -1,7 +1,5 @@
 """A voter that may be catching up after a restart gets time."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

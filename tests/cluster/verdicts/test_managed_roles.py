@@ -1,7 +1,5 @@
 """Which roles a drain and an undrain change under an application that chooses them itself."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

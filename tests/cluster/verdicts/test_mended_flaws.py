@@ -3,8 +3,6 @@
 Each function with @guard does something on simulated nodes, and returns whether dqshell has protected them.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from types import SimpleNamespace

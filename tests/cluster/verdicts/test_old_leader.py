@@ -3,8 +3,6 @@
 tests/cluster/test_write_locks.py has the same on real nodes.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.cluster.leadership import old_leader

@@ -4,8 +4,6 @@ A cluster is written as one word for each member. Its letter is the role: V vote
 * leads, - is down, c is cut off, x was replaced, d was drained, r needs a restart, a should not lead.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.cluster.leadership.elections import candidates, in_turn

@@ -1,7 +1,5 @@
 """What a change of a role waits for, and what it advises if it fails. tests/cli/test_membership.py has real nodes."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """When a round of elections passes, whom it gives the leadership, and where it leaves it."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import permutations
 

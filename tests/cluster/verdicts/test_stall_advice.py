@@ -1,7 +1,5 @@
 """A node that may have stalled is to be restarted, if that cannot cost the quorum. ../test_stall.py has real nodes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

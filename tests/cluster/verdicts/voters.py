@@ -3,30 +3,22 @@
 Only the look at the cluster and the request for a transfer are simulated. tests/partitions has the same on real nodes.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+import pytest
 
 from dqshell.cluster.leadership import elections, transfer
+from dqshell.cluster.leadership.handover import TransferPlan
 from dqshell.cluster.membership.quorum_check import check_by_elections, with_elections
 from dqshell.cluster.planning.plan import ElectionsStep, Plan
 from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status.elections_result import ElectionsResult
+from dqshell.cluster.status.node import View
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
-from dqshell.errors import Refused
+from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.errors import Error, Refused
 from tests.cluster.views import voters
-from tests.driver.simulated import V1_18_2
-
-if TYPE_CHECKING:
-    import pytest
-
-    from dqshell.cluster.leadership.handover import TransferPlan
-    from dqshell.cluster.status.elections_result import ElectionsResult
-    from dqshell.cluster.status.node import View
-    from dqshell.driver.node.restart_marker import RestartMark
-    from dqshell.errors import Error
-    from tests.driver.simulated import SimulatedCluster
+from tests.driver.simulated import V1_18_2, SimulatedCluster
 
 
 def address(number: int) -> str:

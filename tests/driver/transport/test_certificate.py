@@ -1,10 +1,9 @@
 """What is read out of certificates, held against the standard library's reading of them."""
 
-from __future__ import annotations
-
 import os
 import ssl
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -12,12 +11,7 @@ from hypothesis import strategies as st
 
 from dqshell.driver.transport.certificate import Certificate, read
 from dqshell.errors import ConfigurationError
-from tests.certificates import make
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.certificates import Pair
+from tests.certificates import Pair, make
 
 pytestmark = pytest.mark.slow
 

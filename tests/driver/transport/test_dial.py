@@ -1,14 +1,13 @@
 """From an address to a connection, with real sockets: what can be at the other end, and what is said of it."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import struct
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -22,10 +21,6 @@ from tests.addresses import NOBODY
 from tests.driver.strangers import LEADS, answers, hangs_up, hangs_up_at_once, listener, nobody, resets, stays_silent
 from tests.facts import Facts
 from tests.limits import AT_ONCE, LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 SOON = 0.2  # seconds: for those who do not answer anyway
 

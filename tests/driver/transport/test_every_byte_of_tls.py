@@ -1,18 +1,11 @@
 """The wire is cut within TLS, behind a request's bytes or its answer's: is what is said about the statement true?"""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import pytest
 
 from dqshell.driver import Session
 from dqshell.errors import Error, Outcome
-from tests.driver.proxy import Cut, Side, Way, through
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.driver.proxy import Proxy, Wire
+from dqshell.sandbox.local import Sandbox
+from tests.driver.proxy import Cut, Proxy, Side, Way, Wire, through
 
 SIDES: tuple[Side, Side] = ("client", "server")
 STEP = 3  # bytes from one cut to the next; a record is held back until its last byte is there

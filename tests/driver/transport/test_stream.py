@@ -1,7 +1,5 @@
 """A lost connection is a lost connection, also when TLS lies in between and has names of its own for it."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import struct
@@ -43,7 +41,7 @@ def garbles(peer: ssl.SSLSocket) -> None:
         bare.sendall(bytes(64))
 
 
-End = Callable[[ssl.SSLSocket], None]
+type End = Callable[[ssl.SSLSocket], None]
 ENDS = [closes_politely, hangs_up, resets, garbles]
 
 

@@ -1,7 +1,5 @@
 """Nodes behind TLS: who is let in, who is not, and what is said then. The peers speak real TLS."""
 
-from __future__ import annotations
-
 import os
 import re
 import select
@@ -11,9 +9,9 @@ import struct
 import subprocess
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -28,9 +26,6 @@ from tests.driver.secured import Behaviour, failure, leader_through, over_tls
 from tests.driver.strangers import LEADS, answers, hangs_up, hangs_up_at_once, listener, resets, stays_silent
 from tests.facts import Facts
 from tests.limits import LIMIT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 pytestmark = pytest.mark.slow
 

@@ -3,26 +3,19 @@
 The servers are made up after LXD's and microcluster's sources, but for LXD itself (see tests/peers).
 """
 
-from __future__ import annotations
-
 import re
+import socket
 import time
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver.transport import Tls
 from dqshell.errors import NodeUnreachable
-from tests.driver.secured import failure, leader_through, over_tls
+from tests.certificates import Pair
+from tests.driver.secured import Behaviour, failure, leader_through, over_tls
 from tests.driver.strangers import LEADS, listener, stays_silent
 from tests.facts import Facts
 from tests.limits import AT_ONCE
-
-if TYPE_CHECKING:
-    import socket
-
-    from tests.certificates import Pair
-    from tests.driver.secured import Behaviour
 
 pytestmark = pytest.mark.slow
 

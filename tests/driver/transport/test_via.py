@@ -1,7 +1,5 @@
 """Members that are dialled at other addresses than their own: --via, the setting, and connect(via=)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the user is advised and told after a failure, and what the log says about it."""
 
-from __future__ import annotations
-
 import json
 import logging
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What is reported when a statement fails, whether it is sent again, and what is in the table afterwards."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """When an idle transaction is ended. The tests do the work of the background threads, on a clock of their own."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

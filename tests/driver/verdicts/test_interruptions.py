@@ -1,7 +1,5 @@
 """What is reported when Ctrl-C, a signal handler or a bug stops a statement."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell import errors

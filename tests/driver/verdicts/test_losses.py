@@ -1,7 +1,5 @@
 """Only the user ends the loss of a transaction, and our own blocks of statements are all or nothing."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """Which commits count as large, and what is said and marked when one of them fails."""
 
-from __future__ import annotations
-
 import errno
 
 import pytest

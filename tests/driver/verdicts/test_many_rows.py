@@ -1,7 +1,5 @@
 """What an import and `executemany` report about their rows, held against the rows that are in the table."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell import errors

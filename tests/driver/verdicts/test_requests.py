@@ -1,7 +1,5 @@
 """What is sent around a statement, so that its outcome can be known and the server survives it."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import nullcontext, suppress
 

@@ -1,7 +1,5 @@
 """A program that reads slowly, drops a result or ends does not keep a query open on its node."""
 
-from __future__ import annotations
-
 import errno
 from threading import Event, Thread
 from time import sleep

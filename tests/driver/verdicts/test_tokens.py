@@ -1,7 +1,5 @@
 """With exactly_once, a write without an answer is settled by its commit token, and is applied once or never."""
 
-from __future__ import annotations
-
 from functools import partial
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """A connection closes during a result: how long the rest is waited for, and what is said if the node was cut off."""
 
-from __future__ import annotations
-
 import errno
 from threading import Event, Thread
 from time import sleep

@@ -1,7 +1,5 @@
 """Background threads that run only when a test lets time pass, one at a time, on the simulated clock."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from threading import Semaphore, Thread, current_thread
 from weakref import WeakSet

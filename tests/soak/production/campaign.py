@@ -1,19 +1,17 @@
 """Failovers, rolling restarts and reboots on a cluster as people run it, with the default options of dqshell."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex
 import shutil
 import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import cycle, islice
 from pathlib import Path
 from random import Random, randrange
 from tempfile import TemporaryDirectory
 from textwrap import indent
-from typing import TYPE_CHECKING
 
 from tests.cli.program import command
 from tests.partitions.switch import obstacle
@@ -22,10 +20,7 @@ from tests.soak.production import failover, loads, restarts
 from tests.soak.production.cluster import FAULTS, FIVE_HOSTS, HOSTS, Cluster, production_cluster
 from tests.soak.production.runs import LIE, NEEDLESS, RIGHT, Finding, User
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
-
-    Scene = Callable[[User], tuple[str, list[Finding]]]
+type Scene = Callable[[User], tuple[str, list[Finding]]]
 
 
 def play(

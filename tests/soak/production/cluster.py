@@ -1,15 +1,15 @@
 """A cluster as people run it, and what a bare client sees of it. Nothing here uses dqshell."""
 
-from __future__ import annotations
-
 import re
 import signal
 import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from random import Random
+from subprocess import Popen
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
+from threading import Event
 from uuid import uuid4
 
 import pytest
@@ -22,11 +22,6 @@ from tests.partitions.sites import CLIENT, NETWORK, PORT
 from tests.partitions.switch import Switch
 from tests.peers.conftest import GoNode, build_go_node
 from tests.twin.application import in_background
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
-    from subprocess import Popen
-    from threading import Event
 
 DATABASE = "app"
 STOCK_ROWS = 50_000  # of 1 KB each
@@ -175,7 +170,7 @@ class Cluster:
             try:
                 with self._connect_to_leader() as client:
                     return step(client) or []
-            except (Failure, OSError):
+            except Failure, OSError:
                 if time.monotonic() > end:
                     raise
                 time.sleep(0.03)

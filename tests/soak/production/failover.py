@@ -1,7 +1,5 @@
 """The leader fails, and one command of each kind begins during the election."""
 
-from __future__ import annotations
-
 import json
 import re
 import sqlite3
@@ -9,16 +7,13 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from pathlib import Path
+from random import Random
 
 from tests.cluster.reboots import term
 from tests.driver.nodes import wait_until
 from tests.soak.production.cluster import DATABASE, HOSTS, PATIENCE_SECONDS, STOCK_ROWS
 from tests.soak.production.runs import EXCUSED, FALSE_CAUSE, LIE, NEEDLESS, RIGHT, Finding, Run, User
-
-if TYPE_CHECKING:
-    from pathlib import Path
-    from random import Random
 
 _SHORTEST_ELECTION_SECONDS = 2.5
 _WAIT_SECONDS, _BUSY_SECONDS = 14.0, 4.0  # a second less than the defaults of --wait and --busy-timeout

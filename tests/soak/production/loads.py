@@ -1,7 +1,5 @@
 """The leader fails while dqshell loads a table."""
 
-from __future__ import annotations
-
 import sqlite3
 import time
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Rolling restarts and reboots beside the writers."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 

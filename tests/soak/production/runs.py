@@ -1,19 +1,14 @@
 """Runs of dqshell with its default options, and the verdicts on them."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from tests.cli.program import command, surroundings
 from tests.soak.production.cluster import Cluster
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
 
 RIGHT, EXCUSED, NEEDLESS, FALSE_CAUSE, LIE = "right", "excused", "needless", "false cause", "lie"
 

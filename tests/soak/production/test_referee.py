@@ -1,7 +1,5 @@
 """The verdicts on runs that a correct dqshell never shows."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,33 +4,28 @@ client has read at that time.
     python -m tests.tools.archive.campaign 20000
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex
 import subprocess
 import sys
 from bisect import bisect_left, bisect_right
+from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from threading import Event, Thread
 from time import sleep, time
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from dqshell.driver import Session
 from dqshell.errors import Error
+from dqshell.sandbox.local import Sandbox
 from dqshell.tools.history.opened import open_moment
 from dqshell.tools.history.selection import entry_of
 from dqshell.tools.recovery.packed import PackedFolder
 from tests.conftest import LATENCY_MS, ROOT, running_sandbox
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.archive.recorded_node import log_at
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 LAG = 20.0  # seconds; a node that was down receives entries later than others
 ROWS = "SELECT id, n, data FROM books ORDER BY id"

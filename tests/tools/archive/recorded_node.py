@@ -1,7 +1,5 @@
 """A node's data directory as it is after each of many transactions, and the rows that belong to each entry."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

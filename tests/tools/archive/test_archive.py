@@ -1,7 +1,5 @@
 """An archive loses nothing, and mixes nothing, whatever happens to the node, the disk or the program."""
 
-from __future__ import annotations
-
 import gc
 import json
 import os

@@ -1,15 +1,10 @@
 """The archive of a real cluster in trouble, held against what a client has read."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from tests.tools.archive.campaign import campaign
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 @pytest.mark.slow

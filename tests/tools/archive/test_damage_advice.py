@@ -1,7 +1,5 @@
 """A message about a damaged archive, directory or backup names the right cause, and its advice works."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from contextlib import closing

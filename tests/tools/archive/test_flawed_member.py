@@ -1,7 +1,5 @@
 """An archive never trades a good file of a member for a bad one, and has keys only on request."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

@@ -4,8 +4,6 @@ In the stored archive of format 1, entry 3 has made the row n = 0, and each tran
 To flip every bit and run --verify each time: python -m tests.tools.archive.test_formats
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

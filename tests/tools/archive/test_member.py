@@ -1,7 +1,5 @@
 """An archive keeps the files that make up a member, and `recover` puts them back. See also tests/hosts."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """An archive says what it has, mends what it can, and is not misled by a clock."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

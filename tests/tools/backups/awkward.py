@@ -1,15 +1,11 @@
 """Make databases that are hard to copy, and let SQLite tell all that is in one."""
 
-from __future__ import annotations
-
 import sqlite3
 import struct
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from pathlib import Path
-    from random import Random
+from pathlib import Path
+from random import Random
+from typing import Any
 
 TYPES = ["", "TEXT", "INTEGER", "REAL", "BLOB", "NUMERIC", "DATE", "DATETIME", "timestamp", "BOOLEAN"]
 STRICT_TYPES = ["ANY", "ANY", "ANY", "TEXT", "BLOB", "INT", "REAL"]

@@ -1,7 +1,5 @@
 """The tables in which each line of LXD and Incus keeps its members, with their foreign keys and triggers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Dumps and backups of a real cluster's databases: whole and true, or not there at all."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os
@@ -13,7 +11,6 @@ import threading
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -23,19 +20,17 @@ from dqshell.driver.routing.leader import Search
 from dqshell.errors import Error, Interrupted, ProgrammingError, Refused
 from dqshell.errors.classes import Cancelled, EndangersServer, NotLeader, ReadCutOff
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from dqshell.system.atomic_file import AtomicFile
 from dqshell.system.progress import ignore
 from dqshell.tools.backups.backup import back_up, verify
 from dqshell.tools.backups.dump import dump
 from dqshell.tools.recovery import soundness
+from tests.conftest import ClusterFactory
 from tests.driver.nodes import leader_of, transfer
 from tests.driver.proxy import Cut, Wire, through
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 NUMBERS = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < {}) "
 

@@ -1,7 +1,5 @@
 """`restore --table` changes the chosen tables and nothing else. SQLite judges a backup that is made afterwards."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """`restore --table` names the tables into which deletions have cascaded, and counts what its advice would cost."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cli.program import within

@@ -3,8 +3,6 @@
 The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=300 ./dev test tests/tools/backups/test_by_table_random.py
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """A backup is compressed by its name, and read by its content."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import json

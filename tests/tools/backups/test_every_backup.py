@@ -1,27 +1,22 @@
 """A backup can be restored where it is needed. If not, `backup` says so, and names a way that works."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import sqlite3
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
 from dqshell.driver.routing.leader import Search
+from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.unfinished import UNFINISHED_TABLE
 from tests.cli.program import within
+from tests.conftest import ClusterFactory
 from tests.facts import Facts
 from tests.repl.terminal import ENTER, Terminal
 from tests.tools.backups.awkward import everything_in
 from tests.tools.backups.test_restore import fetch, make, run, tables
-
-if TYPE_CHECKING:
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
 
 
 @pytest.fixture

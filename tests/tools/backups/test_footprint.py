@@ -1,7 +1,5 @@
 """Every command sends only the requests that it has declared. A proxy in front of each node records them."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import struct

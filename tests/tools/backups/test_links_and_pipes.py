@@ -3,8 +3,6 @@
 A file that is no whole backup gets a verdict, and a way on.
 """
 
-from __future__ import annotations
-
 import gzip
 import shlex
 import sqlite3

@@ -1,7 +1,5 @@
 """A load of random keys writes little more than its data to the node's log, in commits of a safe size."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

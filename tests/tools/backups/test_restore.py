@@ -1,11 +1,10 @@
 """What is restored is what was in the file: all of it, or nothing that could be taken for it."""
 
-from __future__ import annotations
-
 import sqlite3
 import threading
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, nullcontext
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -15,6 +14,7 @@ from dqshell.driver.sessions.exactly_once.token import TABLE
 from dqshell.errors import Busy, Error, Outcome, Refused, TransactionLost
 from dqshell.errors.classes import LeadershipLost
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
 from dqshell.system.progress import ignore
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.backup import back_up
@@ -24,18 +24,10 @@ from dqshell.tools.backups.restore import plan
 from dqshell.tools.backups.sqlite_file import SqliteFile
 from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.cli.program import within
-from tests.conftest import UNHURRIED_MS
+from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, leads, wait_until
 from tests.driver.test_leadership_lost import survive, vanish
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from tests.conftest import ClusterFactory
-
 
 SCHEMA = """
 PRAGMA user_version = -7;

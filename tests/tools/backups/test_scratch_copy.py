@@ -1,7 +1,5 @@
 """A copy on this machine has the latest rows, which servers up to 1.18.2 send in a separate WAL."""
 
-from __future__ import annotations
-
 import random
 import sqlite3
 from contextlib import closing

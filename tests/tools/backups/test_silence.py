@@ -1,7 +1,5 @@
 """If a node falls silent during a large copy, no other node is asked for one."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.driver import Connection

@@ -1,7 +1,5 @@
 """However a restore in batches ends, the old content or the new one is whole, or a printed command makes it so."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

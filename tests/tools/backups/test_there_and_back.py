@@ -3,13 +3,11 @@
 The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=300 ./dev test tests/tools/backups/test_there_and_back.py
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing
+from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -17,12 +15,8 @@ from dqshell.system.atomic_file import AtomicFile
 from dqshell.tools.backups import restore
 from dqshell.tools.backups.backup import publish
 from tests.cli.program import within
+from tests.conftest import ClusterFactory
 from tests.tools.backups.awkward import everything_in, make_awkward
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.conftest import ClusterFactory
 
 
 def as_backup(source: Path, path: Path) -> None:

@@ -1,7 +1,5 @@
 """What a restore in batches leaves behind: in the size of the database, in its history, and among its tables."""
 
-from __future__ import annotations
-
 import re
 import tracemalloc
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Of several stopped nodes, the last term tells which is the newest, and up to where they can be compared."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

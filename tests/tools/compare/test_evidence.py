@@ -1,7 +1,5 @@
 """The rules by which copies of a database lead to a verdict. A copy is the list of the hashes of its pages."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.tools.compare.evidence import CONFIRMING_ROUNDS, MISSING_PAGE_HASH, Evidence, NodeVerdict, WriteOutcome

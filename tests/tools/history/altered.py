@@ -1,16 +1,11 @@
 """Changes what a stopped node has on its disk, with the right checksums: the node does not notice."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from dqshell.data_directory.lz4 import MAGIC, decompress
 from dqshell.data_directory.names import META
 from dqshell.data_directory.segments import read_batches
 from tests.data_directory.build import compress, segment, source_of
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 def alter(home: Path, old: bytes, new: bytes) -> int:

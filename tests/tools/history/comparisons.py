@@ -6,12 +6,11 @@ In the second half, nodes are killed and started again, and the leadership moves
 difference, and each one in the first half must say that the nodes are the same.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys
 from collections import Counter
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from functools import partial
@@ -20,23 +19,18 @@ from random import Random
 from tempfile import TemporaryDirectory
 from threading import Event, Thread
 from time import monotonic, sleep
-from typing import TYPE_CHECKING
 
 from dqshell.cluster.status.lookup import connect_to_leader
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Network, Session
 from dqshell.errors import Error
+from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups.dump import CopyOptions
 from dqshell.tools.compare.comparison import NodeComparison
 from dqshell.tools.compare.results import DIFFERS, SAME
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.memory import console
 from tests.soak.bare import move_leadership
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 A_SECOND = 200  # transactions
 AT_ONCE = 4  # comparisons

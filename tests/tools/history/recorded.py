@@ -1,7 +1,5 @@
 """Random transactions on an SQLite database, with the pages that a node's log would have, and all rows after each."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
@@ -14,7 +12,7 @@ from dqshell.tools.history.log import Log, open_log
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, command, compress, snapshot_data
 
-Rows = dict[str, dict[Any, dict[str, Any]]]
+type Rows = dict[str, dict[Any, dict[str, Any]]]
 
 SCHEMA = (
     "CREATE TABLE books(id INTEGER PRIMARY KEY, title TEXT, price REAL DEFAULT 1, data BLOB)",

@@ -1,9 +1,7 @@
 """The times of entries, which have none of their own."""
 
-from __future__ import annotations
-
 import os
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -11,7 +9,7 @@ import pytest
 from dqshell.tools.history.history import history
 from tests.tools.history.recorded import log_of, recorded_home
 
-BEGIN = datetime(2026, 12, 24, 2, 0, tzinfo=timezone.utc).timestamp()
+BEGIN = datetime(2026, 12, 24, 2, 0, tzinfo=UTC).timestamp()
 MINUTE = 60.0
 
 
@@ -22,7 +20,7 @@ def times(tmp_path: Path) -> list[float]:
     commands = [database.run("CREATE TABLE t(id INTEGER PRIMARY KEY, made TEXT, expires INTEGER)") or b""]
     for number in range(1, 40):
         now = BEGIN + number * MINUTE
-        made = f"'{datetime.fromtimestamp(now, timezone.utc)}'" if number % 3 == 0 else "NULL"
+        made = f"'{datetime.fromtimestamp(now, UTC)}'" if number % 3 == 0 else "NULL"
         commands.append(database.run(f"INSERT INTO t VALUES ({number}, {made}, {int(now + 5 * MINUTE)})") or b"")
     for first, count in (1, 20), (21, 20):
         path = home.write(first, commands[first - 1 : first - 1 + count])

@@ -1,7 +1,5 @@
 """Damaged entries are never shown as rows, and an earlier state is never passed off as a later one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

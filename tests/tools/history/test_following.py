@@ -3,8 +3,6 @@
 For more seeds: python -m tests.tools.history.test_following N
 """
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 from pathlib import Path

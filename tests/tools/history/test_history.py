@@ -1,7 +1,5 @@
 """What the log says about each transaction, held against the rows that SQLite itself returns before and after it."""
 
-from __future__ import annotations
-
 import sqlite3
 from pathlib import Path
 from random import Random

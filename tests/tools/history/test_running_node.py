@@ -1,7 +1,5 @@
 """The past of a real node, read while it runs, held against what it answers itself."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from random import Random
 from typing import Any
@@ -20,7 +18,7 @@ from tests.conftest import LATENCY_MS, reserved_ports
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.history.recorded import SCHEMA, random_transaction
 
-Rows = dict[tuple[str, Any], Mapping[str, Any]]
+type Rows = dict[tuple[str, Any], Mapping[str, Any]]
 
 pytestmark = pytest.mark.slow
 

@@ -3,8 +3,6 @@
 For more seeds: python -m tests.tools.history.test_sieve N
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import sys

@@ -1,17 +1,15 @@
 """Times as people type them, and as they copy them from logs."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 import pytest
 
 from dqshell.tools.history.times import read_time
 
-NOW = datetime(2026, 12, 24, 11, 50, tzinfo=timezone.utc).timestamp()
+NOW = datetime(2026, 12, 24, 11, 50, tzinfo=UTC).timestamp()
 
 
 @pytest.fixture(autouse=True)
@@ -64,7 +62,7 @@ def _in_berlin() -> Iterator[None]:
     ],
 )
 def test_times_are_understood(typed: str, meant: str) -> None:
-    found = datetime.fromtimestamp(int(read_time(typed, NOW)[0]), timezone.utc)
+    found = datetime.fromtimestamp(int(read_time(typed, NOW)[0]), UTC)
     assert f"{found:%Y-%m-%d %H:%M:%S}" == meant
 
 

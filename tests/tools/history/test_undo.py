@@ -1,7 +1,5 @@
 """The SQL that takes a transaction back, run by SQLite on the state after it."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from random import Random
 

@@ -1,7 +1,5 @@
 """An undo changes a row only if it is the same one, and says so where the log cannot tell."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.applications import by_name

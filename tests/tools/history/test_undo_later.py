@@ -1,7 +1,5 @@
 """An undo reads the later entries of any log, and its work grows only in step with their number."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from unittest.mock import Mock
 

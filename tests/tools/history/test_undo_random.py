@@ -4,8 +4,6 @@ The referee gives each row an identity that is not in the database: SQLite's tem
 more seeds, with 12 single undos and a series of undos each: python -m tests.tools.history.test_undo_random N
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 from collections import Counter
@@ -64,7 +62,7 @@ class Row(NamedTuple):
     parent: int | None  # the identity of the row that it refers to
 
 
-State = dict[tuple[str, Any], Row]  # by table and key
+type State = dict[tuple[str, Any], Row]  # by table and key
 
 
 def statement(chance: Random) -> str:

@@ -1,7 +1,5 @@
 """The script of an undo says what it does, and names the true obstacles and no others."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.facts import Facts

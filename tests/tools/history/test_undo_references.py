@@ -1,7 +1,5 @@
 """An undo gives no row another parent than it had, and takes no parent from a later row."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.data_directory.build import command, first_page

@@ -1,7 +1,5 @@
 """The script of an undo overwrites no later change, neither of rows nor of the schema, and is whole or nothing."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """A trigger that sets a column to the current time does not prevent an undo, which names what differs."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

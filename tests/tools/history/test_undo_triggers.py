@@ -1,7 +1,5 @@
 """A trigger that keeps a log does not prevent an undo. One that would change or double the rows does."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.facts import Facts

@@ -1,7 +1,5 @@
 """Takes transactions back in SQLite, and tells what became of the database, whatever the words of the script are."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sqlite3

@@ -1,7 +1,5 @@
 """After a dump and a load, a full-text index finds the same rows. Only the tables that it needs keep their rowids."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,25 +1,19 @@
 """`.dump` writes what sqlite3's writes, and the same content comes out of it."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
+from collections.abc import Iterator
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
+from dqshell.sandbox.local import Sandbox
 from tests.facts import Facts
 from tests.memory import Shell, console
 from tests.render.oracle import needs_sqlite3, with_all_digits
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
 
 SCHEMA = r"""
 CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT NOT NULL DEFAULT 'x', height REAL, photo BLOB,

@@ -1,7 +1,5 @@
 """Kubernetes' table on a real cluster, and in a file."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ for a 64-bit little-endian machine, built with Go 1.19 or newer. They are read, 
 and tags in the program. dqshell/tools/kube/protobuf.py describes the table.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

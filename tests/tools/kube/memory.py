@@ -1,7 +1,5 @@
 """Kubernetes' table in SQLite's memory, for the code that plans and writes changes."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The objects of a small shop, for the tests of the commands that write."""
 
-from __future__ import annotations
-
 from tests.tools.kube.table import owned_by, thing
 
 CAT = "example.com/v1/Cat"

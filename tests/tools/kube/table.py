@@ -1,12 +1,10 @@
 """Kubernetes' table as k8s-dqlite writes it, and objects for it. tests/peers has those of a real API server."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from base64 import b64decode
 from collections.abc import Callable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from functools import cache
 from typing import Any
 
@@ -73,7 +71,7 @@ def encode(found: dict[str, Any], more: bytes = b"") -> bytes:
 
 
 def stamp(seconds: float, precision: str = "seconds") -> str:
-    return datetime.fromtimestamp(seconds, timezone.utc).isoformat(timespec=precision).replace("+00:00", "Z")
+    return datetime.fromtimestamp(seconds, UTC).isoformat(timespec=precision).replace("+00:00", "Z")
 
 
 def thing(kind: str, name: str, metadata: dict[str, Any] | None = None, **fields: Any) -> dict[str, Any]:

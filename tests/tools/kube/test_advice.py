@@ -3,8 +3,6 @@
 tests/peers/kube_campaign.py types the same advice under real controllers.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -3,8 +3,6 @@
 The tests write the rows of controllers by hand. tests/peers runs the real ones.
 """
 
-from __future__ import annotations
-
 import random
 from copy import deepcopy
 

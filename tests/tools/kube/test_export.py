@@ -1,7 +1,5 @@
 """What `kube export` keeps, changes and leaves out, and that it says so. tests/peers applies it to a real cluster."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

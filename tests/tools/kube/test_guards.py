@@ -1,7 +1,5 @@
 """SQL and commands that would break Kubernetes in silence warn, and name the command that does it right."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

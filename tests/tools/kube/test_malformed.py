@@ -1,7 +1,5 @@
 """A field counts only if it has the right type, and is in the right kind of object. JSON can hold anything."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

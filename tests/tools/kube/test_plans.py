@@ -1,7 +1,5 @@
 """A plan protects each volume that it endangers, follows the references between objects, and warns of obstacles."""
 
-from __future__ import annotations
-
 import json
 import shlex
 
@@ -164,7 +162,7 @@ def test_a_custom_resource_that_looks_like_a_volume_is_written_as_it_is():
 
 def test_each_old_policy_gets_its_own_command():
     claims = [claim(name, name) for name in "abc"]
-    table = table_with(*claims, *map(volume, claims, ["Delete", "Recycle", "Delete"]))
+    table = table_with(*claims, *map(volume, claims, ["Delete", "Recycle", "Delete"], strict=False))
     assert patches(table, table.plan(delete=claims)) == [(["a", "c"], "Delete", False), (["b"], "Recycle", False)]
 
 

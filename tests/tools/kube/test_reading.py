@@ -1,7 +1,5 @@
 """`kube get`, `history`, `top` and `export`, on a cluster and on files."""
 
-from __future__ import annotations
-
 import json
 import re
 import stat

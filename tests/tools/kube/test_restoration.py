@@ -1,7 +1,5 @@
 """Which steps `kube restore` and `kube delete` choose. Only what people declare makes a difference."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.errors import Error, Refused

@@ -1,7 +1,5 @@
 """Controllers that do not react are found, and clusters that only look like it raise no alarm."""
 
-from __future__ import annotations
-
 import json
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """The statements of a plan write the rows of k8s-dqlite, overwrite nobody's change, and say how far they came."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

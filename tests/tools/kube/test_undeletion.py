@@ -1,7 +1,5 @@
 """`kube undelete` takes each object as it was before the deletion, also from a source that has only a part of it."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.errors import Error, Refused

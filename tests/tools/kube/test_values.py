@@ -1,7 +1,5 @@
 """Stored values: what is whole is decoded as it was, everything else gets a clear error, and an edit keeps the rest."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from random import Random

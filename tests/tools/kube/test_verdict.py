@@ -1,7 +1,5 @@
 """`kube top` names the outages that people report, each with its cure, and says what it has checked."""
 
-from __future__ import annotations
-
 import shlex
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """`kube delete`, `undelete` and `restore` write the rows that k8s-dqlite would, and nothing else."""
 
-from __future__ import annotations
-
 import io
 import json
 import tarfile

@@ -5,8 +5,6 @@ leave it clear where each belongs. After those and `DETECTABLE` ones, it is clea
 After `TRACEABLE` ones, all entries are still somewhere in the directory, so no loss may go unannounced.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

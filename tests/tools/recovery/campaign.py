@@ -5,8 +5,6 @@
 DQSHELL_TEST_LAUNCHER chooses the libdqlite. A directory that shows a fault is kept, and its path is printed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

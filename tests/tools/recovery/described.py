@@ -1,7 +1,5 @@
 """Descriptions of data directories, as `read_directory` returns them, without any files."""
 
-from __future__ import annotations
-
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.data_directory.damage import FileFinding, LeftOut, LostEntries
 from dqshell.data_directory.description import DataDirectory, LogPosition, Snapshot

@@ -1,7 +1,5 @@
 """Make the directories of a real cluster at several moments, and start a real node on a copy of one."""
 
-from __future__ import annotations
-
 import os
 import select
 import shutil
@@ -24,7 +22,7 @@ from tests.snapshots import launcher as with_snapshots
 DATABASE = "shop"
 ROWS = "SELECT id, data FROM t ORDER BY id"
 
-Rows = list[tuple[int, bytes]]
+type Rows = list[tuple[int, bytes]]
 
 # The sandbox's node, without its repair of a log that was being cut short.
 _NODE = f"""

@@ -1,7 +1,5 @@
 """Real directories after each kind of accident, with a real node as the referee."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

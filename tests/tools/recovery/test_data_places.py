@@ -1,7 +1,5 @@
 """Where data directories are found: at a path, below it, in an archive."""
 
-from __future__ import annotations
-
 import tarfile
 from pathlib import Path
 

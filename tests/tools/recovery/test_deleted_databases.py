@@ -1,18 +1,18 @@
 """What `inspect` and `recover` say after a database was deleted beside older nodes. libdqlite is the referee."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil
 import sqlite3
+from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from dqshell.errors.classes import SandboxError
+from dqshell.sandbox.local import Sandbox
 from tests import snapshots
 from tests.aftermath import check
 from tests.aftermath.client import Client
@@ -22,11 +22,6 @@ from tests.facts import Facts
 from tests.twin.releases import launcher_of
 
 from .real_directories import DATABASE, ROWS, start_a_copy
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from dqshell.sandbox.local import Sandbox
 
 pytestmark = pytest.mark.servers(since="1.18.3")  # once is enough: it chooses its releases itself
 

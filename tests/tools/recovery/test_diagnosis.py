@@ -1,7 +1,5 @@
 """What `inspect` and `health` say about a damaged or foreign file, and about directories that differ."""
 
-from __future__ import annotations
-
 import gzip
 import os
 import re

@@ -1,10 +1,8 @@
 """Backups out of data directories, sound ones and damaged ones."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing, nullcontext
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -12,9 +10,6 @@ from dqshell.errors import Error, Refused
 from dqshell.tools.backups.backup import extract, verify
 from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import Database, Home, compress, flip, snapshot_data
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 INSERT = "INSERT INTO t VALUES (randomblob(2000))"
 

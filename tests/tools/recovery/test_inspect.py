@@ -1,7 +1,5 @@
 """What inspect makes of a directory: whose it is, which is newest, and what damage means."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 from pathlib import Path

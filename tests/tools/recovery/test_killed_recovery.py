@@ -1,7 +1,5 @@
 """`recover` and `recover --undo` are killed before each change to the disk, and then run again."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """`recover` says that nothing was lost only if it has read the whole logs of a majority of the voters."""
 
-from __future__ import annotations
-
 import pytest
 
 from dqshell.data_directory.description import LogPosition

@@ -1,7 +1,5 @@
 """What `inspect`, `backup --directory` and `recover` say about files of the log that are not where they belong."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The files of go-dqlite's app, files that nobody knows, and files that the caller may not read."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Logs that have parted at a recovery: no command takes one of them for worthless."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The steps after the recovery of an archive are typed into a shell, on real mounts."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

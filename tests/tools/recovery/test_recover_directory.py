@@ -1,7 +1,5 @@
 """A recovered directory takes the place of the old one at once, or not at all."""
 
-from __future__ import annotations
-
 import errno
 import os
 import signal

@@ -1,7 +1,5 @@
 """What a recovery learns from the files of each application, and what is left to do afterwards."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

@@ -3,8 +3,6 @@
 That includes which answers of the other members forbid it, and which of them also fail a dry run.
 """
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

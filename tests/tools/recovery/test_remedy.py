@@ -1,7 +1,5 @@
 """A plan that is refused comes with the step that makes it safe."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

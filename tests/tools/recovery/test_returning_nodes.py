@@ -1,7 +1,5 @@
 """Lost nodes return with their data after a recovery. All nodes are real."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

@@ -1,7 +1,5 @@
 """A node that runs, or starts meanwhile, is recognised, and its directory is read without a false alarm."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import sqlite3

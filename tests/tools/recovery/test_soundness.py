@@ -1,20 +1,15 @@
 """What another version of SQLite has written is no damage, and damage beside it is still found."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.system.atomic_file import MachineError
 from dqshell.tools.recovery.soundness import IntegrityResult, check, check_file
 from tests.facts import Facts
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 SIZE = 4096
 ROWS = 300  # more than SQLite reports by default

@@ -1,15 +1,14 @@
 """Data directories of real nodes that were killed while they wrote, sound and then damaged."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Iterator, Sequence
 from contextlib import closing
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -19,17 +18,11 @@ from dqshell.sandbox import node as node_script
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups.backup import extract, verify
 from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.inspect import compare, inspect
+from dqshell.tools.recovery.inspect import Inspection, compare, inspect
 from tests.conftest import LATENCY_MS, reserved_ports, server_version
 from tests.data_directory.build import flip
 from tests.limits import LIMIT
 from tests.snapshots import launcher as with_snapshots
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
-
-    from dqshell.tools.recovery.inspect import Inspection
 
 SNAPSHOTS_EVERY = 60
 DATABASES = ("library", "a/b")

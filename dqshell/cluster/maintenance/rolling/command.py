@@ -7,8 +7,6 @@ dqshell cannot tell whether the workloads on a restarted machine are back. So `r
 shell command that can, such as `ssh "$NODE_HOST" systemctl is-active myapp`, and goes on only when it exits with 0.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Define the options of a rolling restart."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 

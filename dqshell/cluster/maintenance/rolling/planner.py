@@ -16,8 +16,6 @@ the cluster can change. So before each turn, the Planner probes the nodes again,
     the leadership has moved by itself      the remaining nodes get a new order
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

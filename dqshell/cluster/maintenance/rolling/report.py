@@ -8,8 +8,6 @@ node for the command's result. If the run stops, `stopped_by` adds to the error 
     left     restarting 10.0.0.1:9001
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from enum import Enum

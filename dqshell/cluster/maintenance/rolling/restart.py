@@ -12,8 +12,6 @@ The marker is set again so that nobody relies on the node before it is undrained
 interrupted from restarting the node twice.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 from enum import Enum

@@ -23,8 +23,6 @@ The run does not wait, but warns and runs the command again, in these cases:
   too, the command must have failed, or the new run must have a different command or start over.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from time import time
 

@@ -14,8 +14,6 @@ members change during a drain or an undrain, as when the application moves a rol
 three times.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress

@@ -7,8 +7,6 @@ For example, `restarted` is [a], `order` is [b, c], and `turn` is that of b, in 
 knows that a is done, and that the command for b may have run already. resume.py decides what follows from that.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -255,7 +253,7 @@ def _folder(members: Sequence[Member]) -> Path:
 def _read(path: Path) -> RunState | None:
     try:
         return state_file.load(path, partial(_parse, path))
-    except (OSError, state_file.DamagedState):
+    except OSError, state_file.DamagedState:
         return None
 
 

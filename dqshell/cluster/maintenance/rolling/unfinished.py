@@ -5,8 +5,6 @@ the state directory of this machine. `health` reads them here, and warns, for ex
 this machine, and is back", with the `undrain` command to run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from time import time
 

@@ -18,8 +18,6 @@ answer we cannot use.
 `health` and the error "no leader" get their sentences about such nodes from here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from enum import Enum
 from errno import ECONNREFUSED

@@ -11,8 +11,6 @@ The lists of spares are ignored, because they may be old. No answer of a node te
 their logs do, so this module does not choose a side. `health` and the error "no leader" show its finding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import permutations
 
@@ -23,7 +21,7 @@ from ....wording import listed, plural
 from ..cluster_identity import keys
 from .finding import Fact, Finding
 
-Lists = Mapping[str, Sequence[ServerInfo]]
+type Lists = Mapping[str, Sequence[ServerInfo]]
 """The members according to each node, by its address."""
 
 HOW_TO_CHOOSE = f"To choose a side, see TWO CLUSTERS in `{man_command('dqshell-cluster')}`."

@@ -1,7 +1,5 @@
 """Describe one thing that is wrong with a node or a cluster. next_steps.py chooses what to do about it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum, auto
 

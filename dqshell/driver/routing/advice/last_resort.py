@@ -8,8 +8,6 @@ it. The command has the directories of all remaining nodes in a fixed order: eve
 chooses the same node on each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from ....applications import PLAIN, PROFILES, Application, by_name, by_transport

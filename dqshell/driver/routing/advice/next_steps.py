@@ -13,8 +13,6 @@ The error "no leader" makes no such diagnosis, and never advises a recovery, bec
 names the first step, and leaves the rest to `health`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

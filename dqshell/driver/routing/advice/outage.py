@@ -13,8 +13,6 @@ A "list" is the members according to one node. A "stranger" is a node that answe
 not that of this cluster (see known_cluster.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -31,6 +29,7 @@ from ..probe import NodeReply
 from .absent import Absent, run_health_on
 from .conflicts import Lists, comparing_command, conflicts_in
 from .finding import Fact, Finding
+lazy from .last_resort import how_to_recover
 
 ELECTION_SECONDS = 12.0  # with default settings, every election has ended by then
 
@@ -246,8 +245,6 @@ class Outage:
 
         An overloaded LXD 6 can cause this: it demotes one member after another, and at last the leader.
         """
-        from .last_resort import how_to_recover  # seldom needed, and it loads all applications
-
         cure = how_to_recover([member.address for member in self.members])
         return f"form a new cluster, because no member is a voter any more: {cure}"
 
@@ -297,8 +294,6 @@ class Outage:
         A spare that is a voter by its own list may have the newest data, because our list may be the old one. If its
         list also lacks one of the members that answer, the user must first compare their data.
         """
-        from .last_resort import how_to_recover  # seldom needed, and it loads all applications
-
         remaining = [member for member in self.members if member.address in self.lists]
         spares = [member.address for member in remaining if member.role == SPARE]
         without_data = [address for address in spares if address not in voters_in(self.lists[address])]

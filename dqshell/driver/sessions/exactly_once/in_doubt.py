@@ -11,13 +11,10 @@ that also keeps a late COMMIT from being applied (see token.py). That is tried a
 The journal is a folder on this machine (see journal.py). A doubt is stored there before the first attempt.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 from time import localtime, strftime
-from typing import TYPE_CHECKING
 
 from ....errors.classes import (
     Busy,
@@ -43,9 +40,7 @@ from ...routing.lost_locks import needs_restart
 from ...routing.network import Limits, Listener, Network
 from ...routing.reply import ReplyTimeout
 from .token import CommitToken, Fate
-
-if TYPE_CHECKING:
-    from .journal import Doubt, Journal
+lazy from .journal import Doubt, Journal
 
 _log = logging.getLogger(__name__)
 

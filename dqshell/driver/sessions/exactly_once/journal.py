@@ -6,8 +6,6 @@ in_doubt.py stores the token and its cluster here, as SESSION-NUMBER.json. `dqsh
 exactly_once, finds the outcome and removes the file.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

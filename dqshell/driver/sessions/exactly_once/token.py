@@ -14,8 +14,6 @@ Every claim changes its row. So when it is answered, it has passed through the p
 that has fallen behind cannot answer it. The result is final. If the answer to the claim is lost, it can be repeated.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 

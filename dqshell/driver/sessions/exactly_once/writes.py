@@ -15,8 +15,6 @@ Of a `CommitToken`, `advance` is the SQL that writes it, and `is_free` is a quer
 session's row exists and the number is not taken. `_session` is the random id of that row, not a Session of the driver.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import socket
@@ -341,7 +339,7 @@ class ExactlyOnce:
                     connection.exec(ROLLBACK, reply_timeout=limit)
                 remove = partial(connection.exec, end_session(session), reply_timeout=limit)
                 write_when_unlocked(connection, remove, _CLOSING_STATEMENT_SECONDS / 2)
-            except (DatabaseError, Cancelled, KeyboardInterrupt):  # all statements are finished and reported
+            except DatabaseError, Cancelled, KeyboardInterrupt:  # all statements are finished and reported
                 pass
 
 

@@ -12,8 +12,6 @@ Also refused are virtual tables, the shadow tables that store their data, and ta
 of a full-text index, and tables whose old rows would break an application (see ApplicationCheck).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -13,8 +13,6 @@ A row is newer if any of its values differs, because a new row may have got the 
 so an answer may miss what programs write meanwhile. `Values` is a set of tuples of SQL literals, one tuple for a row.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from itertools import count

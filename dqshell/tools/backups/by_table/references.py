@@ -13,8 +13,6 @@ database, or the reverse. That needs no lock. Since programs go on writing, `dan
 transaction that replaces the rows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
@@ -26,7 +24,7 @@ _MAX_PARENT_ROWS_PER_VALUE = 10  # rows of the parent that are read at once, for
 # Writes a text in hexadecimal: quote() would end it at a NUL, and invalid UTF-8 cannot be a part of SQL.
 _EXACT_LITERAL = "CASE typeof({0}) WHEN 'text' THEN 'CAST(x''' || hex({0}) || ''' AS TEXT)' ELSE quote({0}) END"
 
-Values = set[tuple[str, ...]]
+type Values = set[tuple[str, ...]]
 """Values of a key, with an SQL literal for each column."""
 
 

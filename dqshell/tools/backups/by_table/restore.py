@@ -21,8 +21,6 @@ An AUTOINCREMENT counter never goes back. If it is 80 in the file and 95 in the 
 given out twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from ....driver import Session

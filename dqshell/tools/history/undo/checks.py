@@ -20,8 +20,6 @@ whether an id still means the same row (identity.py). A row is *merged* if a par
 columns, and keeps later changes of the others (merges.py). script.py turns the checks into statements.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

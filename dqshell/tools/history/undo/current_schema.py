@@ -7,8 +7,6 @@ For example, if a trigger records deleted users in the table `audit`, then `trig
 {"audit"}. SQLite only compiles statements for that, and does not run them.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence

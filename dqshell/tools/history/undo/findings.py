@@ -12,8 +12,6 @@ on a condition, by RAISE(ROLLBACK). So the script deletes its findings, and that
 The table undo_stays has the findings from before the changes, and undo_differs has those from after them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 

@@ -25,8 +25,6 @@ not count if the entry is recognized as an undo. A row that is itself being undo
 the values that the undo expects, and the same parents.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from ....render.literals import identifier

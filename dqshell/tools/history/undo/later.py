@@ -17,8 +17,6 @@ A *child* is a row that refers to a *parent* row by a foreign key, which is call
 values of such a key into a form in which they can be compared.
 """
 
-from __future__ import annotations
-
 import os
 from bisect import bisect
 from collections.abc import Callable, Container, Hashable, Iterable, Sequence
@@ -38,8 +36,8 @@ from .current_schema import CurrentDatabase, Reference, find_trigger_columns, op
 from .rows import UndoneChanges, UndoneRow, identity_of
 from .terms import loosely, values_of
 
-_Step = tuple[int, Change]  # with its entry
-_Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
+type _Step = tuple[int, Change]  # with its entry
+type _Values = tuple[object, ...]  # of a foreign key, as `loosely` returns them
 _MAX_REBUILT_ENTRIES = 50  # `untouched` examines at most so many, because it copies the database for each
 
 

@@ -20,8 +20,6 @@ A replacement still goes unnoticed if the new row has the values that the undone
 key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from typing import NamedTuple
 

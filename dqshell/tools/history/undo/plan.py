@@ -15,8 +15,6 @@ and in which the transactions have only added rows. An *update time* is a column
 up to date (current_schema.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -11,8 +11,6 @@ first variant that succeeds on the copy decides:
 A check is *uncertain* if the log cannot tell whether an id still means the same row. Its line ends with "-- in doubt".
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -96,7 +94,7 @@ def _succeeds(copy: sqlite3.Connection, script: UndoScript) -> bool:
         for statement in statements("\n".join(script.lines())):
             raise_if_interrupted()
             copy.execute(statement.sql).fetchall()
-    except (sqlite3.Error, UnicodeError):
+    except sqlite3.Error, UnicodeError:
         raise_if_interrupted()
         copy.rollback()
         return False

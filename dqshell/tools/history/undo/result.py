@@ -13,8 +13,6 @@ Each method returns SQL, and script.py puts it in its place. All rows other than
 SideEffectWatch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import product
 

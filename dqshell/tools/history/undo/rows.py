@@ -10,8 +10,6 @@ A row that ends as it began needs no statement, and is listed as `unchanged`. Wi
 out: transactions that only update the heartbeat of an application such as LXD.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -26,7 +24,7 @@ from ..log import Log
 from ..moment import Moment
 from ..schema import TableScan
 
-Span = tuple[int, int]
+type Span = tuple[int, int]
 """The first and the last entry."""
 
 

@@ -28,8 +28,6 @@ In a plan, a row whose `before` is None was inserted by the transactions, so the
 None was deleted, and comes back. A *finding* is the SQL for a row of these tables, with the condition for adding it.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from contextlib import closing

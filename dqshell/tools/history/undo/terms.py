@@ -10,8 +10,6 @@ If the undone transaction has changed the score of user 7 from 10 (`row.before`)
 The comparisons are exact: unlike SQL's `=`, they tell 5 from 5.0, and 'ann' from 'Ann' in a NOCASE column.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Sequence
 
 from ....render.literals import expression, identifier

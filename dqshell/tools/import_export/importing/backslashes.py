@@ -13,8 +13,6 @@ the file says so, and if each of them can be one:
 Between tabs, quotes may be data, too. The reading wins that leaves fewer records with a wrong number of fields.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import replace
@@ -28,7 +26,7 @@ from .plan import FileForm
 from .records import Readable, Record, RecordsInLines, blocks, count_misfits, text_of
 from .source import Text
 
-Reader = Callable[[Readable], RecordsInLines]
+type Reader = Callable[[Readable], RecordsInLines]
 
 # Regular expressions for what may be in a file. < is the beginning of a field, > its end, and ~ the separator.
 _QUOTE = rb'"(?<![^~\n]")'  # at the beginning of a field

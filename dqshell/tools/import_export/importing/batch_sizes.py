@@ -12,8 +12,6 @@ in each of them, and a batch has only as many rows as are safe then.
 The pages that the batches may change also count towards the size of the load (see driver/sessions/large_loads.py).
 """
 
-from __future__ import annotations
-
 from ....driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ....driver.sessions.large_loads import CHANGED_PAGE_BYTES, PAGE_BYTES
 from ....errors import ProgrammingError

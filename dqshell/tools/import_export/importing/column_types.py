@@ -8,8 +8,6 @@
     decimal-comma   the same, and 1.234,5 is a number
 """
 
-from __future__ import annotations
-
 import reprlib
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
@@ -27,7 +25,9 @@ from .plan import DETECTED, ImportPlan
 from .records import Records, fields_in_bulk
 from .table import TargetColumn, TargetTable
 
-Surveyed = Callable[[], AbstractContextManager[Records]]  # opens the records, as far as they can be read in advance
+type Surveyed = Callable[
+    [], AbstractContextManager[Records]
+]  # opens the records, as far as they can be read in advance
 
 _STYLES = {"decimal-point": POINT, "decimal-comma": COMMA}
 _MAX_NAMED_COLUMNS = 5

@@ -24,8 +24,6 @@ expressions, its collations, and the WHERE of a partial index. In outline:
     its match    lower(mail) = lower(NEW.mail) AND active AND NEW.active
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple

@@ -12,8 +12,6 @@ Records are read one by one, or by `take` as a Pack, which holds the fields of m
 no quotes, `take` only splits the lines, which is faster.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 import sys
@@ -29,8 +27,8 @@ from ....errors import DataError, InterfaceError
 from . import records
 from .records import Readable, RecordsInLines, text_of
 
-Field = str | None
-Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
+type Field = str | None
+type Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
 
 
 @dataclass(eq=False)

@@ -10,8 +10,6 @@ Each field of a record is compared with those below it. The first line of this t
 If none fits, as in a table of words, the record may be either.
 """
 
-from __future__ import annotations
-
 import re
 import reprlib
 from collections import Counter, defaultdict

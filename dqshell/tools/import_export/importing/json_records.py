@@ -12,8 +12,6 @@ written. For the columns id, tags and ok, {"ID": 7, "tags": ["a", 1.10]} becomes
 Python writes NaN and Infinity, which JSON lacks. NaN is NULL, as in SQLite. A record that has a key twice is bad.
 """
 
-from __future__ import annotations
-
 import re
 from codecs import getincrementaldecoder
 from collections import Counter

@@ -10,8 +10,6 @@ formula is taken off. And the rows are committed in batches, unless a transactio
 everything would block all other writers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -29,7 +27,7 @@ from ....wire.values import Value
 from ....wording import counted
 from ..formula_marks import unmarked
 from .delimited import ASCII, CSV, DelimitedRecords, Field, Separators
-from .loading import AnyError, FileLoader
+from .loading import FileLoader
 from .plan import FileForm
 from .records import Readable, Record, Records, as_lines
 from .rows import RowMaker
@@ -180,7 +178,7 @@ class DotImport:
             return interrupted_behind(".import")
         return self._with_progress(error or Interrupted("interrupted"), is_over=False)
 
-    def _with_progress(self, error: AnyError, is_over: bool) -> AnyError:
+    def _with_progress[AnyError: Error](self, error: AnyError, is_over: bool) -> AnyError:
         """The error, with how far the import came if it has committed a part by itself.
 
         `loader.bulk` inserts the rows, and is None until the loading begins. Creating the table is progress, too. It

@@ -13,12 +13,10 @@ For example, if record 3 has too few fields, it never becomes a row. Then 4 sett
 and the import resumes with `--skip 5`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from ....driver.bulk.batch import RejectedRow, most_rows
 from ....driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
@@ -40,18 +38,16 @@ from .rows import Chunk, NoNumber, RowMaker
 from .source import ImportSource, encoding_advice
 from .table import TargetTable, has_orphan, restart_warning
 
-AnyError = TypeVar("AnyError", bound=Error)
-
 # Returns the next records as a chunk, given their number and whether it may wait for the file. It returns None if there
 # are no more, or if it would have to wait and may not.
-Take = Callable[[int, bool], Chunk | None]
+type Take = Callable[[int, bool], Chunk | None]
 
 ORDER_ADVICE = (
     f"If the order of the rows is the cause, put the parent rows first, or see `{man_command('dqshell-data')}`."
 )
 
 
-def without_rollback(error: AnyError) -> AnyError:
+def without_rollback[AnyError: Error](error: AnyError) -> AnyError:
     """The error for a user who has no transaction. If one was lost, it was the import's own, and has ended."""
     return error.amended(advice="Run the import again.") if error.asks_for_rollback else error
 
@@ -242,7 +238,7 @@ class FileLoader:
             position = bad
         return position + settled
 
-    def with_progress(self, error: AnyError) -> AnyError:
+    def with_progress[AnyError: Error](self, error: AnyError) -> AnyError:
         """A copy of the error that says how far the loading came, and how to resume it."""
         applied = settled = doubtful = 0
         if self.bulk is not None:

@@ -9,8 +9,6 @@ beside the value. A row that has the lookalike is found by it, and keeps it. con
 with the functions at the end of this module.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

@@ -11,8 +11,6 @@ A column has one `Style`. It gets a numeric type if no value would lose more tha
     1,234             ambiguous: the comma may separate the fraction or the thousands
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from decimal import Decimal

@@ -4,8 +4,6 @@ The command builds an ImportPlan before the file is read, and run.py carries it 
 file, which begins as what the user has said, and survey.py adds the rest.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

@@ -8,8 +8,6 @@ Text is read in large blocks. Its lines are taken one by one, or many at once as
 which is faster.
 """
 
-from __future__ import annotations
-
 from codecs import BOM_UTF8
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -20,7 +18,7 @@ from typing import Any, Protocol
 from ....driver.bulk.pack import Pack
 from ....errors import DataError, InterfaceError
 
-Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
+type Record = tuple[int, Any]  # its line, and its fields, its text, or a JSON value
 
 
 class Readable(Protocol):

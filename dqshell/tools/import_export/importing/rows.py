@@ -13,8 +13,6 @@ This runs for every field of a file. So it works on the fields of many rows at o
 values. A pack's `origin` is the function that returns the record for one of its rows.
 """
 
-from __future__ import annotations
-
 import re
 import reprlib
 from collections.abc import Callable, Collection, Sequence
@@ -39,7 +37,7 @@ from .plan import FileForm
 from .records import Record, Records, as_lines
 from .table import TargetColumn
 
-Convert = Callable[[Value], Value]
+type Convert = Callable[[Value], Value]
 
 _SAFE_DIGITS = 15  # an integer with at most so many digits is stored exactly, even as a float
 _INFINITIES = ("inf", "infinity")  # as sqlite3 and PostgreSQL write it

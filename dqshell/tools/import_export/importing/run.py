@@ -8,8 +8,6 @@ go on, as in "To resume, run the import with `--skip 4000`". A table that was cr
 is dropped again.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 from collections.abc import Sequence

@@ -10,8 +10,6 @@ and the one wins that gives the most records the same number of fields. Here tha
 If two separators fit equally well, the file is refused.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 from collections import Counter

@@ -16,8 +16,6 @@ XML namespaces. And it writes dates as text, whose fractions of a second must be
 08:29:59.99999 becomes 08:30:00.000.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections.abc import Iterator, Sequence
@@ -27,6 +25,12 @@ from importlib.util import find_spec
 from itertools import chain, dropwhile, islice
 from typing import IO, Any, BinaryIO
 from zipfile import ZIP_DEFLATED, BadZipFile, ZipFile, is_zipfile
+
+lazy from openpyxl import __version__
+lazy from openpyxl.cell.text import Text
+lazy from openpyxl.reader.excel import ExcelReader
+lazy from openpyxl.xml.constants import SHARED_STRINGS, SHEET_MAIN_NS
+lazy from openpyxl.xml.functions import iterparse
 
 from ....driver import Listener
 from ....errors import InterfaceError
@@ -126,7 +130,7 @@ def _reporting_damage(records: Iterator[Record], name: str) -> Iterator[Record]:
     """Yield the records, and turn the many kinds of errors that damaged files cause into InterfaceError."""
     try:
         yield from records
-    except (InterfaceError, MachineError):
+    except InterfaceError, MachineError:
         raise
     except Exception as error:
         reason = str(error).removesuffix(" The cell will be treated as an error.")
@@ -168,11 +172,6 @@ def _open_workbook(source: ImportSource) -> Any:
 
     load_workbook deletes each "x005F_" from them, which garbles escapes.
     """
-    from openpyxl import __version__
-    from openpyxl.cell.text import Text
-    from openpyxl.reader.excel import ExcelReader
-    from openpyxl.xml.constants import SHARED_STRINGS, SHEET_MAIN_NS
-    from openpyxl.xml.functions import iterparse
 
     class Reader(ExcelReader):
         def read_strings(self) -> None:

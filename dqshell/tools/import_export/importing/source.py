@@ -11,8 +11,6 @@ The text is decoded strictly (see system/decoding.py). A wrong encoding is a fau
 record, so it is found before the import changes anything. Only a pipe cannot be checked in advance.
 """
 
-from __future__ import annotations
-
 import os
 import select
 from codecs import BOM_UTF8, lookup

@@ -14,8 +14,6 @@ does not fit is a bad record.
 JSON has no header. The keys of each object name its columns, and a new table gets the keys of all objects.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress

@@ -3,8 +3,6 @@
 That includes the table's columns, its foreign keys, and whether an application keeps it in memory.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ The user has not asked for that table. So the session's row is deleted afterward
 created for such a load, and no other session has a row in it.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from ....driver import Session

@@ -15,8 +15,6 @@ A `head` is the newest row of a key in the table `kine`. CLAIMS and VOLUMES are 
 PersistentVolumes.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass

@@ -12,8 +12,6 @@ written. The draft leaves damaged values out, and gives each volume that it writ
 which Kubernetes never erases its data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cached_property
@@ -33,7 +31,7 @@ from .editing import Path, without_deletion
 from .references import references_of
 from .steps import CREATING, WriteAction, WriteStep, retained
 
-Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
+type Edit = Callable[[bytes], bytes]  # returns the new value, given the present one
 
 _REMEMBERED_PATHS = (CLAIMS.path, VOLUMES.path, SERVICES.path)  # `wanted` keeps these objects, for the warnings
 

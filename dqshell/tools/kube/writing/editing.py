@@ -15,15 +15,13 @@ Each function raises Undecodable for a value that it cannot decode. A value in C
 reads both.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 
 from ..protobuf import Object, encode_field, fields, fields_of, parts
 from ..values import PROTOBUF, decode, dig, envelope, records, type_name
 
-Path = tuple[str, ...]  # the names of nested fields, as in JSON
+type Path = tuple[str, ...]  # the names of nested fields, as in JSON
 
 STATUS = ("status",)
 FINALIZERS = ("metadata", "finalizers")

@@ -9,8 +9,6 @@ objects in shop until it has seen that. So the command waits, makes a new draft,
 what was lost in the meantime. The same holds for a CustomResourceDefinition and its objects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial

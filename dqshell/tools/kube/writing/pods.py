@@ -10,8 +10,6 @@ If such a pod is all that keeps a deleted claim and its data, the warning says s
 Failures raise Error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ....wording import listed, plural

@@ -12,8 +12,6 @@ and so on. An object's key is the name of its rows in the table `kine`, such as 
 these claims is their key without the number at its end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from string import digits

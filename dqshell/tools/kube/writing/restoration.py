@@ -18,8 +18,6 @@ An ObjectState is an object as one of the two tables has it. Its `object` is emp
 because it is encrypted or damaged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import cached_property, partial
@@ -52,7 +50,9 @@ _MACHINE = "a restore neither adds nor removes Kubernetes nodes"
 _HAS_DATA = "a volume that is not in the backup may hold data"
 
 
-Restorable = tuple[ObjectState, Callable[[], None]]  # a wanted object, and the function that adds its step to the draft
+type Restorable = tuple[
+    ObjectState, Callable[[], None]
+]  # a wanted object, and the function that adds its step to the draft
 
 
 def restore_declared(draft: Draft, source: Kine, objects: Iterable[Restorable]) -> None:

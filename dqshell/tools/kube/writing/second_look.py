@@ -8,8 +8,6 @@ A step is then either undone, or still in effect. In that case it gets a remark 
 differs from what was written, as when a controller has created a deleted object anew.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field

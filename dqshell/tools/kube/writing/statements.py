@@ -15,8 +15,6 @@ In _INSERT, each row of `wanted` has a `kind`: create, change, delete, or recrea
 *tombstone* of the same key, which is the row that deletes the old object. `place` numbers the rows from 0.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Callable, Sequence

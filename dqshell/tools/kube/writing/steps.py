@@ -12,8 +12,6 @@ A fingerprint tells these apart. It is a digest of the fields that users declare
 makes and removes it, like the pods of a Deployment (see declared.py).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -165,7 +163,7 @@ def _retaining(volume: ObjectState | None) -> list[NewRow]:
 # is the key of a StatefulSet's claims without the number at their end.
 
 
-Group = list[WriteStep]  # steps that belong together, and go into one statement
+type Group = list[WriteStep]  # steps that belong together, and go into one statement
 
 
 def in_order(steps: Sequence[WriteStep]) -> list[Group]:

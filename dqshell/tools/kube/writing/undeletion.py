@@ -21,8 +21,6 @@ A `name` is a whole key as text, such as /registry/pods/shop/web-1, and a `key` 
 in the cluster now, or None. `draft.returning` has the steps that bring an object back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial

@@ -16,8 +16,6 @@ Only a person sets the old policy again (see `policy_advice`). With --erase-volu
 its claim is not protected.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -1,10 +1,9 @@
 """DelimitedRecords are read while there is time, and what is wrong with them is said in its turn."""
 
-from __future__ import annotations
-
 import io
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
@@ -15,10 +14,6 @@ from dqshell.tools.import_export.importing.plan import FileForm
 from dqshell.tools.import_export.importing.rows import Chunk, RowMaker
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.table import TargetColumn
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from pathlib import Path
 
 
 @pytest.fixture

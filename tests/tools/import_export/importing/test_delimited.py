@@ -1,11 +1,9 @@
 """Fields are what Python's csv makes of them, and those of well-formed files what sqlite3 makes of them."""
 
-from __future__ import annotations
-
 import csv
 import subprocess
 from io import BytesIO, TextIOWrapper
-from typing import TYPE_CHECKING
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -17,9 +15,6 @@ from dqshell.tools.import_export.importing import records as reader
 from dqshell.tools.import_export.importing.delimited import ASCII, CSV, DelimitedRecords, Separators
 from dqshell.tools.import_export.importing.table import column_names, create_table
 from tests.render.oracle import needs_sqlite3
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 WIDTH = 5
 

@@ -1,11 +1,10 @@
 """Ctrl-C at any moment of an import: who follows the hint has each record once, in the table or among the rejects."""
 
-from __future__ import annotations
-
 import json
 import re
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 from openpyxl import Workbook
@@ -15,21 +14,17 @@ from dqshell.driver import Listener, Session
 from dqshell.errors import Error
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import ExitCode
+from dqshell.sandbox.local import Sandbox
+from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
 from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
 from dqshell.tools.import_export.importing.run import Import
 from dqshell.tools.import_export.importing.sheet import SheetRecords
 from dqshell.tools.import_export.importing.source import ImportSource
 from dqshell.tools.import_export.importing.tokens import UsingTokens
+from tests.conftest import ClusterFactory
 from tests.interrupt import Interrupt
 from tests.memory import Shell, console, said
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from dqshell.sandbox.local import Sandbox
-    from dqshell.sqltext.statement import Statement
-    from tests.conftest import ClusterFactory
 
 RECORDS = ("1", "2", "no number", "4", "two,fields")
 

@@ -1,23 +1,16 @@
 """`.import` does what sqlite3's does."""
 
-from __future__ import annotations
-
 import re
 import subprocess
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.errors import NoLeader
 from tests.facts import Facts
-from tests.memory import said
+from tests.memory import Shell, said
 from tests.render.oracle import needs_sqlite3
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from tests.memory import Shell
 
 FILES = {
     "people.csv": b'id,name,note\r\n1,Ada,"a ""quoted"" one"\r\n2,"two\r\nlines",\r\n3,,\r\n',

@@ -1,9 +1,8 @@
 """Many records at once are what they are one by one."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from io import BytesIO
-from typing import TYPE_CHECKING
+from typing import BinaryIO
 
 import pytest
 from hypothesis import given, settings
@@ -12,12 +11,7 @@ from hypothesis import strategies as st
 from dqshell.errors import DataError
 from dqshell.tools.import_export.importing import backslashes, delimited
 from dqshell.tools.import_export.importing import records as reader_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from typing import BinaryIO
-
-    from dqshell.tools.import_export.importing.records import Record, Records
+from dqshell.tools.import_export.importing.records import Record, Records
 
 
 def by_csv(file: BinaryIO) -> Records:

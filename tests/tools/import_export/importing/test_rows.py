@@ -1,9 +1,8 @@
 """Values reach the server as they are in the file, however many records are read at once."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from io import BytesIO
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 from hypothesis import given, settings
@@ -19,9 +18,6 @@ from dqshell.tools.import_export.importing.plan import FileForm
 from dqshell.tools.import_export.importing.rows import RowMaker, _number
 from dqshell.tools.import_export.importing.table import TargetColumn
 from dqshell.wire.values import decode_params
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 COLUMNS = [TargetColumn("i", "INTEGER"), TargetColumn("r", "REAL"), TargetColumn("t", "TEXT")]
 INTEGERS = st.integers(-(1 << 63), (1 << 63) - 1)

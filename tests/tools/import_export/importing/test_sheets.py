@@ -1,7 +1,5 @@
 """Workbooks that openpyxl would misread: those in the Strict format, and durations with its old releases."""
 
-from __future__ import annotations
-
 from datetime import date, datetime, time, timedelta
 from io import BytesIO
 

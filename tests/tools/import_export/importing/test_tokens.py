@@ -1,7 +1,5 @@
 """The table of commit tokens goes with the last load that uses it, and never while a session needs it."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, suppress
 from time import monotonic
 from unittest.mock import Mock
