@@ -165,7 +165,9 @@ def test_parameters_of_the_command_line(databases: Databases) -> None:
 
 
 @pytest.mark.sampled(6)
-@pytest.mark.parametrize("name", ["csv", "tsv", "json", "jsonl", "xlsx", "csv.gz", "tsv.bz2", "json.xz", "jsonl.zip"])
+@pytest.mark.parametrize(
+    "name", ["csv", "tsv", "json", "jsonl", "xlsx", "csv.gz", "csv.zst", "tsv.bz2", "json.xz", "jsonl.zip"]
+)
 @pytest.mark.parametrize("has_header", [False, True])
 def test_files(name: str, has_header: bool, databases: Databases, database: str, tmp_path: Path) -> None:
     said_by = console()

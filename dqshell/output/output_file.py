@@ -3,7 +3,7 @@
 The name decides how the text is stored:
 
     rows.csv      as it is
-    rows.csv.gz   compressed; likewise with .bz2, .xz and .zip
+    rows.csv.gz   compressed; likewise with .zst, .bz2, .xz and .zip
     rows.xlsx     as the only sheet of a workbook, which is a zip archive with the fixed parts at the end of this file
     |wc -l        not at all: it is the input of this shell command
 

@@ -7,20 +7,28 @@ so a compressed backup can be read whatever its name is.
 import os
 from collections.abc import Mapping
 from contextlib import ExitStack
-from gzip import GzipFile
 from importlib import import_module
 from io import BufferedIOBase, BufferedWriter
 from typing import IO, Any
 lazy from bz2 import BZ2File
+lazy from compression.zstd import CompressionParameter, ZstdFile
+lazy from gzip import GzipFile
 lazy from lzma import LZMAFile
 lazy from zipfile import ZIP_DEFLATED, ZipFile, ZipInfo
 
 from ..errors import InterfaceError
 
-ENDINGS = ("gz", "bz2", "xz", "zip")
+ENDINGS = ("gz", "zst", "bz2", "xz", "zip")
 
 # The first bytes of compressed files, and the modules that open them.
-_STREAMS = ((b"\x1f\x8b", "gzip"), (b"BZh", "bz2"), (b"\xfd7zXZ\0", "lzma"))
+ZSTD = b"\x28\xb5\x2f\xfd"
+_STREAMS = (
+    (b"\x1f\x8b", "gzip"),
+    (ZSTD, "compression.zstd"),
+    (b"\x50\x2a\x4d\x18", "compression.zstd"),  # as pzstd writes it
+    (b"BZh", "bz2"),
+    (b"\xfd7zXZ\0", "lzma"),
+)
 ZIP = b"PK\x03\x04"
 
 _BUFFER_BYTES = 1 << 16
@@ -35,6 +43,10 @@ def compressing(path: str, file: IO[bytes]) -> IO[bytes]:
     ending = ending_of(path)
     if ending == "gz":
         return GzipFile(filename="", mode="wb", compresslevel=6, fileobj=file, mtime=0)  # type: ignore[return-value]
+    if ending == "zst":
+        packed = ZstdFile(file, "wb", options={CompressionParameter.checksum_flag: True})  # or damage goes unnoticed
+        packed.write(b"")  # without any write, it would leave an empty file, which zstd calls cut off
+        return packed  # type: ignore[return-value]
     if ending == "bz2":
         return BZ2File(file, "wb")
     if ending == "xz":

@@ -7,6 +7,7 @@ import os
 import socket
 import threading
 from collections.abc import Iterator
+from compression import zstd
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from time import monotonic
@@ -209,7 +210,7 @@ def test_a_script_that_ends_inside_a_transaction_has_not_applied_it(cluster: San
     assert dqshell("-s", cluster.addresses[0], database, "SELECT count(*) FROM t").stdout == "0\n"
 
 
-@pytest.mark.parametrize("module", [bz2, gzip, lzma], ids=lambda module: module.__name__)
+@pytest.mark.parametrize("module", [bz2, gzip, lzma, zstd], ids=lambda module: module.__name__)
 def test_a_compressed_script_is_not_blamed_on_its_encoding(module, cluster: Sandbox, database: str) -> None:
     done = within("-s", cluster.addresses[0], database, stdin=module.compress(b"SELECT 1;\n"))
     assert (done.code, done.stdout, done.stderr) == (1, "", Facts("is compressed", "Unpack"))

@@ -9,6 +9,7 @@ import signal
 import stat
 import subprocess
 from collections.abc import Callable
+from compression import zstd
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -59,7 +60,13 @@ def test_the_format_is_that_of_the_ending_or_of_the_option(servers: str, databas
 
 
 @pytest.mark.parametrize(
-    ("name", "unpack"), [("t.csv.gz", gzip.decompress), ("t.csv.bz2", bz2.decompress), ("t.csv.xz", lzma.decompress)]
+    ("name", "unpack"),
+    [
+        ("t.csv.gz", gzip.decompress),
+        ("t.csv.zst", zstd.decompress),
+        ("t.csv.bz2", bz2.decompress),
+        ("t.csv.xz", lzma.decompress),
+    ],
 )
 def test_a_file_is_compressed_as_its_name_says(
     name: str, unpack: Callable[[bytes], bytes], servers: str, database: str, tmp_path: Path
@@ -67,6 +74,8 @@ def test_a_file_is_compressed_as_its_name_says(
     words = ("-s", servers, "export", database, "t")
     assert within(*words, "-o", str(tmp_path / name)).code == 0
     assert unpack((tmp_path / name).read_bytes()) == within(*words, "-f", "csv").bytes
+    assert within("-s", servers, database, f".once {tmp_path / name}", "SELECT 1 WHERE 0").code == 0
+    assert ((tmp_path / name).stat().st_size > 0, unpack((tmp_path / name).read_bytes())) == (True, b"")
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ import csv
 import gzip
 import lzma
 import tracemalloc
+from compression import zstd
 from pathlib import Path
 
 import pytest
@@ -49,7 +50,8 @@ def two_columns(chance, values):
 )
 def test_1_the_name_or_the_content_shows_format_packing_and_encoding(table, chance, ending, write):
     packings = {"": bytes, ".gz": gzip.compress, ".bz2": bz2.compress, ".xz": lzma.compress, ".zip": in_zip}
-    encodings = chance.sample(["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"], 5)
+    packings[".zst"] = zstd.compress
+    encodings = chance.sample(["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"], 6)
     for (packed, pack), encoding in zip(packings.items(), encodings, strict=True):
         rows = people(chance)
         file = chance.choice([f"t.{ending}{packed}", "download", "t.txt" if packed == ".zip" else "-"])

@@ -94,10 +94,10 @@ def make(
             path = _new_path_in(path, database)
         copy = copy_to(path)
         call.show(_result(console, path, path, copy.manifest))
-        if ending_of(path) in ("zst", "lz4", "7z", "tgz"):
+        if ending_of(path) in ("lz4", "7z", "tgz"):
             console.caveat(
-                f"despite its name, {path} is not compressed. dqshell compresses only files that end in .gz, .bz2, "
-                ".xz or .zip"
+                f"despite its name, {path} is not compressed. dqshell compresses only files that end in .gz, .zst, "
+                ".bz2, .xz or .zip"
             )
         _warn_unless_restorable(console, content, path)
     _warn_of_other_data(console, content.tables, database)

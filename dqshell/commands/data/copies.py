@@ -142,8 +142,8 @@ def backup(
     copied, and FILE must then have a dot or a slash, or be a folder. The size and checksum of the backup go into its
     manifest, FILE.json.
 
-    If FILE ends in .gz, .bz2, .xz or .zip, the backup is compressed. If FILE is an existing folder, the backup is made
-    in that folder.
+    If FILE ends in .gz, .zst, .bz2, .xz or .zip, the backup is compressed. If FILE is an existing folder, the backup is
+    made in that folder.
 
     Examples:
       dqshell backup library library.db.gz
@@ -238,8 +238,8 @@ def restore(
     """Load the SQLite database in FILE into DATABASE of the running cluster. Existing data is replaced only if you give
     --force.
 
-    FILE may be any SQLite file, and may be compressed as .gz, .bz2, .xz or .zip. To read standard input, give - as
-    FILE.
+    FILE may be any SQLite file, and may be compressed as .gz, .zst, .bz2, .xz or .zip. To read standard input, give
+    - as FILE.
 
     Examples:
       dqshell restore library.db library

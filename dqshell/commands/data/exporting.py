@@ -45,7 +45,7 @@ from .arguments import chosen_database, is_database, is_empty, typed_options
 _UNSUPPORTED_ENDINGS = frozenset(
     """
     7z arrow avro db doc docx duckdb feather lz4 mdb numbers odb ods odt orc parquet pdf pptx rar sqlite sqlite3 tar tgz
-    xls xlsb xlsm zst
+    xls xlsb xlsm
     """.split()
 )
 _UNSUPPORTED_TEXT_ENDINGS = ("toml", "xml", "yaml", "yml")  # the same, but these are allowed if -f chooses a format

@@ -273,7 +273,7 @@ def _received(call: Call, file: str, name: str, database: str) -> Iterator[str]:
             raise Error(f"{name} is empty", advice="Nothing was restored. Check the command that writes into the pipe.")
         if piece != MAGIC and not is_compressed(piece):
             refuse_sql_dump(piece, name, database, is_piped=True)
-            advice = "Nothing was restored. If the backup is compressed, unpack it first, as with zstdcat."
+            advice = "Nothing was restored. If the backup is encrypted, or compressed as with lz4, undo that first."
             raise Error(f"{name} is not an SQLite database", advice=advice)
         with scratch_space(), open(path, "xb") as copy:
             while piece:

@@ -28,8 +28,8 @@ from ...system.scratch_folder import scratch_folder, write_leaving_room
 _BEGINNING_BYTES = 1 << 14  # what `beginning_of` returns at most
 _SECTOR_BYTES = 512
 _USE_ANOTHER = "dqshell cannot read this file. Use another copy of it, or another backup."
-# How our backups begin: plain, and as gz, bz2, xz and zip.
-_SIGNATURES = (MAGIC, b"\x1f\x8b\x08", b"BZh91AY&SY", b"\xfd7zXZ\0", compression.ZIP)
+# How our backups begin: plain, and as gz, zst, bz2, xz and zip.
+_SIGNATURES = (MAGIC, b"\x1f\x8b\x08", compression.ZSTD, b"BZh91AY&SY", b"\xfd7zXZ\0", compression.ZIP)
 
 
 def compress(backup: AtomicFile, progress: ReportProgress) -> None:

@@ -24,7 +24,7 @@ from .companions import reading_options
 from .unfinished import is_incomplete
 
 _FIRST_WORDS_OF_SQL = ("PRAGMA", "BEGIN", "CREATE", "INSERT", "DROP", "SET")
-_UNPACKERS = {"gz": "zcat", "zip": "zcat", "bz2": "bzcat", "xz": "xzcat"}
+_UNPACKERS = {"gz": "zcat", "zip": "zcat", "zst": "zstdcat", "bz2": "bzcat", "xz": "xzcat"}
 _SQLITE_MAX_COLUMNS = 2000  # that SQLite allows in a table, and in a statement
 
 

@@ -11,6 +11,7 @@ import sqlite3
 import tarfile
 import zlib
 from collections.abc import Iterator
+from compression.zstd import ZstdError
 from contextlib import suppress
 from lzma import LZMAError
 
@@ -21,7 +22,7 @@ from ...wording import readable_size
 from .values import MAX_VALUE_BYTES
 
 _FILE = re.compile(r"(0|[1-9]\d{0,8})\.(key|data)")
-_DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError)
+_DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError)
 
 
 def is_dbctl_backup(path: str) -> bool:

@@ -18,6 +18,7 @@ import re
 import tarfile
 import zlib
 from collections.abc import Iterator, Sequence
+from compression.zstd import ZstdError
 from contextlib import ExitStack, contextmanager
 from io import BufferedReader
 from lzma import LZMAError
@@ -168,7 +169,7 @@ class _TarContents:
         except OSError as error:
             advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else None
             raise Error(f"cannot unpack {path}: {reason_of(error)}", advice=advice) from None
-        except (tarfile.TarError, EOFError, zlib.error, LZMAError) as error:
+        except (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError) as error:
             if isinstance(error, tarfile.ReadError) and not tarfile.is_tarfile(path):
                 raise Error(
                     f"cannot read {path} as a node's data: it is not a tar file or directory",

@@ -5,6 +5,7 @@ import gzip
 import json
 import lzma
 import shutil
+import subprocess
 import zipfile
 from hashlib import sha256
 from io import BytesIO
@@ -26,7 +27,14 @@ __all__ = ["node"]
 
 FORCE = ("restore", "--force", "--yes")
 TABLE = "CREATE TABLE t(a, ok BOOLEAN); INSERT INTO t VALUES (hex(randomblob(30000)), 'true')"
+
+
+def zstd(data, *options, program="zstd"):
+    return subprocess.run([program, "-q", *options], input=data, capture_output=True, check=True).stdout
+
+
 UNPACK = {
+    "a.db.zst": lambda data: zstd(data, "-d"),
     "a.db.gz": gzip.decompress,
     "a.db.BZ2": bz2.decompress,
     "a.db.xz": lzma.decompress,
@@ -59,19 +67,42 @@ def test_a_backup_from_a_directory_is_compressed_too(node):
     as_a_program(node, TABLE)
     assert within("backup", "library", "a.gz", "--directory", str(Path(node.directory, "node1"))).code == 0
     assert gzip.decompress(Path("a.gz").read_bytes()).startswith(b"SQLite")
-    assert dqshell(node, "-q", "backup", "library", "a.zst").stderr == Facts("not compressed")
+    assert dqshell(node, "-q", "backup", "library", "a.lz4").stderr == Facts("not compressed")
 
 
-def test_a_plain_backup_opens_under_a_name_that_promises_more(node):
+@pytest.mark.parametrize("name", ["a.db.gz", "a.db.zst"])
+def test_a_plain_backup_opens_under_a_name_that_promises_more(node, name):
     as_a_program(node, TABLE)
     assert dqshell(node, "backup", "library", "a.db").code == 0
-    Path("a.db").rename("a.db.gz")
-    Path("a.db.json").rename("a.db.gz.json")
-    assert within("backup", "--verify", "a.db.gz").code == 0
-    assert dqshell(node, *FORCE, "a.db.gz", "library").code == 0
+    Path("a.db").rename(name)
+    Path("a.db.json").rename(f"{name}.json")
+    assert within("backup", "--verify", name).code == 0
+    assert dqshell(node, *FORCE, name, "library").code == 0
 
 
-@pytest.mark.parametrize("pack", [gzip.compress, bz2.compress, lzma.compress])
+@pytest.mark.parametrize("program", ["zstd", "pzstd"])
+def test_a_backup_that_was_piped_through_zstd_is_verified_and_restored(node, program):
+    as_a_program(node, TABLE)
+    assert dqshell(node, "backup", "library", "a.db").code == 0
+    Path("a.db.zst").write_bytes(zstd(Path("a.db").read_bytes(), "-c", program=program))
+    as_a_program(node, "DELETE FROM t")
+    assert within("backup", "--verify", "a.db.zst").first == Facts("undamaged", "manifest")
+    assert dqshell(node, *FORCE, "a.db.zst", "library").code == 0
+    assert dqshell(node, "library", "SELECT length(a) FROM t").stdout == "60000\n"
+
+
+@pytest.mark.parametrize("name", UNPACK)
+def test_a_changed_value_is_noticed_without_the_manifest(node, name):
+    as_a_program(node, "CREATE TABLE t(a); INSERT INTO t VALUES (randomblob(300000))")
+    assert dqshell(node, "backup", "library", name).code == 0
+    data = bytearray(Path(name).read_bytes())
+    data[200_000] ^= 1
+    Path("copy").write_bytes(data)
+    done = within("backup", "--verify", "copy")
+    assert (done.code, "undamaged" in done.stderr) == (1, False), done
+
+
+@pytest.mark.parametrize("pack", [gzip.compress, zstd, bz2.compress, lzma.compress])
 @pytest.mark.parametrize("fault", ["cut", "last byte", "changed", "text"])
 def test_a_damaged_file_restores_nothing(tmp_path, pack, fault):
     data = pack(make(tmp_path / "a.db", TABLE).read_bytes())

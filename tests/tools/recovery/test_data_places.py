@@ -1,7 +1,9 @@
 """Where data directories are found: at a path, below it, in an archive."""
 
+import subprocess
 import tarfile
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -49,7 +51,7 @@ def test_files_with_two_names_are_links_in_an_archive(tmp_path: Path) -> None:
     (tmp_path / "global").mkdir()
     for path in old.iterdir():
         (tmp_path / "global" / path.name).hardlink_to(path)
-    for name, mode in ("plain.tar", "w"), ("packed.tar.gz", "w:gz"):
+    for name, mode in ("plain.tar", "w"), ("packed.tar.gz", "w:gz"), ("packed.tar.zst", "w:zst"):
         with tarfile.open(tmp_path / name, mode) as tar:
             tar.add(old, old.name)
             tar.add(tmp_path / "global", "global")
@@ -58,6 +60,18 @@ def test_files_with_two_names_are_links_in_an_archive(tmp_path: Path) -> None:
             assert place.shown == f"{tmp_path / name}/global"
             found = read_directory(place.files)
             assert (found.last.index, found.damage) == (3, [])
+
+
+@pytest.mark.parametrize("option", ["--gzip", "--zstd"])
+@pytest.mark.parametrize("fault", ["cut", "zeros"])
+def test_a_damaged_archive_is_named(tmp_path: Path, option: str, fault: str) -> None:
+    (home(tmp_path / "node").path / "open-9").write_text(Random(1).randbytes(1 << 20).hex())
+    archive = tmp_path / "packed"
+    subprocess.run(["tar", "-c", option, "-f", archive, "-C", tmp_path, "node"], check=True)
+    data = archive.read_bytes()
+    archive.write_bytes(data[:500_000] + (b"" if fault == "cut" else bytes(200_000) + data[700_000:]))
+    with pytest.raises(Error, match="cannot unpack"):
+        shown(archive)
 
 
 def test_a_directory_in_an_archive_can_be_named(tmp_path: Path) -> None:

@@ -4,8 +4,8 @@ The source is a file, standard input, or a command. ImportSource yields its raw 
 line. Only a regular file has a `path`, by which it can be read a second time, as spreadsheets and zip archives need. A
 source that ends too early is an error: a file that became shorter, or a command that failed.
 
-The first bytes of a file, its `head`, show what it is. A file packed with gzip, bzip2, xz or zip is unpacked. A known
-other kind, such as a PDF or an SQLite database, is refused with advice.
+The first bytes of a file, its `head`, show what it is. A file packed with gzip, zstd, bzip2, xz or zip is unpacked. A
+known other kind, such as a PDF or an SQLite database, is refused with advice.
 
 The text is decoded strictly (see system/decoding.py). A wrong encoding is a fault of the whole file and not of a
 record, so it is found before the import changes anything. Only a pipe cannot be checked in advance.
@@ -45,7 +45,6 @@ _KINDS = {
     b"%PDF": "a PDF",
     b"{\\rtf": "a text document (RTF)",
     b"PGDMP": "an archive of pg_dump",
-    b"\x28\xb5\x2f\xfd": "compressed with zstd",
     b"\x04\x22\x4d\x18": "compressed with lz4",
     b"7z\xbc\xaf\x27\x1c": "an archive of 7-Zip",
     b"Rar!": "an archive of RAR",
@@ -199,7 +198,7 @@ def _pieces_of(file: Readable) -> Iterator[bytes]:
 
 
 def _utf8_pieces(source: ImportSource, encoding: str = "") -> Iterator[bytes]:
-    """The text of a file, which may be packed with gzip, bzip2, xz, or zip with one member.
+    """The text of a file, which may be packed with gzip, zstd, bzip2, xz, or zip with one member.
 
     `encoding` is the one that the user has named, or "". Raises InterfaceError, such as WrongEncoding.
     """
