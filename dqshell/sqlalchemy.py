@@ -81,7 +81,7 @@ class Dialect(SQLiteDialect):
         return driver
 
     def retrieve_dbapi_version(self, dbapi: object) -> util.VersionInfo:
-        """The version of dqshell, for `dbapi_version`. SQLAlchemy asks for it since 2.1."""
+        """The version of dqshell, for `dbapi_version`."""
         return util.parse_version_string(__version__)
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:

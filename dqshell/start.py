@@ -34,7 +34,7 @@ def main() -> None:
 def _follow_locale() -> None:
     """If the locale has another encoding than UTF-8, such as Latin-1, start Python again without its UTF-8 mode.
 
-    In that mode, which is the default from Python 3.15 on, Python ignores the locale when it decodes arguments and file
+    In that mode, which is the default, Python ignores the locale when it decodes arguments and file
     names. An é would reach the database as a byte that is not UTF-8. The mode cannot be changed while Python runs.
     """
     with suppress(LookupError):  # Python does not know the encoding, and could not start with it

@@ -97,7 +97,6 @@ def test_arguments_that_are_not_the_message_stay():
 
 def test_codes_have_the_names_that_sqlite_gives_them():
     names = {0: None, None: None, 1: "SQLITE_ERROR", 26: "SQLITE_NOTADB", 29: None, 10250: "SQLITE_IOERR"}
-    # Python 3.10 has none of these constants.
     extended = ("SQLITE_ERROR_", "SQLITE_BUSY_", "SQLITE_CONSTRAINT_")
     names |= {getattr(sqlite3, name): name for name in dir(sqlite3) if name.startswith(extended)}
     assert {code: Error("why", code=code).sqlite_errorname for code in names} == names

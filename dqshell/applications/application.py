@@ -221,10 +221,6 @@ class Application:
         """The members according to the application's files beside a data directory. Raises OSError."""
         return []
 
-    def start_obstacle(self, files: Folder) -> tuple[str, str]:
-        """What in its files beside a data directory may keep it from starting, and the cure; both "" if nothing."""
-        return "", ""
-
     def certificates_here(self) -> list[ListedMember]:
         """The members whom its files in `home` trust, each with a `certificate` or a `fingerprint`. Raises OSError."""
         return [member for member in self.local_members(Folder(self.data_directory(self.home))) if member.certificate]

@@ -165,26 +165,6 @@ class _Family(Application):
         with local_db.opened(files) as path:
             return [ListedMember(name, address, id, role=role) for id, address, role, name in local_db.raft_nodes(path)]
 
-    def start_obstacle(self, files: Folder) -> tuple[str, str]:
-        """The fault and its cure if a server without a cluster has a row in raft_nodes; otherwise two empty texts.
-
-        Such a server has the address "1". With that row, LXD 5.21 and 6 refuse to start, and 5.0 claims to have a
-        cluster.
-        """
-        try:
-            addresses = [member.address for member in self.local_members(files)]
-        except OSError:
-            return "", ""
-        if addresses != ["1"]:
-            return "", ""
-        path = local_db.path_of(files.path) if files.path else f"database/{_LOCAL}"
-        command = shell_command("sqlite3", path, "DELETE FROM raft_nodes WHERE address = 1")
-        fault = (
-            f"{self.title} may not start, because a row of the table 'raft_nodes' in {_LOCAL} makes it believe that "
-            "it is clustered. `recover` of dqshell up to 0.6.0 left such a row"
-        )
-        return fault, f"Stop {self.title}, and run this before you start it again:\n  {command}"
-
     def certificates_here(self) -> list[ListedMember]:
         path = local_db.path_of(self.data_directory(self.home))
         rows = local_db.query(path, "SELECT name, fingerprint FROM certificates")  # local.db has only those of members

@@ -91,13 +91,7 @@ class ConfigFile:
         try:
             document = tomllib.loads(self._text)
         except tomllib.TOMLDecodeError as error:
-            # Before Python 3.14, only the text of the error has the position: "... (at line 3, column 7)".
-            problem, _, position = str(error).partition(" (at ")
-            if line_match := re.match(r"line (\d+)", position):
-                line = int(line_match[1])
-            else:  # "at end of document"
-                line = self._text.count("\n") + 1
-            yield problem[:1].lower() + problem[1:], line
+            yield error.msg[:1].lower() + error.msg[1:], error.lineno
             return
         except ValueError:
             yield "a number has too many digits", 1

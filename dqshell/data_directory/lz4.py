@@ -1,7 +1,7 @@
 """Decompress snapshots, each of which is one LZ4 frame, with the system's liblz4.
 
-libdqlite, apt and systemd need that library, too. It is loaded with ctypes, because a compiled Python package could not
-be a part of dqshell.pyz. pages.py calls `decompress` for each compressed snapshot.
+libdqlite, apt and systemd need that library, too, so dqshell needs no compiled Python package for it. pages.py calls
+`decompress` for each compressed snapshot.
 """
 
 import ctypes

@@ -1,10 +1,11 @@
 """The CPU time of one INSERT in the library, beside a bare client, the last release and the driver dqlite-dbapi.
 
 Run it by `./dev bench insert`. Four processes take turns on three nodes; ratios are taken pair by pair.
-That driver needs Python 3.13, so all four use the newest Python of this machine, in a temporary environment.
+All four run in a temporary environment, which has that driver.
 """
 
 import subprocess
+import sys
 import tempfile
 from functools import partial
 from pathlib import Path
@@ -79,8 +80,7 @@ for turn, manner in enumerate(map(str.strip, sys.stdin)):
 
 def install_peer(folder: str) -> str:
     """Make an environment with the peer. Returns its Python."""
-    newest = subprocess.check_output([ROOT / "dev", "pythons", "--list"], text=True).splitlines()[-1]
-    subprocess.run([newest, "-m", "venv", folder], check=True)
+    subprocess.run([sys.executable, "-m", "venv", folder], check=True)
     subprocess.run([f"{folder}/bin/pip", "install", "-qq", f"{PEER}=={PEER_VERSION}"], check=True)
     return f"{folder}/bin/python"
 

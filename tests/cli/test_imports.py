@@ -2,7 +2,6 @@
 
 import os
 import subprocess
-import sys
 import tty
 from pathlib import Path
 
@@ -41,10 +40,7 @@ def imported(*arguments: str, stdin: int | None = None, **variables: str) -> set
         return [line.rpartition("|")[2].strip() for line in found]
 
     run = command(*arguments, options=["-X", "importtime"])
-    modules = set(lines(run)) - set(lines([run[0], "-X", "importtime", "-c", ""]))
-    if "click" in modules and sys.version_info < (3, 11):
-        modules -= {"subprocess", "_posixsubprocess", "msvcrt"}  # click imports uuid, and that imports platform
-    return modules
+    return set(lines(run)) - set(lines([run[0], "-X", "importtime", "-c", ""]))
 
 
 @pytest.mark.parametrize(

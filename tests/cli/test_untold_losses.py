@@ -9,6 +9,7 @@ from pathlib import Path
 from random import Random
 from zipfile import ZipFile
 
+import openpyxl
 import pytest
 
 from tests.cli.program import Finished, within
@@ -95,7 +96,6 @@ def test_a_missing_key_gets_the_default_that_sqlite_gives_it(sql, load) -> None:
 
 def with_shared_texts(texts: Iterable[str], cells: Iterable[int]) -> bytes:
     """A workbook as Excel writes it. Each row has one cell, with the number of one of the texts."""
-    openpyxl = pytest.importorskip("openpyxl")
     namespace = 'xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main"'
     kind = "application/vnd.openxmlformats-officedocument.spreadsheetml.sharedStrings+xml"
     openpyxl.Workbook().save("empty.xlsx")

@@ -7,6 +7,7 @@ from contextlib import closing
 from functools import partial
 from shutil import which
 
+import openpyxl
 import pytest
 
 from dqshell.driver import Session
@@ -36,8 +37,6 @@ def skip_without_attributes(tmp_path) -> None:
 @pytest.mark.parametrize("ending", ["csv", "tsv", "xlsx", "csv.gz"])
 def test_an_export_without_a_header_loses_no_row_in_a_new_table(ending, run, database, tmp_path) -> None:
     skip_without_attributes(tmp_path)
-    if ending == "xlsx":
-        pytest.importorskip("openpyxl")
     run(database, "CREATE TABLE books (id, title); INSERT INTO books VALUES (1, 'Solaris'), (2, 'Eden'), (3, 'Fiasco')")
     file = f"books.{ending}"
     assert run("export", database, "books", "-o", file).stderr == Facts("without a header", "-H")
@@ -85,7 +84,7 @@ def test_the_users_own_table_gets_no_column_for_a_key(run, database, tmp_path) -
 
 
 def test_blank_columns_left_of_a_table_in_a_sheet_are_not_part_of_it(run, database) -> None:
-    book = pytest.importorskip("openpyxl").Workbook()
+    book = openpyxl.Workbook()
     for row in [None, None, "id", "title"], [None, None, 1, "Solaris"], [None, None, None, "Eden"]:
         book.active.append(row)
     book.save("t.xlsx")

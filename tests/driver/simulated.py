@@ -78,10 +78,6 @@ def held_up(*events: object, pages: int = 0) -> Fault:
     return Fault(list(events), pages=pages)
 
 
-# Python 3.10 does not tell SQLite's codes.
-_CODES = {"is locked": 5, "is full": 13, "NOT NULL": 1299, "UNIQUE": 2067, "FOREIGN KEY": 787, "CHECK": 275}
-
-
 class Told(Listener):
     def __init__(self) -> None:
         self.notices: list[str] = []
@@ -319,7 +315,7 @@ class _Stream:
         try:
             answer = self._response(request)
         except sqlite3.Error as error:
-            answer = Failure(next((code for text, code in _CODES.items() if text in str(error)), 1), str(error))
+            answer = Failure(getattr(error, "sqlite_errorcode", 1), str(error))
         if isinstance(answer, list):
             return [encode_frame(messages.Rows.type, 0, page) for page in answer]
         return [messages.encode(answer)]

@@ -1,8 +1,8 @@
 """Values are bound as Python's sqlite3 binds them, and what does not fit is never sent."""
 
+import ctypes
 import sqlite3
-import sys
-import warnings
+from collections.abc import Sequence
 from contextlib import closing
 from time import process_time
 from typing import Any
@@ -26,28 +26,53 @@ VALUES = [10, 11, 12, 13, 14, 15, 16, 17]
 NAMED = {"a": 20, "b": 21, "1": 22, "01": 23, "3": 24, "a::b": 25, "::a": 26, ":a": 27, "a(x)": 28, "é": 29}
 
 
-def outcome(sql: str, params: Any) -> object:
-    """What sqlite3 finds; None where it refuses the number of values or their names, and "" any other mistake."""
-    with closing(sqlite3.connect(":memory:")) as connection, warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)  # values without names, for parameters that have some
+SQLITE = ctypes.CDLL("libsqlite3.so.0")
+SQLITE.sqlite3_column_text.restype = ctypes.c_char_p
+
+
+def by_position(sql: str, values: Sequence[Any]) -> object:
+    """The row that SQLite itself finds, as texts; None for a wrong number of values, and "" for any other mistake.
+
+    Python's sqlite3 cannot tell, because it refuses a list for parameters that have names.
+    """
+    database, statement = ctypes.c_void_p(), ctypes.c_void_p()
+    SQLITE.sqlite3_open(b":memory:", ctypes.byref(database))
+    try:
+        if SQLITE.sqlite3_prepare_v2(database, sql.encode(), -1, ctypes.byref(statement), None) != sqlite3.SQLITE_OK:
+            return ""
+        if SQLITE.sqlite3_bind_parameter_count(statement) != len(values):
+            return None
+        for number, value in enumerate(values, 1):
+            SQLITE.sqlite3_bind_int(statement, number, value or 0)
+        if SQLITE.sqlite3_step(statement) != sqlite3.SQLITE_ROW:
+            return ""
+        return [SQLITE.sqlite3_column_text(statement, at) for at in range(SQLITE.sqlite3_column_count(statement))]
+    finally:
+        SQLITE.sqlite3_finalize(statement)
+        SQLITE.sqlite3_close(database)
+
+
+def by_name(sql: str, values: dict[str, int]) -> object:
+    """The same by Python's sqlite3; None if it misses a name."""
+    with closing(sqlite3.connect(":memory:")) as connection:
         try:
-            return connection.execute(sql, params).fetchall()
+            row = connection.execute(sql, values).fetchone()
         except sqlite3.ProgrammingError:
             return None
         except sqlite3.Error:
             return ""
+    return [None if value is None else str(value).encode() for value in row]
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.version_info >= (3, 14), reason="sqlite3 refuses a sequence for parameters with names there")
 @given(st.lists(st.sampled_from(PIECES), max_size=6), st.sampled_from([" ", ", "]), st.integers(0, 8))
 @example(["?", "?1"], ", ", 1)
 @example(["?3"], ", ", 3)
 @example([":a", "?1"], ", ", 1)
 def test_values_are_bound_as_sqlite3_binds_them(pieces: list[str], between: str, count: int) -> None:
     sql = "SELECT " + between.join(pieces)
-    for params in (VALUES[:count], NAMED):
-        expected = outcome(sql, params)
+    for params, referee in (VALUES[:count], by_position), (NAMED, by_name):
+        expected = referee(sql, params)
         if expected == "":  # no statement, whatever its parameters are
             continue
         try:
@@ -55,7 +80,7 @@ def test_values_are_bound_as_sqlite3_binds_them(pieces: list[str], between: str,
         except ProgrammingError:
             assert expected is None, sql
         else:
-            assert outcome(sql, list(found)) == expected, sql  # type: ignore[arg-type]
+            assert by_position(sql, found) == expected, sql
 
 
 @pytest.mark.parametrize(

@@ -144,7 +144,6 @@ def content(path: Path) -> dict[Path, bytes]:
 @pytest.fixture(scope="module")
 def world(launcher: list[str]) -> Iterator[tuple[Path, Sandbox]]:
     """The samples, and a running node."""
-    pytest.importorskip("openpyxl", "3.1.3")
     for module in pkgutil.walk_packages(dqshell.__path__, "dqshell."):  # another user may be unable to read them
         if module.name != "dqshell.__main__":
             with suppress(ImportError):

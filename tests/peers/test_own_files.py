@@ -51,7 +51,7 @@ def check_unclustered(members):
     members.kill_all()
 
 
-def test_an_lxd_without_a_cluster_comes_back_also_after_an_earlier_recover(members):
+def test_an_lxd_without_a_cluster_comes_back_after_recover(members):
     server = members.start(1)
     server.lxc("profile", "create", "kept")
     members.kill_all()
@@ -59,19 +59,6 @@ def test_an_lxd_without_a_cluster_comes_back_also_after_an_earlier_recover(membe
     done = within("recover", data, "--keep", "1", "--yes")
     assert (done.code, "cluster add" in done.stdout, within("inspect", data).code) == (0, False, 0), done
     assert "Start the server" in done.stdout
-    check_unclustered(members)
-
-    in_local_db(server, "INSERT INTO raft_nodes (id, address, role, name) VALUES (1, '1', 0, '')")  # as 0.6.0 did
-    done = within("inspect", data)
-    assert (done.code, done.stdout) == (1, Facts("raft_nodes"))
-    cure = command_in(done.stdout, "sqlite3")
-    (members.home / "var/lib").mkdir(parents=True)
-    (members.home / "var/lib/lxd").symlink_to(server.home)
-    for words in ("-C", "lxd"), ("--directory", data):
-        said = within("health", *words, DQSHELL_ROOT=str(members.home)).stderr
-        assert said.count(cure) == 1, said
-    subprocess.run(shlex.split(cure), check=True)
-    assert within("inspect", data).code == 0
     check_unclustered(members)
 
 

@@ -35,7 +35,7 @@ def terminal_and_locale(request, latin_1):
     """The encoding of the user's terminal, and the variables of a locale in which that is right."""
     if request.param == "POSIX":  # as under cron
         return "utf-8", {"LC_ALL": "POSIX"}
-    is_utf_8_mode = request.param.endswith("mode")  # the default from Python 3.15 on
+    is_utf_8_mode = request.param.endswith("mode")  # Python's default
     return "latin-1", {**latin_1, "PYTHONUTF8": str(int(is_utf_8_mode))}
 
 

@@ -128,7 +128,7 @@ def _option_row(option: click.Option, ctx: click.Context) -> tuple[str, str] | N
     usage, text = row
     if is_among(option, sql_options):
         text = re.sub(r"(?<!\.)\. .*?(?=  \[default| \(DQSHELL_|$)", "", text)
-    return usage, text.removesuffix('  [default: ""]')  # recent releases of click show an empty default
+    return usage, text.removesuffix('  [default: ""]')  # click shows even an empty default
 
 
 def overview(width: int) -> str:

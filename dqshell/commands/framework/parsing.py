@@ -44,7 +44,7 @@ class ValueKind(click.ParamType):  # type: ignore[type-arg]
         self.name = name
         self.read = read
 
-    def get_metavar(self, *_: object, **__: object) -> str:  # click 8.2 added a parameter
+    def get_metavar(self, param: click.Parameter, ctx: click.Context) -> str:
         return self.name
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> object:

@@ -240,18 +240,19 @@ def _column_text(value: Key, longest: int | None) -> str:
 
 def shown_value(value: Key, longest: int | None = _MAX_VALUE_CHARACTERS) -> str:
     """A value as an SQL literal, on one line."""
-    if isinstance(value, tuple):
-        return f"({', '.join([shown_value(part, longest) for part in value])})"
-    if isinstance(value, str):
-        text = sanitize(text_literal(value).replace("\n", "\\n"))
-    elif isinstance(value, bytes):
-        text = blob_literal(value[:longest])  # the rest of a large blob need not be converted
-    elif isinstance(value, float):
-        text = real_text(value)
-    elif value is None:
-        text = "NULL"
-    else:
-        text = str(value)
+    match value:
+        case tuple():
+            return f"({', '.join([shown_value(part, longest) for part in value])})"
+        case str():
+            text = sanitize(text_literal(value).replace("\n", "\\n"))
+        case bytes():
+            text = blob_literal(value[:longest])  # the rest of a large blob need not be converted
+        case float():
+            text = real_text(value)
+        case None:
+            text = "NULL"
+        case int():
+            text = str(value)
     return _shorten(text, longest)
 
 

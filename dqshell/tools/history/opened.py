@@ -285,7 +285,7 @@ class FileNode:
             yield messages.encode(messages.Failure(_DQLITE_PARSE, error.message))
         except sqlite3.Error as error:
             yield messages.encode(_failure(error, self.name))
-        except UnicodeError, sqlite3.Warning:  # the latter is what Python 3.10 raises for such SQL
+        except UnicodeError:
             reason = (
                 "the statement failed on text that is not UTF-8. Check your SQL for such text. If there is none, the "
                 f"name of a table or column in {self.name} is damaged, and you need another copy of the database"
@@ -451,7 +451,7 @@ def _failure(error: sqlite3.Error, name: str) -> messages.Failure:
     raise_if_interrupted()  # SQLite also reports an error when `_is_interrupted` has aborted it
     if soundness.is_damage(error):
         return messages.Failure(CORRUPT_VTAB, f"{name} is damaged: {error}")
-    code = getattr(error, "sqlite_errorcode", 0)  # since Python 3.11
+    code = getattr(error, "sqlite_errorcode", 0)  # an error of Python's own has none
     if not code or failure_class(code, str(error), "query") is ServerFailed:
         code = _SQLITE_CONSTRAINT if isinstance(error, sqlite3.IntegrityError) else _SQLITE_ERROR
     return messages.Failure(code, str(error))

@@ -17,17 +17,15 @@ EXACT = "user.dqshell.exact"
 
 def set_mark(path: str | int, mark: str) -> None:
     """Mark a complete file, which may be given by its descriptor, if its file system allows that."""
-    if hasattr(os, "setxattr"):
-        with suppress(OSError):
-            os.setxattr(path, mark, _stamp(path, mark))
+    with suppress(OSError):
+        os.setxattr(path, mark, _stamp(path, mark))
 
 
 def has_mark(path: str, mark: str) -> bool:
     """Whether the file has the mark, and the mark still holds."""
-    if hasattr(os, "getxattr"):
-        with suppress(OSError):
-            size_alone = b"%d" % os.path.getsize(path)  # as in the exports of release 1.1.0
-            return os.getxattr(path, mark) in (_stamp(path, mark), size_alone)
+    with suppress(OSError):
+        size_alone = b"%d" % os.path.getsize(path)  # as in the exports of release 1.1.0
+        return os.getxattr(path, mark) in (_stamp(path, mark), size_alone)
     return False
 
 

@@ -105,7 +105,7 @@ class Etcd:
             return
         with _loading(ca):
             context = ssl.create_default_context(cafile=ca)
-        # The defaults depend on the version of Python. Those of 3.13 refuse an authority without a key usage.
+        # Python's default flags refuse an authority without a key usage.
         context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
         if cert:
             with _loading(cert, key):

@@ -192,7 +192,7 @@ def records(value: Any, *path: str) -> list[Object]:
 def seconds(stamp: object) -> float | None:
     """The seconds since 1970 of a time in an object; None for anything else."""
     try:
-        return datetime.fromisoformat(str(stamp).replace("Z", "+00:00")).timestamp()
+        return datetime.fromisoformat(str(stamp)).timestamp()
     except ValueError, OverflowError:
         return None
 

@@ -124,7 +124,6 @@ def _inspect_once(
         start = diagnostician.start
     directory.files = place.files  # `files` may be closed after this reading
     damage += check_app_files(directory, member, place.shown, application)
-    damage += _check_start(application, place.files)
     notes = [explain_note(finding, directory) for finding in [*directory.notes, *unknown_files(directory)]]
     notes += check_both_missing(directory, owner, member)
     notes += _note_if_left_behind(left_behind)
@@ -169,15 +168,6 @@ def _note_if_left_behind(why: str) -> Iterator[Diagnosis]:
         finding = FileFinding("", "left-behind", f"the file {why}")
         advice = "For a backup or a recovery, prefer the data of a voter or a stand-by."
         yield Diagnosis(finding, "The data in this directory may be far behind the cluster.", advice)
-
-
-def _check_start(application: Application, files: Folder) -> Iterator[Diagnosis]:
-    """Yield what in the application's own files keeps it from starting."""
-    fault, cure = application.start_obstacle(files)
-    if fault:
-        remedy, *to_type = map(str.strip, cure.splitlines())
-        finding = FileFinding(application.beside, "contradiction", fault)
-        yield Diagnosis(finding, "No data is lost because of this fault.", remedy, to_type)
 
 
 def check_format(snapshot: Snapshot, version: str, compresses: bool) -> Iterator[tuple[Diagnosis, bool]]:

@@ -7,7 +7,6 @@ the copy.
 The file may have secrets, so every copy is in memory, or in a temporary file that is unlinked at once.
 """
 
-import os
 import sqlite3
 from contextlib import closing
 
@@ -36,7 +35,7 @@ def copy_database(path: str) -> bytes:
                 memory.executescript("PRAGMA temp_store=MEMORY; VACUUM")
                 return _content_of(memory)
         except sqlite3.OperationalError as error:  # it is locked, or may not be read
-            if "readonly database" in str(error) and os.path.exists(f"{os.path.realpath(path)}-journal"):
+            if error.sqlite_errorcode == sqlite3.SQLITE_READONLY_ROLLBACK:
                 raise OSError("it has an unfinished write, which the application undoes at its next start") from None
             raise OSError(str(error)) from None
         except sqlite3.DatabaseError, UnicodeError:

@@ -19,15 +19,14 @@ from ...system.atomic_file import MachineError, scratch_directory, scratch_error
 
 _SQLITE_MAX_PAGES = 0xFFFFFFFE
 _PAGES_PER_WRITE = 64
-# Python tells the codes of errors only from 3.11 on.
 _MACHINE_FAILURES = (
-    "access permission denied",
-    "attempt to write a readonly database",
-    "database is locked",
-    "database or disk is full",
-    "disk I/O error",
-    "locking protocol",
-    "unable to open database file",
+    sqlite3.SQLITE_BUSY,
+    sqlite3.SQLITE_CANTOPEN,
+    sqlite3.SQLITE_FULL,
+    sqlite3.SQLITE_IOERR,
+    sqlite3.SQLITE_PERM,
+    sqlite3.SQLITE_PROTOCOL,
+    sqlite3.SQLITE_READONLY,
 )
 
 
@@ -90,9 +89,14 @@ class PageFile:
         self.put(b"\1\1", JOURNAL_MODE_OFFSET)
 
 
+def primary_code(error: sqlite3.Error) -> int:
+    """SQLite's code for an error, without its extension; 0 if the error does not come from SQLite itself."""
+    return getattr(error, "sqlite_errorcode", 0) & 0xFF
+
+
 def is_machine_failure(error: sqlite3.Error) -> bool:
     """Whether an error of SQLite is about this machine's files, and not about their content."""
-    return str(error) in _MACHINE_FAILURES
+    return primary_code(error) in _MACHINE_FAILURES
 
 
 def open_database(path: str, options: str = "mode=ro", timeout: float = 5.0) -> sqlite3.Connection:

@@ -31,8 +31,17 @@ from ...sqltext.schema import SchemaObject
 from ...system.atomic_file import MachineError
 from ...system.interrupts import forget, raise_if_interrupted
 from ...system.progress import ReportProgress
-from .page_file import is_machine_failure, open_database
-from .unknown_schema import THIS_SQLITE, cannot_read, load_schema, named, objects_of, simplify, skip_unknown
+from .page_file import is_machine_failure, open_database, primary_code
+from .unknown_schema import (
+    THIS_SQLITE,
+    MalformedSchema,
+    cannot_read,
+    load_schema,
+    named,
+    objects_of,
+    simplify,
+    skip_unknown,
+)
 
 ASK_THE_SERVER = (
     "The server may have another version of SQLite. To check everything, run `PRAGMA integrity_check` on the server."
@@ -93,15 +102,15 @@ def how_to_save_rows(name: str) -> str:
 
 
 def is_damaged_page(error: sqlite3.Error) -> bool:
-    """Whether a statement has met a damaged page. A malformed schema may also come from a newer SQLite."""
+    """Whether a statement has met a damaged page. The same code also stands for the schema of a newer SQLite."""
     return str(error) == "database disk image is malformed"
 
 
 def is_damage(error: sqlite3.Error) -> bool:
     """Whether this error, from `skip_unknown` or from a later statement, means that the database is damaged."""
-    # Python raises a plain DatabaseError for damage, and a subclass for each other code of SQLite. It tells the codes
-    # themselves only from 3.11 on.
-    return type(error) is sqlite3.DatabaseError or str(error) == "unsupported file format"
+    if isinstance(error, MalformedSchema) or str(error) == "unsupported file format":  # that has only the general code
+        return True
+    return primary_code(error) in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 
 
 def knows_all_syntax(written_by: int) -> bool:
@@ -136,7 +145,7 @@ def check(
             load_schema(connection)
         checker.check(connection)
     except sqlite3.Error as error:
-        if str(error) == "interrupted":
+        if primary_code(error) == sqlite3.SQLITE_INTERRUPT:
             raise Interrupted("interrupted") from None
         if not is_machine_failure(error):
             return IntegrityResult([str(error)])
@@ -216,7 +225,7 @@ class _Checker:
         try:
             self._run(connection)
         except (sqlite3.OperationalError, sqlite3.DataError) as error:  # damage is neither of these
-            if is_machine_failure(error) or str(error) == "interrupted":
+            if is_machine_failure(error) or primary_code(error) == sqlite3.SQLITE_INTERRUPT:
                 raise
             return str(error).replace("user-defined function raised exception", "it lacks a form of a function")
         return ""

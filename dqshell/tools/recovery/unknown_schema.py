@@ -27,6 +27,10 @@ _BLOBS_IN_SCHEMA = """SELECT 1 FROM sqlite_master
     WHERE 'blob' IN (typeof(type), typeof(name), typeof(tbl_name), typeof(rootpage), typeof(sql))"""
 
 
+class MalformedSchema(sqlite3.DatabaseError):
+    """Damage in the schema for which Python's sqlite3 raises no error of its own."""
+
+
 def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
     """Make the connection ignore the objects whose definitions it cannot read, and return them.
 
@@ -37,7 +41,7 @@ def skip_unknown(connection: sqlite3.Connection) -> list[SchemaObject]:
     """
     if _can_load(connection):
         if connection.execute(_BLOBS_IN_SCHEMA).fetchall():
-            raise sqlite3.DatabaseError("malformed database schema")
+            raise MalformedSchema("malformed database schema")
         return []
     _accept_other_arguments(connection)
     try:
@@ -64,14 +68,14 @@ def load_schema(connection: sqlite3.Connection) -> None:
     try:
         connection.execute("SELECT 1 FROM sqlite_master LIMIT 0")
     except UnicodeDecodeError as error:  # SQLite's message quotes bytes of the schema
-        raise sqlite3.DatabaseError(error.object.decode(errors="replace")) from None
+        raise MalformedSchema(error.object.decode(errors="replace")) from None
 
 
 def objects_of(connection: sqlite3.Connection) -> list[SchemaObject]:
     """All tables, indexes, views and triggers. Raises sqlite3.Error."""
     objects = SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall()).objects()
     if any(list(map(type, item)) != [str, str, str, int, str, str] for item in objects):  # damage can change types
-        raise sqlite3.DatabaseError("malformed database schema")
+        raise MalformedSchema("malformed database schema")
     return objects
 
 

@@ -264,8 +264,7 @@ class CurrentDatabase:
         except sqlite3.OperationalError:  # a trigger needs a function that only the node has
             found.update(PossibleWrite(name, None, is_triggered=True) for name in self.names())
         finally:
-            # Before Python 3.11, None does not remove an authorizer.
-            self._connection.set_authorizer(lambda *_: sqlite3.SQLITE_OK)
+            self._connection.set_authorizer(None)
         return found
 
 

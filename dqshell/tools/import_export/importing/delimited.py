@@ -14,7 +14,6 @@ no quotes, `take` only splits the lines, which is faster.
 
 import csv
 import re
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
@@ -46,8 +45,6 @@ class Separators:
         quoting = {"quotechar": self.quote} if self.quote else {"quoting": csv.QUOTE_NONE}
         return {"delimiter": self.column, "skipinitialspace": self.has_blanks, **quoting}
 
-
-_NUL = "\0" if sys.version_info >= (3, 11) else "\udc00"  # replaces NUL for csv, which refuses it in Python 3.10
 
 CSV = Separators(",")
 ASCII = Separators("\x1f", "\x1e", quote="")
@@ -101,8 +98,6 @@ class DelimitedRecords(RecordsInLines):
             self._record.clear()
             try:
                 fields: list[Field] = next(self._fields)  # type: ignore[arg-type]
-                if _NUL != "\0":
-                    fields = [str(field).replace(_NUL, "\0") for field in fields]
             except (csv.Error, MemoryError) as error:
                 raise InterfaceError(f"line {line}: {_reason_of(error)}") from None
             if self.skips_separators and not "".join(self._record).strip(f"{self._separators.column}\r\n"):
@@ -153,7 +148,7 @@ class DelimitedRecords(RecordsInLines):
             self._parts = len(parts)
             for part in parts:
                 self._parts -= 1
-                text = text_of(part).replace("\0", _NUL)
+                text = text_of(part)
                 self._record.append(text)
                 yield text
         self._is_over = True

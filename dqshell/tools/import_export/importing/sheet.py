@@ -26,7 +26,6 @@ from itertools import chain, dropwhile, islice
 from typing import IO, Any, BinaryIO
 from zipfile import ZIP_DEFLATED, BadZipFile, ZipFile, is_zipfile
 
-lazy from openpyxl import __version__
 lazy from openpyxl.cell.text import Text
 lazy from openpyxl.reader.excel import ExcelReader
 lazy from openpyxl.xml.constants import SHARED_STRINGS, SHEET_MAIN_NS
@@ -189,10 +188,6 @@ def _open_workbook(source: ImportSource) -> Any:
     warnings.filterwarnings("error", r"Cell \w+ is marked as a date")
     reader = Reader(_in_usual_format(source), read_only=True, data_only=True)
     reader.read()
-    is_old = [int(part) for part in re.findall(r"\d+", __version__)] < [3, 1, 3]
-    # An old openpyxl is good enough if the workbook has no format for durations.
-    if is_old and getattr(reader.wb, "_timedelta_formats", True):
-        raise InterfaceError(f"openpyxl {__version__} is too old: it reads durations as dates", advice=_GET_IT)
     return reader.wb
 
 
@@ -270,25 +265,26 @@ def _check_shared_texts(part: IO[bytes], texts: Sequence[str]) -> None:
 
 def _as_value(cell: object) -> Value:
     """Convert dates and durations to SQLite's text format, and whole floats to integers."""
-    if isinstance(cell, bool):
-        return int(cell)
-    if cell is None or isinstance(cell, int):
-        return cell
-    if isinstance(cell, str):
-        if "_x" not in cell:
+    match cell:
+        case bool():
+            return int(cell)
+        case None | int():
             return cell
-        text = _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
-        return text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")  # joins surrogate pairs
-    if isinstance(cell, float):
-        # Beyond 2**53, a float does not hold every integer, so its last digits mean nothing.
-        return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
-    if isinstance(cell, timedelta):
-        return _duration_text(cell)
-    if not isinstance(cell, datetime):
-        return str(cell)
-    if cell.time() == time():  # a spreadsheet stores a date as its midnight
-        return cell.date().isoformat()
-    return cell.isoformat(" ")
+        case str() if "_x" not in cell:
+            return cell
+        case str():
+            text = _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
+            return text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")  # joins surrogate pairs
+        case float():
+            # Beyond 2**53, a float does not hold every integer, so its last digits mean nothing.
+            return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell
+        case timedelta():
+            return _duration_text(cell)
+        case datetime() if cell.time() == time():  # a spreadsheet stores a date as its midnight
+            return cell.date().isoformat()
+        case datetime():
+            return cell.isoformat(" ")
+    return str(cell)
 
 
 def _duration_text(duration: timedelta) -> str:

@@ -1,16 +1,14 @@
-"""Workbooks that openpyxl would misread: those in the Strict format, and durations with its old releases."""
+"""Workbooks that openpyxl would misread by itself: those in the Strict format."""
 
-from datetime import date, datetime, time, timedelta
+from datetime import date, datetime, time
 from io import BytesIO
 
-import pytest
+import openpyxl
 
-from tests.cli.import_tables import as_xlsx, changed_zip, table
+from tests.cli.import_tables import changed_zip, table
 from tests.facts import Facts
 
 __all__ = ["table"]
-
-openpyxl = pytest.importorskip("openpyxl", "3.1.3")
 
 STRICT = b"http://purl.oclc.org/ooxml/"
 USUAL = b"http://schemas.openxmlformats.org/"
@@ -44,13 +42,3 @@ def test_a_duration_with_many_digits_keeps_its_seconds(table):
 def test_a_workbook_without_sheets_says_so(table):
     done = table().run(workbook({b"<sheets>": b"<!--", b"</sheets>": b"-->"}), file="a.xlsx")
     assert (done.code, done.stderr) == (2, Facts("no sheet with cells"))
-
-
-def test_an_old_openpyxl_is_refused_only_for_durations(table, monkeypatch):
-    """Debian 12 has an openpyxl that would change values, and nothing keeps apt from installing it."""
-    with_duration = as_xlsx([["id"], [1], [timedelta(hours=26)]])
-    t = table().load(with_duration, "-H", file="t.xlsx")
-    monkeypatch.setattr(openpyxl, "__version__", "3.0.9")
-    t.load(as_xlsx([["id"], [1]]), "-H", file="t.xlsx")
-    done = t.run(with_duration, "-H", file="t.xlsx")
-    assert (done.code, done.stderr) == (2, Facts("3.0.9", "too old", "csv"))
