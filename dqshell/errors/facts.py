@@ -9,7 +9,7 @@ For an import that has failed halfway, that may be:
     the connection was reset. Work done before: 1,200 rows imported into t. Work not done: 3 rejected rows
 """
 
-from enum import Enum, IntEnum, auto
+from enum import Enum, IntEnum, StrEnum, auto
 from typing import NamedTuple
 
 from ..wording import joined
@@ -72,7 +72,7 @@ class Contact(Enum):
     TUNNEL_ENDED = auto()  # at a tunnel: either the node is gone, or the tunnel may still deliver the request
 
 
-class Effect(Enum):
+class Effect(StrEnum):
     """What an error has done to the statement, its result or its transaction, beyond what its class says."""
 
     APPLIED = "the statement was applied before the error"
@@ -137,7 +137,7 @@ def describe(
         unsaid.add(Effect.TRANSACTION_ROLLED_BACK)
     if Effect.UNFINISHED_EXPORT in effects:  # the transaction was dqshell's own, and has only read
         unsaid |= {Effect.TRANSACTION_LOST, Effect.INCOMPLETE_RESULT}
-    clauses += [effect.value for effect in effects if effect not in unsaid]
+    clauses += [effect for effect in effects if effect not in unsaid]
     if len(clauses) > _MAX_CHAINED_CLAUSES:
         clauses = [clauses[0] + "".join(map(_as_next_sentence, clauses[1:]))]
     message = joined(*clauses)
@@ -155,9 +155,9 @@ def _as_next_sentence(clause: str) -> str:
 
     A clause gets no capital if it may begin with a name, or if the manual quotes it, as it does two of the effects.
     """
-    if clause == Effect.TRANSACTION_LOST.value:
+    if clause == Effect.TRANSACTION_LOST:
         return f". Now {clause}"
     first_word = clause.partition(" ")[0]
-    if first_word in ("a", "earlier", "the", "this") and clause != Effect.INCOMPLETE_RESULT.value:
+    if first_word in ("a", "earlier", "the", "this") and clause != Effect.INCOMPLETE_RESULT:
         return f". {clause[0].upper()}{clause[1:]}"
     return f". {clause}" if first_word == "dqshell" else f"; {clause}"

@@ -10,7 +10,7 @@ declared beside its function, in click's decorators (see parsing.Command). `spli
 """
 
 from collections.abc import Collection, Mapping, Sequence
-from enum import Enum
+from enum import StrEnum
 from importlib import import_module
 from typing import NamedTuple
 
@@ -20,7 +20,7 @@ from .options import format_option, sql_options
 from .parsing import Command, options_of, peek
 
 
-class Action(Enum):
+class Action(StrEnum):
     """What a command may do to a cluster, beyond reading."""
 
     LOCK = "take the write lock"

@@ -197,7 +197,7 @@ def _footprint_in_words(entry: CommandEntry) -> str:
     sentences = []
     for use, actions in sorted(entry.footprints.items()):
         subject = "It" if use == entry.name else f"With {use.split()[-1]}, it"
-        sentences.append(f"{subject} may {listed([action.value for action in Action if action in actions])}.")
+        sentences.append(f"{subject} may {listed([action for action in Action if action in actions])}.")
     if entry.name == "sql":
         sentences.append("Dot-commands can also change the cluster.")
     return " ".join(sentences)

@@ -18,7 +18,7 @@ all cases.
 
 import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
-from enum import Enum
+from enum import StrEnum
 from functools import partial
 from itertools import takewhile
 
@@ -48,7 +48,7 @@ _ADVICE = {
 }
 
 
-class CounterState(Enum):
+class CounterState(StrEnum):
     """What is known about one counter. If it is wrong, the value is the reason."""
 
     ZERO = "it is right, and would be so on a new connection"
@@ -121,7 +121,7 @@ class Counters:
             self._spoil(CHANGES, CounterState.COUNTS_TOKENS)
         for counter in sorted(called_by(statement)):
             if self._states[counter] is CounterState.COUNTS_TOKENS:
-                raise _refusal(counter, CounterState.COUNTS_TOKENS.value, caller="")
+                raise _refusal(counter, CounterState.COUNTS_TOKENS, caller="")
 
     def succeeded(self, statement: Statement, result: Result) -> None:
         """The statement was applied; perhaps on an earlier connection, as exactly_once has found out since."""
@@ -207,7 +207,7 @@ class Counters:
 
     def _lose(self, counters: Iterable[str], state: CounterState) -> None:
         for counter in counters:
-            _log.debug("%s() is refused from now on: %s", counter, state.value)
+            _log.debug("%s() is refused from now on: %s", counter, state)
             self._states[counter] = state
 
     # Refusals.
@@ -217,7 +217,7 @@ class Counters:
             state = self._states[counter]
             is_tolerated = caller and state is CounterState.COUNTS_TOKENS  # as when no other counter is gone
             if not (state in _RIGHT or is_tolerated or self._is_right_again(connection, counter)):
-                return _refusal(counter, state.value, caller)
+                return _refusal(counter, state, caller)
         return None
 
     def _read_by(self, connection: Connection, statement: Statement) -> dict[str, str]:

@@ -197,7 +197,7 @@ class Transaction:
     @property
     def loss(self) -> str:
         """What was lost, in words; "" if nothing."""
-        return Effect.TRANSACTION_LOST.value if self.is_lost else ""
+        return Effect.TRANSACTION_LOST if self.is_lost else ""
 
     @property
     def openers(self) -> list[str]:

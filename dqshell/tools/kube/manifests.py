@@ -18,7 +18,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import StrEnum
 from itertools import groupby
 from urllib.parse import quote
 
@@ -211,7 +211,7 @@ def _write(
     return exported
 
 
-class _Caveat(Enum):
+class _Caveat(StrEnum):
     """A kind of difference. In a message, its text is followed by the objects that it concerns."""
 
     KEPT_ADDRESS = "these Services keep their addresses"
@@ -313,7 +313,7 @@ class Caveats:
         for caveat, names in {**self._concerned, _Caveat.NO_VOLUME: missing}.items():
             if not names:
                 continue
-            message = f"{caveat.value}: {listed(names, MAX_NAMED_OBJECTS)}"
+            message = f"{caveat}: {listed(names, MAX_NAMED_OBJECTS)}"
             if caveat is _Caveat.KEPT_ADDRESS:
                 message += (
                     ". So the new cluster needs the same Service CIDR. If one of these Services already exists there, "

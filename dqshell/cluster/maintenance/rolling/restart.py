@@ -14,7 +14,7 @@ interrupted from restarting the node twice.
 
 import logging
 from collections.abc import Mapping
-from enum import Enum
+from enum import StrEnum
 from subprocess import Popen
 from time import time
 
@@ -110,7 +110,7 @@ class Restart:
             if deadline.has_passed:
                 raise self._timed_out(seconds, pid)
             if pid is None or self._process is None:  # otherwise the command has the screen
-                what = self.sighting.value if pid is None else f"waits for its command, process {pid}"
+                what = self.sighting if pid is None else f"waits for its command, process {pid}"
                 self._listener.waiting(
                     f"{self._turn.address} {what} ({deadline.elapsed:.0f} s of at most {seconds:g} s)"
                 )
@@ -225,7 +225,7 @@ class Restart:
         after = f"after {seconds:g} s {turn.address}"
         if pid is not None:
             return TimedOut(
-                f"{after} {self.sighting.value}, and its command has not ended",
+                f"{after} {self.sighting}, and its command has not ended",
                 advice=f"The command is still running as process {pid}. End that process if it hangs. --wait allows "
                 "more time.",
             )
@@ -248,7 +248,7 @@ class Restart:
         return TimedOut(f"{after} has not restarted", advice=advice)
 
 
-class Sighting(Enum):
+class Sighting(StrEnum):
     """What one poll of the node shows."""
 
     UNCHANGED = "is still running"

@@ -11,7 +11,7 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import StrEnum
 from functools import partial
 from pathlib import Path
 from time import time
@@ -31,7 +31,7 @@ _FILE = "state.json"
 _MAX_STATE_AGE_SECONDS = 86400.0  # seconds after which the earlier restarts were probably for another purpose
 
 
-class TurnPhase(Enum):
+class TurnPhase(StrEnum):
     """How far the turn of a node has come."""
 
     DRAINING = "draining"  # the command has not been started
@@ -112,7 +112,7 @@ class RunState:
             "has_agent": self.has_agent,
             "order": self.order,
             "restarted": self.restarted,
-            "turn": self.turn and {**vars(self.turn), "phase": self.turn.phase.value},
+            "turn": self.turn and {**vars(self.turn), "phase": self.turn.phase},
             "leader": self.leader,
             "former_leaders": sorted(self.former_leaders),
             "is_given_up": self.is_given_up,
