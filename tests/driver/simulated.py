@@ -78,6 +78,9 @@ def held_up(*events: object, pages: int = 0) -> Fault:
     return Fault(list(events), pages=pages)
 
 
+_KILLS_TIME = "SELECT 1 FROM c WHERE i<0"  # how the statements of `WriteLocks.keep_busy` end
+
+
 class Told(Listener):
     def __init__(self) -> None:
         self.notices: list[str] = []
@@ -374,6 +377,8 @@ class _Stream:
                 continue
             if kind is V1_18_8 and re.match(r"\s*(ALTER .*CHECK|INSERT .*refused)", statement):  # it has a column
                 return Failure(1, "rows yielded when none expected for EXEC request")
+            if statement.endswith(_KILLS_TIME):  # work takes no time here
+                continue
             values = params if "?" in statement else ()
             if at and kind in (OLDEST, V1_18_1):  # they give all parameters to the first statement
                 values = [None] * len(values)
