@@ -156,10 +156,11 @@ def send(
 def kill_all(directory: str) -> bool:
     """Kill all nodes of a sandbox, even paused ones. Returns False if one does not end."""
     nodes = find(directory)
-    # All get the signal before we wait for any, so that they end at the same time.
+    # First stop them all, so that none sees the others end. A dying node could not be recognised, and waited for.
     for home, pid in nodes.items():
-        send(pid, home, signal.SIGKILL)
-    return all(send(pid, home, signal.SIGKILL, wait=STOP_LIMIT_SECONDS) for home, pid in nodes.items())
+        send(pid, home, signal.SIGSTOP)
+    have_ended = [send(pid, home, signal.SIGKILL, wait=STOP_LIMIT_SECONDS) for home, pid in nodes.items()]
+    return all(have_ended)
 
 
 def destroy(directory: str) -> bool:

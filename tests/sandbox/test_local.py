@@ -12,7 +12,7 @@ import pytest
 
 from dqshell.driver.node.connection import Connection
 from dqshell.errors.classes import SandboxError
-from dqshell.sandbox import local
+from dqshell.sandbox import local, processes
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import dqshell
 from tests.conftest import LATENCY_MS, UNHURRIED_MS, ClusterFactory, reserved_ports
@@ -140,9 +140,11 @@ def test_down_leaves_no_process_and_no_directory(fresh_cluster: ClusterFactory) 
     sandbox = fresh_cluster()
     sandbox.pause(1)
     sandbox.kill(2)
+    pids = processes.find(sandbox.directory).values()
     assert processes_about(sandbox.directory)
     sandbox.down()
     assert not processes_about(sandbox.directory)
+    assert [os.path.exists(f"/proc/{pid}") for pid in pids] == [False, False]  # not even as zombies
     assert not os.path.exists(sandbox.directory)
     sandbox.down()
 
