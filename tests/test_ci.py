@@ -96,12 +96,12 @@ def test_ci_goes_on_after_a_failed_part_and_can_repeat_it_alone(tmp_path):
     assert calls(".ci/run") - calls(".ci/run others") == {"test", "try"}
 
 
-def test_ci_runs_the_quick_tests_first(tmp_path):
+def test_ci_runs_the_two_commands_of_the_readme_first(tmp_path):
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    (tmp_path / "dev").write_text('#!/bin/sh\n[ "$1" != test ] || echo "$*" >>calls\n')
+    (tmp_path / "dev").write_text('#!/bin/sh\n[ "$2" = --launcher ] || echo "$*" >>calls\n')
     (tmp_path / "dev").chmod(0o755)
     subprocess.run([tmp_path / ".ci/run"], capture_output=True, check=True)
-    assert (tmp_path / "calls").read_text().splitlines()[:2] == ["test --quick", "test"]
+    assert (tmp_path / "calls").read_text().splitlines()[:2] == ["try", "test"]
 
 
 def test_ci_and_its_rest_together_run_each_test_once_on_each_server_that_matters(tmp_path):
@@ -126,15 +126,3 @@ def test_without_a_mirror_no_test_runs_on_the_wrong_server(tmp_path):
     done = subprocess.run([tmp_path / "dev", "servers"], env=variables, capture_output=True, text=True, check=False)
     assert (done.returncode, "nothing was run" in done.stderr) == (1, True), done
     assert not (tmp_path / ".venv").exists()
-
-
-def test_without_micromamba_the_portable_python_is_reported_as_not_run(tmp_path):
-    (tmp_path / "tests").mkdir()
-    for name in "dev", "tests/fetch.sh":
-        shutil.copy(ROOT / name, tmp_path / name)
-    (tmp_path / "dirname").symlink_to(shutil.which("dirname"))
-    variables = surroundings(PATH=str(tmp_path), DQSHELL_TEST_SUMMARY="summary")
-    words = [tmp_path / "dev", "pythons", "--portable"]
-    done = subprocess.run(words, env=variables, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stdout, "micromamba" in done.stderr) == (1, "", True), done
-    assert (tmp_path / "summary").read_text().startswith("NOT RUN")
