@@ -25,7 +25,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 SOURCE = "dqshell/wire/row_values.py"
 
 
-class Additions(BuildHookInterface):  # type: ignore[type-arg]  # not generic in Debian 12
+class Additions(BuildHookInterface):  # type: ignore[type-arg]
     def dependencies(self) -> list[str]:
         """What pip and its like fetch for the build. They need not fetch mypyc if it could not work."""
         if self.target_name == "wheel" and os.environ.get("DQSHELL_COMPILE") != "no" and _has_compiler():
@@ -83,10 +83,12 @@ def compile_copy(root: Path, folder: Path) -> list[Path]:
     shutil.copytree(root / "dqshell", folder / "dqshell", ignore=shutil.ignore_patterns("__pycache__", "*.so"))
     # The name of the folder must not get into the module, so that each build gives the same bytes.
     flags = f"{os.environ.get('CPPFLAGS', '')} {shlex.quote(f'-ffile-prefix-map={folder}=.')}"
+    compiler = os.environ.get("CC") or "cc"
     done = subprocess.run(
         [sys.executable, "-m", "mypyc", "--follow-imports=silent", SOURCE],
         cwd=folder,
-        env={**os.environ, "CC": os.environ.get("CC") or "cc", "CPPFLAGS": flags},
+        # With the LDSHARED of conda's Python, the module would search for libraries in that Python's folder.
+        env={**os.environ, "CC": compiler, "LDSHARED": f"{compiler} -shared", "CPPFLAGS": flags},
         capture_output=True,
         text=True,
         check=False,

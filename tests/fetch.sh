@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# A part of ./dev: gets other releases of libdqlite, and the programs of others that the tests use.
+# A part of ./dev: gets Python, other releases of libdqlite, and the programs of others that the tests use.
 
 # Packages with programs of others that speak dqlite, too: LXD, go-dqlite's shell, and what builds a node of go-dqlite.
 network_packages="iproute2"
@@ -107,15 +107,21 @@ from_conda_forge() {
     return 1
 }
 
-# portable_python VERSION: prints the path of conda-forge's build of that Python. It is built for old systems, so
-# it lacks some functions, and it has a newer SQLite and OpenSSL of its own.
-portable_python() {
-    if from_conda_forge "python$1" python "python=$1"; then
-        echo "$prefix/bin/python"
+# fetch_python: puts Python into $fetched_python.
+fetch_python() {
+    if command -v micromamba >/dev/null; then
+        from_conda_forge "${fetched_python##*/}" python "python=$python_version"
     else
-        not_run "the tests with conda-forge's Python $1"
-        return 1
+        find_any_python
+        step "Fetching Python $python_version (uv)" fetch_python_with_uv
     fi
+}
+
+fetch_python_with_uv() {
+    uv=$PWD/.servers/uv
+    "$any_python" -m venv --clear "$uv" && "$uv/bin/python" -m pip install uv &&
+        timeout 300 "$uv/bin/uv" python install --no-bin --install-dir "$uv/pythons" "$python_version" &&
+        rm -rf "$fetched_python" && ln -s "$uv/pythons/cpython-$python_version".* "$fetched_python"
 }
 
 # without_services COMMAND...: what it installs does not begin to run. (See invoke-rc.d(8).)
