@@ -1,11 +1,10 @@
 """Make the command that shows one of our man pages, wherever dqshell is installed.
 
-`man` looks only in the system's folders, and beside the folders of PATH. pip and pipx may put the pages elsewhere, and
-dqshell.pyz has them inside. So a message must not simply say `man dqshell`:
+`man` looks only in the system's folders, and beside the folders of PATH. pip, pipx and the tarball may put the pages
+elsewhere. So a message must not simply say `man dqshell`:
 
     the Debian package   man dqshell
-    pip or pipx          man -l /opt/venv/share/man/man1/dqshell.1
-    dqshell.pyz          unzip -p /usr/local/bin/dqshell man/dqshell.1 | man -l -
+    the others           man -l /opt/dqshell/share/man/man1/dqshell.1
 """
 
 import os
@@ -13,14 +12,12 @@ lazy from shlex import quote
 
 _SECTIONS = {"dqshell-config": 5, "dqshell-outcomes": 7}  # all others are in section 1
 _SYSTEM_PREFIXES = ("/usr", "/usr/local")
-_MAX_PREFIX_LEVELS = 4  # from PREFIX/lib/python3.11/site-packages/dqshell up to PREFIX
+_MAX_PREFIX_LEVELS = 4  # from PREFIX/lib/python3.15/site-packages/dqshell up to PREFIX
 
 
 def man_command(page: str) -> str:
     """The shell command that shows a page such as "dqshell-data"."""
     section = _SECTIONS.get(page, 1)
-    if archive := getattr(__spec__.loader, "archive", ""):  # only the importer of zip files has that
-        return f"unzip -p {quote(os.path.abspath(archive))} man/{page}.{section} | man -l -"
     prefix = os.path.dirname(os.path.abspath(__file__))
     for _ in range(_MAX_PREFIX_LEVELS):
         prefix = os.path.dirname(prefix)

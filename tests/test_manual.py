@@ -7,7 +7,7 @@ import pytest
 from dqshell import manual
 
 
-@pytest.mark.parametrize("library", ["lib/python3.11/site-packages", "."])  # the second is pip's --target
+@pytest.mark.parametrize("library", ["lib/python3.15/site-packages", "."])  # the second is pip's --target
 def test_a_page_of_pip_is_named_by_its_path(library: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     prefix = tmp_path / "my venv"
     page = prefix / "share/man/man5/dqshell-config.5"

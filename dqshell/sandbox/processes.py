@@ -26,13 +26,7 @@ _POLL_SECONDS = 0.002  # between two checks whether a process has ended
 
 def interpreter(script: str) -> list[str]:
     """The words that run a script beside this module, without the user's Python environment and site-packages."""
-    home = os.path.dirname(__file__)
-    if os.path.isdir(home):
-        return [sys.executable, "-IS", os.path.join(home, script)]
-    # We run from an archive, and only an import finds the script there.
-    root, module = os.path.dirname(os.path.dirname(home)), f"{__package__}.{script.removesuffix('.py')}"
-    code = f"import sys; sys.path.append({root!r}); from {module} import main; sys.exit(main(sys.argv[2:]))"
-    return [sys.executable, "-IS", "-c", code, script]
+    return [sys.executable, "-IS", os.path.join(os.path.dirname(__file__), script)]
 
 
 def spawn(command: list[str], output: str, stdin: int = subprocess.DEVNULL) -> int:

@@ -28,9 +28,7 @@ def start(command: str = TYPED, **variables: str) -> None:
     writer().sudo = typed_sudo({"SUDO_COMMAND": command, "HOME": pwd.getpwuid(0).pw_dir, **variables})
 
 
-@pytest.mark.parametrize(
-    "command", [TYPED, "/usr/bin/timeout 5 dqshell health", r"/bin/sh -c dqshell\ health", "./dqshell-1.0.pyz"]
-)
+@pytest.mark.parametrize("command", [TYPED, "/usr/bin/timeout 5 dqshell health", r"/bin/sh -c dqshell\ health"])
 def test_sudo_is_repeated_if_it_was_typed_before_dqshell(command: str) -> None:
     start(command)
     assert shell_command("dqshell", "nodes") == "sudo dqshell nodes"

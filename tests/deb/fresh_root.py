@@ -1,5 +1,6 @@
-"""A minimal Debian in a folder, with one more package installed by apt. Needs root and mmdebstrap."""
+"""A minimal Debian in a folder. Needs root and mmdebstrap."""
 
+import shutil
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
@@ -33,6 +34,16 @@ class Root:
 
     def command(self, *words: str) -> list[str]:
         return ["unshare", "--mount", "sh", "-c", ENTER, str(self.path), *words]
+
+    def install(self, *packages: str | Path) -> None:
+        """Install packages of Debian by their names, and others from their files on this machine."""
+        words = [self.copy(package) if isinstance(package, Path) else package for package in packages]
+        self.run("apt-get", "install", "--yes", "--no-install-recommends", *words)
+
+    def copy(self, file: Path) -> str:
+        """Returns the path of the copy, as programs inside see it."""
+        shutil.copy(file, self / "/tmp")
+        return f"/tmp/{file.name}"
 
     def run(self, *words: str, code: int = 0, **variables: str) -> str:
         """Run a program inside, check its exit code, and return its output."""

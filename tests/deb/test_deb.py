@@ -1,9 +1,5 @@
-"""The Debian package in a fresh root, with Debian's own Python and libraries: ./dev deb --test [RELEASE].
+"""What only the Debian package has: its places in the system, and the units. The tests run in their order."""
 
-DQSHELL_TEST_DEB is the package, and DQSHELL_TEST_RELEASE the release of Debian. The tests run in their order.
-"""
-
-import os
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -12,10 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from dqshell import __version__
 from dqshell.version import commit
 from tests.conftest import reserved_ports
-from tests.deb.fresh_root import VARIABLES, Root, mirror
+from tests.deb.fresh_root import VARIABLES, Root
 from tests.screen import Screen
 from tests.units import UNITS, commands
 
@@ -27,36 +22,15 @@ ENABLED = "/etc/systemd/system"
 FIRST_NODE = "/".join((VARIABLES["HOME"], ".local/state/dqshell/sandbox/node1"))
 
 
-@pytest.fixture(scope="module")
-def package() -> str:
-    return os.environ.get("DQSHELL_TEST_DEB") or pytest.skip("there is no package: run ./dev deb --test")
-
-
-@pytest.fixture(scope="module")
-def root(package: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Root]:
-    if os.geteuid() != 0:
-        pytest.skip("a fresh root needs root")
-    if not shutil.which("mmdebstrap"):
-        pytest.skip("there is no mmdebstrap")
-    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode:
-        pytest.skip("this machine allows no mount namespace")
-    source = mirror() or pytest.skip("apt knows no mirror of Debian")
-    root = Root(tmp_path_factory.mktemp("root"))
-    # None of these brings Python: the package's own dependencies must do.
-    tools = ("systemd", "man-db", "bash-completion", "zsh")
-    made = root.make(os.environ.get("DQSHELL_TEST_RELEASE", "bookworm"), source, *tools)
-    if made.returncode:
-        pytest.skip(f"mmdebstrap cannot make a root here:\n{made.stderr[-1000:]}")
-    shutil.copy(package, root / "/tmp/dqshell.deb")
-    root.run("apt-get", "install", "--yes", "--no-install-recommends", "/tmp/dqshell.deb")
-    yield root
-    shutil.rmtree(root.path)
+@pytest.fixture(scope="module", autouse=True)
+def installed(root: Root, package: Path) -> None:
+    root.install(package)
 
 
 @pytest.fixture(scope="module")
 def sandbox(root: Root) -> Iterator[str]:
     """The addresses of three nodes in the root. They have the database `shop`."""
-    root.run("apt-get", "install", "--yes", "--no-install-recommends", "libdqlite-dev")  # as `doctor` advises
+    root.install("libdqlite-dev")  # as `doctor` advises
     with reserved_ports() as port:
         try:
             servers = root.run("dqshell", "sandbox", "up", "--port", str(port)).strip()
@@ -83,28 +57,19 @@ def complete(screen: Screen, word: str) -> None:
 
 
 @pytest.mark.skipif(not shutil.which("lintian"), reason="there is no lintian")
-def test_lintian_finds_no_error(package: str) -> None:
-    words = ["lintian", "--fail-on", "error"]
+def test_lintian_finds_nothing(package: Path) -> None:
+    words = ["lintian", "--fail-on", "error,warning"]
     if b"@" not in subprocess.check_output(["dpkg-deb", "--field", package, "Maintainer"]):
         # Debian's own archive demands a mail address, and pyproject.toml has none.
-        words += ["--suppress-tags", "malformed-contact,bogus-mail-host-in-debian-changelog"]
+        tags = "malformed-contact,bogus-mail-host-in-debian-changelog,syntax-error-in-debian-changelog"
+        words += ["--suppress-tags", tags]
     done = subprocess.run([*words, package], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_compiled_module_does_not_tie_the_package_to_one_python(package: str) -> None:
+def test_it_depends_only_on_what_every_debian_and_ubuntu_has(package: Path) -> None:
     depends = subprocess.check_output(["dpkg-deb", "--field", package, "Depends"], text=True)
-    assert "python3:any (>= 3.10~)" in depends
-    assert "<<" not in depends
-
-
-def test_the_program_runs_with_the_compiled_module(root: Root) -> None:
-    assert __version__ in root.run("dqshell", "--version")
-    loaded = root.run("python3", "-c", "from dqshell.wire import row_values; print(row_values.__file__)")
-    own_python = "import sysconfig; print(sysconfig.get_config_var('EXT_SUFFIX'))"
-    built_for = subprocess.check_output(["/usr/bin/python3", "-c", own_python], text=True).strip()
-    has_same_python = root.run("python3", "-c", own_python).strip() == built_for
-    assert loaded.strip().endswith(built_for if has_same_python else ".py")
+    assert depends == "libc6 (>= 2.17), libgcc-s1, liblz4-1\n"
 
 
 @pytest.mark.skipif(not commit(), reason="this is not a clone")
@@ -114,6 +79,7 @@ def test_the_package_and_its_program_name_the_commit(root: Root) -> None:
 
 
 def test_man_finds_every_page(root: Root) -> None:
+    assert root.run("dqshell", "backup", "--help").endswith(" man dqshell-data\n")
     for page in MAN.glob("*.[1-9]"):
         assert page.stem.upper() in root.run("man", page.suffix[1:], page.stem)
 
@@ -123,7 +89,7 @@ def test_three_shells_find_the_completion(root: Root) -> None:
         COMP_LINE='dqshell heal' COMP_POINT=12; _dqshell dqshell; echo "${COMPREPLY[@]}" """
     assert root.run("bash", "-c", bash) == "health\n"
     assert root.run("zsh", "-c", "autoload -Uz compinit; compinit -u; echo $_comps[dqshell]") == "_dqshell\n"
-    root.run("apt-get", "install", "--yes", "--no-install-recommends", "fish")
+    root.install("fish")
     assert root.run("fish", "-c", "complete -C 'dqshell heal'").startswith("health\t")
 
 

@@ -22,7 +22,7 @@ NOT_RUN = {
     ("README", "./dev try  "): "It installs packages. test_readme.py types `dqshell sandbox`, which it ends with.",
     ("README", "./dev test  "): "It would run this test again. CI runs it.",
     ("install", "apt install"): "It repeats the README's line, with which the test hosts install the package.",
-    ("install", "./dev pyz"): "It writes to /usr/local/bin. test_pyz.py builds the file, and runs it.",
+    ("install", "./dev tarball"): "It downloads, and writes to /opt. ./dev deb --test builds the tarball, and runs it.",
     ("install", "pipx install"): "It downloads, and writes to /usr/local/bin. test_package.py installs with pip.",
     ("data", "psql -c"): "It needs a PostgreSQL server.",
     ("data", "mysqldump --tab"): "It needs a MySQL server.",

@@ -15,7 +15,8 @@ from tests.hosts.machines import Rack
 
 def build_package(folder: str) -> Path:
     print("Building the package.", flush=True)
-    done = subprocess.run([pages.ROOT / "packages/deb.sh", folder], capture_output=True, text=True, check=False)
+    words = ["env", f"PYTHON={sys.executable}", pages.ROOT / "packages/build.sh", folder, "deb"]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
     if done.returncode:
         sys.exit(f"The package could not be built:\n{done.stderr}")
     return Path(done.stdout.splitlines()[-1])

@@ -20,9 +20,6 @@ PACKAGES = (
     *("systemd", "systemd-sysv", "dbus", "libpam-systemd", "ifupdown", "iproute2", "openssh-server", "sudo", "cron"),
     *("procps", "curl", "jq", "less", "sqlite3", "bsd-mailx", "dma", "prometheus-node-exporter", "promtool"),
     *("incus-base", "lxd", "lxd-client", "go-dqlite"),  # these bring libdqlite
-    # The hosts have no network from which apt could fetch what our package needs.
-    *("python3-click", "python3-dateutil", "python3-prompt-toolkit", "python3-pygments", "python3-tabulate"),
-    "python3-yaml",
 )
 
 

@@ -31,7 +31,7 @@ def follow_everywhere(incus: Incus, about: str) -> None:
 
 
 def run_sql(host: Host, file: str, sql: str) -> None:
-    host.as_root(f"python3 -m sqlite3 {file} {quote(sql)}")
+    host.as_root(f"sqlite3 {file} {quote(sql)}")
 
 
 def last_downtime(host: Host) -> list[int]:

@@ -31,8 +31,7 @@ def restore(application: Incus, host: Host, code: int = 0) -> Done:
 
 
 def edit_backup(application: Incus, host: Host, sql: str) -> None:
-    script = f"import sqlite3; sqlite3.connect('{application.name}.db').executescript({sql!r}).connection.close()"
-    host.as_root(f"cd /home/op; rm -f {application.name}.db.json; python3", stdin=script)
+    host.as_root(f"cd /home/op; rm -f {application.name}.db.json; sqlite3 -bail {application.name}.db", stdin=sql)
 
 
 def lose_all_but(backup: str, hosts: list[Host], first_ip: int = 1) -> None:

@@ -97,6 +97,22 @@ def test_the_units_work_after_a_boot_at_which_the_cluster_was_down(shop: Shop) -
     shop.check()
 
 
+def test_an_upgrade_restarts_the_watch_and_leaves_the_leadership(shop: Shop) -> None:
+    host = shop.leader()
+    configure(host)
+    host.run(pages.block("reboots", "dqshell-handover@", PROD))
+    host.run(pages.block("monitoring", "dqshell-events@", PROD))
+
+    def runs() -> list[str]:
+        return host.as_root("systemctl show -P InvocationID dqshell-events@prod dqshell-handover@prod").out.split()
+
+    watch, handover = runs()
+    host.run("sudo dpkg --install dqshell_*.deb")
+    wait_for(lambda: watch not in runs() and state(host, "dqshell-events@prod") == "active", "a new watch")
+    assert handover in runs()
+    assert shop.leader() is host
+
+
 def test_timers_that_fail_or_are_gone_raise_alerts(incus: Incus) -> None:
     one, _, three = incus.hosts
     names = {"microk8s": "incus", "lxd": "incus"}

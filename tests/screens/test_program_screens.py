@@ -44,7 +44,7 @@ def test_the_applications(one_node):
     desk.check("profiles", "dqshell profiles")
     desk.check("models", "DQSHELL_DATABASE=controller dqshell models")
     of_this_machine = [
-        (r"(?m)^(python +\w+ +).*(\n .*)*", r"\g<1>3.13.5, /usr/bin/python3"),
+        (r"(?m)^(python +\w+ +).*(\n .*)*", r"\g<1>3.15.1, OpenSSL 3.6.5, SQLite 3.54.1, /usr/bin/python3"),
         (r"(?m)^(long results +ok +).*(\n .*)*", r"\1compiled"),
         (r"(version\s+)[\d.]+", r"\g<1>1.18.0"),
     ]

@@ -21,8 +21,8 @@ from ...config.schema import CLUSTER
 from ...shell_command import Sudo
 from .kept_options import can_be_shown
 
-# A word that names this program, as in "/usr/bin/timeout 5 dqshell health" or "./dqshell-1.0.pyz health".
-_OUR_NAME = re.compile(r"(?:^|[ /])dqshell(?:[^ /]*\.pyz)?(?:[ \\]|$)")
+# A word that names this program, as in "/usr/bin/timeout 5 dqshell health".
+_OUR_NAME = re.compile(r"(?:^|[ /])dqshell(?:[ \\]|$)")
 
 # Where sudo looks for programs on Debian and Ubuntu (secure_path). It does not find what pipx has installed for a user.
 _SUDO_PATH = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
@@ -78,6 +78,4 @@ def _this_program() -> tuple[str, ...]:
         return sys.executable, "-m", "dqshell"
     if directory in _SUDO_PATH:
         return (name,)
-    if not (directory and os.access(path, os.X_OK)):  # as in `python3 dqshell.pyz`
-        return sys.executable, path
     return (path,)

@@ -3,6 +3,8 @@
 import errno
 import os
 import socket
+import sqlite3
+import ssl
 import stat
 import sys
 from pathlib import Path
@@ -43,16 +45,13 @@ class CheckResult(NamedTuple):
     advice: str = ""
 
 
-# The oldest and the newest Python that we test with.
-_OLDEST_PYTHON, _NEWEST_PYTHON = (3, 10), (3, 15)
-
-
 @click.command(cls=Command)
 @format_option
 @connection_options
 def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
-    """Check this installation of dqshell: Python, the terminal, libdqlite, dqshell's files, the applications on this
-    machine, and whether a sandbox starts. With -C or -s, also examine that cluster, as `health` does.
+    """Check this installation of dqshell: Python with its OpenSSL and SQLite, the terminal, libdqlite, dqshell's files,
+    the applications on this machine, and whether a sandbox starts. With -C or -s, also examine that cluster, as
+    `health` does.
 
     The exit code is 6 if the installation has a problem, or if no node can be reached.
 
@@ -94,10 +93,9 @@ def doctor(call: Call, *, cluster: str | None, servers: str | None) -> ExitCode:
 
 
 def _check_python(call: Call) -> CheckResult:
-    description = f"{'.'.join(map(str, sys.version_info[:3]))}, {sys.executable}"
-    if _OLDEST_PYTHON <= sys.version_info[:2] <= _NEWEST_PYTHON:
-        return CheckResult(OK, description)
-    return CheckResult(WARNING, description, "dqshell is tested with Python 3.10 to 3.15.")
+    """The Debian package and the tarball carry all three, so the system's updates do not reach them."""
+    python, openssl = sys.version.split()[0], " ".join(ssl.OPENSSL_VERSION.split()[:2])
+    return CheckResult(OK, f"{python}, {openssl}, SQLite {sqlite3.sqlite_version}, {sys.executable}")
 
 
 def _check_terminal(call: Call) -> CheckResult:

@@ -42,10 +42,7 @@ from .plan import FileForm
 from .records import Record, Records
 from .source import ImportSource, check_kind
 
-_GET_IT = (
-    "Save the sheet as csv. Or install openpyxl 3.1.3 or newer: `pip install -U openpyxl`, "
-    "`pipx inject dqshell openpyxl`, or, from Debian 13 on, `apt install python3-openpyxl`."
-)
+_GET_IT = "Save the sheet as csv. Or install openpyxl: `pip install openpyxl`, or `pipx inject dqshell openpyxl`."
 _MAX_TEXTS_BYTES = 1 << 28  # bytes of unpacked texts, which are loaded together
 _MAX_SHEET_BYTES = 1 << 30
 _SAMPLE_ROWS = 200  # at the beginning of a sheet, in which a header or values are looked for
