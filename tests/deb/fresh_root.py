@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 VARIABLES = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LC_ALL": "C.UTF-8", "TERM": "xterm-256color"}
+PATH = f"/usr/local/bin:{VARIABLES['PATH']}"
 # The mounts are in a namespace of their own, so they end with the last process, and deleting the folder is safe.
 ENTER = 'mount --rbind /dev "$0/dev" && mount -t proc proc "$0/proc" && exec chroot "$0" "$@"'
 
@@ -49,7 +50,7 @@ class Root:
         """Run a program inside, check its exit code, and return its output."""
         done = subprocess.run(
             self.command(*words),
-            env={**VARIABLES, "DEBIAN_FRONTEND": "noninteractive", **variables},
+            env={**VARIABLES, "PATH": PATH, "DEBIAN_FRONTEND": "noninteractive", **variables},
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,

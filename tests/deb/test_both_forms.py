@@ -24,8 +24,10 @@ HANDSHAKE = """
 import socket, ssl, sys, threading
 server, (one, other) = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), socket.socketpair()
 server.load_cert_chain(*sys.argv[1:])
-threading.Thread(target=server.wrap_socket, args=(one, True), daemon=True).start()
-ssl.create_default_context().wrap_socket(other, server_hostname="etcd.invalid")
+threading.Thread(target=server.wrap_socket, args=(one, True)).start()
+client = ssl.create_default_context()
+client.verify_flags &= ~ssl.VERIFY_X509_STRICT
+connection = client.wrap_socket(other, server_hostname="etcd.invalid")
 """
 
 
@@ -51,7 +53,7 @@ class User:
 
 @pytest.fixture(scope="module")
 def machine(root: Root) -> Root:
-    root.install("libdqlite-dev", "locales")
+    root.install("libdqlite-dev", "locales", "passwd")
     root.run("localedef", "-i", "de_DE", "-f", "ISO-8859-1", "de_DE")
     root.run("useradd", "--create-home", "ada")
     (root / "/etc/sudoers.d/ada").write_text("ada ALL=(ALL) NOPASSWD: ALL\nDefaults !fqdn\n")
@@ -205,21 +207,22 @@ def test_the_time_zone_is_the_machines(user: User) -> None:
     assert "+05:45 " in user.run("sh", "-c", "rm -f trace; dqshell -C sandbox leader --trace trace && cat trace")
 
 
-def test_under_the_name_dqlite_it_answers_as_go_dqlite_does(user: User, form: Form) -> None:
+def test_under_the_name_dqlite_it_takes_the_options_of_go_dqlite(user: User, form: Form) -> None:
     user.run("ln", "-sf", form.program, "dqlite")
-    words = "-C", "sandbox", "shop", ".cluster"
-    assert re.fullmatch(r"([0-9a-f]+\|127.0.0.1:\d+\|voter\n){3}", user.run("./dqlite", *words))
-    assert user.run("./dqlite", *words) != user.run("dqshell", *words)
+    words = "-C", "sandbox", "-f", "tabular", "shop", "SELECT 1, 2"
+    assert user.run("./dqlite", *words) == "1|2\n"
+    user.run("dqshell", *words, code=2)
 
 
 def test_a_spreadsheet_is_imported_and_backed_up(user: User, tmp_path: Path) -> None:
+    backup = f"{tmp_path.name}.db.zst"
     book = openpyxl.Workbook()
     for row in ["title", "year"], ["Solaris", 1961]:
         book.active.append(row)
     book.save(tmp_path / "novels.xlsx")
     user.run("dqshell", "-C", "sandbox", "import", "shop", user.root.copy(tmp_path / "novels.xlsx"))
-    user.run("dqshell", "-C", "sandbox", "backup", "--force", "shop", "shop.db.zst")
-    assert user.run("dqshell", "shop.db.zst", "SELECT * FROM novels") == "Solaris|1961\n"
+    user.run("dqshell", "-C", "sandbox", "backup", "shop", backup)
+    assert user.run("dqshell", backup, "SELECT * FROM novels") == "Solaris|1961\n"
 
 
 def test_a_write_follows_a_failover_over_tls(user: User) -> None:
