@@ -58,7 +58,8 @@ dqshell ($version) unstable; urgency=medium
 
  -- $name <$email>  $(date -u -R -d "@$SOURCE_DATE_EPOCH")
 EOF
-    PATH=/usr/sbin:/usr/bin:/sbin:/bin dpkg-buildpackage --build=binary --no-sign >&2
+    # From Debian 13 on, cleaning would remove the byte code.
+    PATH=/usr/sbin:/usr/bin:/sbin:/bin dpkg-buildpackage --build=binary --no-pre-clean --no-sign >&2
     cd ..
     for package in dqshell_*.deb; do
         mv "$package" "$target"

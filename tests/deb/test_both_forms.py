@@ -112,6 +112,11 @@ def test_it_is_at_most_40_mb(form: Form) -> None:
     assert form.file.stat().st_size <= 40_000_000
 
 
+def test_each_module_has_its_byte_code(machine: Root, form: Form) -> None:
+    tree = machine / form.tree
+    assert len(list(tree.rglob("*.pyc"))) == len(list(tree.rglob("*.py"))) > 1000
+
+
 def test_it_has_no_path_of_this_machine(machine: Root, form: Form) -> None:
     machine.run("grep", "-rlF", "-e", f"{PROJECT}/", "-e", "/tmp/tmp.", "-e", f"{Path.home()}/.", form.tree, code=1)
     tree = machine / form.tree
