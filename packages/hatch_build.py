@@ -24,6 +24,13 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 SOURCE = "dqshell/wire/row_values.py"
 
+# pip runs this before it looks at `requires-python`, and an older Python would stumble over the program's syntax.
+if sys.version_info < (3, 15):
+    sys.exit(
+        f"dqshell needs Python 3.15 or newer, and this is {sys.version_info[0]}.{sys.version_info[1]}. "
+        "docs/guides/install.md says how to get it, and has a package that brings its own."
+    )
+
 
 class Additions(BuildHookInterface):  # type: ignore[type-arg]
     def dependencies(self) -> list[str]:

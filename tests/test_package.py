@@ -1,5 +1,6 @@
-"""What a packager gets: a wheel for all Pythons with all that belongs to it, and a source archive; reproducible."""
+"""What a packager gets: a wheel with all that belongs to it, and a source archive; reproducible."""
 
+import ast
 import platform
 import re
 import shutil
@@ -14,6 +15,7 @@ import pytest
 
 from dqshell import __version__
 from tests.cli.program import command, surroundings
+from tests.facts import Facts
 
 pytestmark = pytest.mark.slow
 
@@ -82,6 +84,15 @@ def test_an_editable_installation_has_no_compiled_module_that_could_hide_a_chang
     [wheel] = source.glob("dist/*.whl")
     assert not [name for name in zipfile.ZipFile(wheel).namelist() if name.endswith(".so")]
     assert not list(source.rglob("*.so"))
+
+
+def test_an_older_python_is_told_so_before_it_reads_the_program() -> None:
+    """pip builds the wheel before it looks at `requires-python`."""
+    hook = ROOT / "packages/hatch_build.py"
+    ast.parse(hook.read_bytes(), feature_version=(3, 10))
+    code = f"import hatchling.build, runpy, sys; sys.version_info = 3, 13, 5; runpy.run_path({str(hook)!r})"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (1, Facts("needs Python 3.15", "3.13", "install.md"))
 
 
 def test_without_a_compiler_the_wheel_is_pure(tmp_path: Path) -> None:
