@@ -54,7 +54,7 @@ _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 @data_options
 def inspect(call: Call, *directories: str, more_directories: list[str]) -> CommandResult:
     """Check a node's data directory for damage, without changing anything. DIR may also be a copy of the directory, or
-    a .tar.gz file of it. With -C, dqshell finds the directory of an application on this machine.
+    a .tar.gz or .tar.zst file of it. With -C, dqshell finds the directory of an application on this machine.
 
     The exit code is 1 if there is damage. If you name several directories, dqshell also tells you which of them has the
     newest data.

@@ -99,7 +99,8 @@ def recover(
     """Form a new cluster from the remaining nodes, after a majority of the voters has been lost for good.
 
     Stop all nodes first. Then run this command once, on one machine. DIR is the data directory of a remaining node, or
-    a .tar.gz file of it. Name all data directories that you still have, so that dqshell can use the newest data.
+    a .tar.gz or .tar.zst file of it. Name all data directories that you still have, so that dqshell can use the newest
+    data.
 
     Examples:
       dqshell recover /var/lib/app --keep 10.0.0.1:9001,10.0.0.2:9001

@@ -32,10 +32,11 @@ from ...data_directory.segments import may_be_segment
 from ...data_directory.source import PIECE_BYTES
 from ...errors import Error
 from ...errors.classes import reason_of
+from ...shell_command import shell_command
 from ...system.atomic_file import cannot, explained, free_space, scratch_file
 from ...system.interrupts import raise_if_interrupted
 from ...wording import readable_size
-from .packed import PackedFolder, is_packed
+from .packed import SUFFIX, PackedFolder, is_packed
 from .recover_directory import is_put_aside
 
 _DATA = re.compile(
@@ -48,6 +49,7 @@ _COMPANION_FILES |= {split(application.beside)[1] for application in application
 _MAX_SEARCH_DEPTH = 4  # directories; applications keep it up to three below their own
 _MAX_SEARCHED_DIRECTORIES = 2000
 _SPARE_DISK_BYTES = 1 << 24
+_UNPACK_BY_HAND = "Unpack what can be read with tar, and name that directory."
 
 
 class DataPlace:
@@ -127,6 +129,13 @@ def _places_inside(tar: _TarContents, shown: str, wanted: str) -> list[DataPlace
     whole = {folder for folder, name in map(split, tar.parts) if name in METADATA}
     around = tuple(f"{path}/" for path in matching if paths[path] in whole)
     matching = [path for path in matching if paths[path] in whole or not path.startswith(around)]
+    archives = {folder for folder, name in map(split, tar.parts) if name.endswith(SUFFIX)}
+    if all(paths[path] in archives for path in matching):
+        raise Error(
+            f"{matching[0]} is an archive, which dqshell cannot read inside a tar file",
+            advice=f"Name the archive's folder after you unpack it:\n  {shell_command('tar', '-xf', shown)}",
+        )
+    matching = [path for path in matching if paths[path] not in archives]
     # The copies that recoveries keep count only if there is nothing else.
     present = [path for path in matching if not any(map(is_put_aside, paths[path].split("/")))]
     return [DataPlace("", path, _FolderInTar(tar, paths[path])) for path in present or matching]
@@ -166,18 +175,18 @@ class _TarContents:
                 self.file = stack.enter_context(scratch_file())
                 with tarfile.open(path) as tar:
                     self._read(tar, is_plain=False)
+                    while tar.fileobj.read(PIECE_BYTES):  # the checksum is at the end
+                        raise_if_interrupted()
         except OSError as error:
-            advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else None
+            advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else _UNPACK_BY_HAND
             raise Error(f"cannot unpack {path}: {reason_of(error)}", advice=advice) from None
         except (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError) as error:
             if isinstance(error, tarfile.ReadError) and not tarfile.is_tarfile(path):
                 raise Error(
                     f"cannot read {path} as a node's data: it is not a tar file or directory",
-                    advice="Name a node's data directory, an archive, or a tar file that contains either.",
+                    advice="Name a node's data directory, a tar file that contains one, or an archive.",
                 ) from None
-            raise Error(
-                f"cannot unpack {path}: {error}", advice="Unpack what can be read with tar, and name that directory."
-            ) from None
+            raise Error(f"cannot unpack {path}: {error}", advice=_UNPACK_BY_HAND) from None
 
     def _read(self, tar: tarfile.TarFile, *, is_plain: bool) -> None:
         """Note where the wanted files are. `is_plain`: the tar file is not compressed, so they need no copy."""

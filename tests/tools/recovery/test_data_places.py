@@ -1,5 +1,6 @@
 """Where data directories are found: at a path, below it, in an archive."""
 
+import shutil
 import subprocess
 import tarfile
 from pathlib import Path
@@ -10,7 +11,9 @@ import pytest
 from dqshell.data_directory.directory import read_directory
 from dqshell.errors import Error
 from dqshell.tools.recovery.data_places import find_data
+from tests.cli.program import within
 from tests.data_directory.build import Home
+from tests.facts import Facts
 
 
 def home(path: Path) -> Home:
@@ -63,15 +66,29 @@ def test_files_with_two_names_are_links_in_an_archive(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("option", ["--gzip", "--zstd"])
-@pytest.mark.parametrize("fault", ["cut", "zeros"])
+@pytest.mark.parametrize("fault", ["cut", "zeros", "checksum"])
 def test_a_damaged_archive_is_named(tmp_path: Path, option: str, fault: str) -> None:
     (home(tmp_path / "node").path / "open-9").write_text(Random(1).randbytes(1 << 20).hex())
     archive = tmp_path / "packed"
-    subprocess.run(["tar", "-c", option, "-f", archive, "-C", tmp_path, "node"], check=True)
+    subprocess.run(["tar", "-c", option, "--blocking-factor=1000", "-f", archive, "-C", tmp_path, "node"], check=True)
     data = archive.read_bytes()
-    archive.write_bytes(data[:500_000] + (b"" if fault == "cut" else bytes(200_000) + data[700_000:]))
-    with pytest.raises(Error, match="cannot unpack"):
+    zeros = data[:500_000] + bytes(200_000) + data[700_000:]
+    archive.write_bytes({"cut": data[:500_000], "zeros": zeros, "checksum": data[:-4] + b"junk"}[fault])
+    with pytest.raises(Error, match="cannot unpack") as caught:
         shown(archive)
+    assert caught.value.advice == Facts("Unpack", "tar")
+
+
+def test_what_dqshell_has_archived_is_not_called_damaged_inside_a_tar_file(tmp_path: Path) -> None:
+    node, copies = home(tmp_path / "all/node").path, tmp_path / "all/copies"
+    assert within("archive", str(node), str(copies)).code == 0
+    subprocess.run(["tar", "-caf", "all.tar.zst", "all"], cwd=tmp_path, check=True)
+    assert shown(tmp_path / "all.tar.zst") == [f"{tmp_path}/all.tar.zst/all/node"]
+    done = within("inspect", f"{tmp_path}/all.tar.zst/all/copies")
+    assert (done.code, done.stdout, done.stderr) == (1, "", Facts("is an archive", "unpack", "tar -xf"))
+    shutil.rmtree(tmp_path / "all")
+    subprocess.run(done.stderr.splitlines()[-1], shell=True, cwd=tmp_path, check=True)
+    assert within("inspect", str(copies)).code == 0
 
 
 def test_a_directory_in_an_archive_can_be_named(tmp_path: Path) -> None:
