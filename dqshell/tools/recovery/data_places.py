@@ -19,7 +19,7 @@ import tarfile
 import zlib
 from collections.abc import Iterator, Sequence
 from compression.zstd import ZstdError
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from io import BufferedReader
 from lzma import LZMAError
 from posixpath import dirname, join, normpath, split
@@ -49,7 +49,10 @@ _COMPANION_FILES |= {split(application.beside)[1] for application in application
 _MAX_SEARCH_DEPTH = 4  # directories; applications keep it up to three below their own
 _MAX_SEARCHED_DIRECTORIES = 2000
 _SPARE_DISK_BYTES = 1 << 24
-_UNPACK_BY_HAND = "Unpack what can be read with tar, and name that directory."
+_IF_DAMAGED = (
+    "The node may be sound, so pack or copy its directory again. If you cannot, unpack what can be read with tar, and "
+    "name that directory."
+)
 
 
 class DataPlace:
@@ -130,12 +133,11 @@ def _places_inside(tar: _TarContents, shown: str, wanted: str) -> list[DataPlace
     around = tuple(f"{path}/" for path in matching if paths[path] in whole)
     matching = [path for path in matching if paths[path] in whole or not path.startswith(around)]
     archives = {folder for folder, name in map(split, tar.parts) if name.endswith(SUFFIX)}
-    if all(paths[path] in archives for path in matching):
+    if archive := next((path for path in matching if paths[path] in archives), ""):  # it may have the newest data
         raise Error(
-            f"{matching[0]} is an archive, which dqshell cannot read inside a tar file",
+            f"{archive} is an archive, which dqshell cannot read inside a tar file",
             advice=f"Name the archive's folder after you unpack it:\n  {shell_command('tar', '-xf', shown)}",
         )
-    matching = [path for path in matching if paths[path] not in archives]
     # The copies that recoveries keep count only if there is nothing else.
     present = [path for path in matching if not any(map(is_put_aside, paths[path].split("/")))]
     return [DataPlace("", path, _FolderInTar(tar, paths[path])) for path in present or matching]
@@ -175,18 +177,19 @@ class _TarContents:
                 self.file = stack.enter_context(scratch_file())
                 with tarfile.open(path) as tar:
                     self._read(tar, is_plain=False)
-                    while tar.fileobj.read(PIECE_BYTES):  # the checksum is at the end
-                        raise_if_interrupted()
+                    with suppress(EOFError):  # all files were read, and xz takes padding for a stream that is cut off
+                        while tar.fileobj.read(PIECE_BYTES):  # the checksum is at the end
+                            raise_if_interrupted()
         except OSError as error:
-            advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else _UNPACK_BY_HAND
+            advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else _IF_DAMAGED
             raise Error(f"cannot unpack {path}: {reason_of(error)}", advice=advice) from None
         except (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError) as error:
             if isinstance(error, tarfile.ReadError) and not tarfile.is_tarfile(path):
                 raise Error(
-                    f"cannot read {path} as a node's data: it is not a tar file or directory",
+                    f"cannot read {path} as a node's data: it is not a tar file or directory, or is damaged",
                     advice="Name a node's data directory, a tar file that contains one, or an archive.",
                 ) from None
-            raise Error(f"cannot unpack {path}: {error}", advice=_UNPACK_BY_HAND) from None
+            raise Error(f"cannot unpack {path}: {error}", advice=_IF_DAMAGED) from None
 
     def _read(self, tar: tarfile.TarFile, *, is_plain: bool) -> None:
         """Note where the wanted files are. `is_plain`: the tar file is not compressed, so they need no copy."""

@@ -76,15 +76,25 @@ def test_a_damaged_archive_is_named(tmp_path: Path, option: str, fault: str) -> 
     archive.write_bytes({"cut": data[:500_000], "zeros": zeros, "checksum": data[:-4] + b"junk"}[fault])
     with pytest.raises(Error, match="cannot unpack") as caught:
         shown(archive)
-    assert caught.value.advice == Facts("Unpack", "tar")
+    assert caught.value.advice == Facts("node may be sound", "again")
+
+
+@pytest.mark.parametrize("kind", ["gz", "bz2", "xz"])
+def test_zeros_behind_a_sound_tar_file_do_no_harm(tmp_path: Path, kind: str) -> None:
+    home(tmp_path / "node")
+    archive = tmp_path / "padded"
+    with tarfile.open(archive, f"w:{kind}") as tar:
+        tar.add(tmp_path / "node", "node")
+    archive.write_bytes(archive.read_bytes() + bytes(10240))
+    assert shown(archive) == [f"{archive}/node"]
 
 
 def test_what_dqshell_has_archived_is_not_called_damaged_inside_a_tar_file(tmp_path: Path) -> None:
     node, copies = home(tmp_path / "all/node").path, tmp_path / "all/copies"
     assert within("archive", str(node), str(copies)).code == 0
     subprocess.run(["tar", "-caf", "all.tar.zst", "all"], cwd=tmp_path, check=True)
-    assert shown(tmp_path / "all.tar.zst") == [f"{tmp_path}/all.tar.zst/all/node"]
-    done = within("inspect", f"{tmp_path}/all.tar.zst/all/copies")
+    assert shown(tmp_path / "all.tar.zst/all/node") == [f"{tmp_path}/all.tar.zst/all/node"]
+    done = within("inspect", f"{tmp_path}/all.tar.zst")  # the archive may have newer data than the node
     assert (done.code, done.stdout, done.stderr) == (1, "", Facts("is an archive", "unpack", "tar -xf"))
     shutil.rmtree(tmp_path / "all")
     subprocess.run(done.stderr.splitlines()[-1], shell=True, cwd=tmp_path, check=True)
