@@ -132,15 +132,21 @@ def _places_inside(tar: _TarContents, shown: str, wanted: str) -> list[DataPlace
     whole = {folder for folder, name in map(split, tar.parts) if name in METADATA}
     around = tuple(f"{path}/" for path in matching if paths[path] in whole)
     matching = [path for path in matching if paths[path] in whole or not path.startswith(around)]
-    archives = {folder for folder, name in map(split, tar.parts) if name.endswith(SUFFIX)}
-    if archive := next((path for path in matching if paths[path] in archives), ""):  # it may have the newest data
-        raise Error(
-            f"{archive} is an archive, which dqshell cannot read inside a tar file",
-            advice=f"Name the archive's folder after you unpack it:\n  {shell_command('tar', '-xf', shown)}",
-        )
+    _refuse_archives(tar, shown, {path: paths[path] for path in matching})
     # The copies that recoveries keep count only if there is nothing else.
     present = [path for path in matching if not any(map(is_put_aside, paths[path].split("/")))]
     return [DataPlace("", path, _FolderInTar(tar, paths[path])) for path in present or matching]
+
+
+def _refuse_archives(tar: _TarContents, shown: str, folders: dict[str, str]) -> None:
+    """Raise Error if one of these folders is an archive. To pass over it could hide the newest data."""
+    archives = {folder for folder, name in map(split, tar.parts) if name.endswith(SUFFIX)}
+    for path, folder in folders.items():
+        if folder in archives:
+            raise Error(
+                f"{path} is an archive, which dqshell cannot read inside a tar file",
+                advice=f"Name the archive's folder after you unpack it:\n  {shell_command('tar', '-xf', shown)}",
+            )
 
 
 def _may_be_data(name: str) -> bool:
