@@ -13,12 +13,13 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from io import BufferedReader
 from itertools import chain
-from select import POLLRDHUP, poll, select
+from select import POLLIN, POLLRDHUP, poll, select
 from typing import BinaryIO
 
 from ..errors.classes import InterfaceError, reason_of
 from ..system.decoding import encoding_of, recoded
 from ..system.environment import InputFile
+from ..system.interrupts import wait
 
 MAX_SCRIPT_DEPTH = 25  # levels of nested scripts, the same as in sqlite3
 PIECE_BYTES = 1 << 20  # bytes of a line that are processed together
@@ -105,6 +106,11 @@ def has_writer(file: BinaryIO | Iterable[bytes]) -> bool:
     hang_ups = poll()
     hang_ups.register(file, POLLRDHUP)  # type: ignore[arg-type]  # a pipe's POLLHUP is always reported
     return not hang_ups.poll(0)
+
+
+def has_more_within(file: BinaryIO | Iterable[bytes] | None, seconds: float) -> bool:
+    """False if the input is a pipe from which nothing comes in this time, not even its end. Raises Cancelled."""
+    return file is None or not is_piped(file) or wait(file.fileno(), POLLIN, seconds)  # type: ignore[attr-defined]
 
 
 def in_utf8(read: Callable[[], bytes]) -> Iterator[bytes]:

@@ -363,6 +363,7 @@ class Interpreter:
         session = self.session
         # A CREATE among the next items may be a reason to create a missing database, unless the session is read-only.
         session.creation.behind = () if session.readonly else behind
+        session.foreign_keys.following = self.resuming.following
         before = self.recent.latest
         try:
             if session.retry_rule.suspect and self.reads_script and self.options.keeps_going:

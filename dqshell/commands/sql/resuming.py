@@ -22,7 +22,7 @@ obeyed.
 """
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 
 from ...errors import Error, Refused
@@ -40,6 +40,7 @@ lazy from ...sql.resuming.shell_lines import replaces_file
 lazy from ...sql.resuming.withheld import WithheldRecord
 lazy from ..framework.dot_command import Shell
 lazy from ..prompt.other_shells import from_mysql
+lazy from .rest_of_input import rest_of_input
 lazy from .resumable import CommandUse, describe_line
 
 _MAX_WITHHELD_NUMBERS = 20  # numbers that are remembered for a script
@@ -100,6 +101,10 @@ class ResumeTracker:
         """Whether the current item belongs to a file or to stdin, if only through a saved query."""
         return any(source.file is not None for source in self._sources)
 
+    def following(self) -> Iterator[Statement]:
+        """The statements after the current item, as far as they can be seen."""
+        return rest_of_input(self._shell, self._sources, self.later)
+
     # The course of the input.
 
     def enter(self, source: ScriptPieces) -> None:
@@ -121,10 +126,10 @@ class ResumeTracker:
     def begin(self, item: Item, place: InputPlace) -> bool:
         """Take note of an item, before it is run or skipped. Returns whether the input goes on."""
         self.use = None
+        self._sources[-1].current = item
         if self._stage is _Stage.OFF:
             return True
         shell, ledger = self._shell, self._ledger
-        self._sources[-1].current = item
         if self._identity is None and not self._begin_input(item):
             return False
         if place.number == self._first and self._stage is _Stage.SKIPPING and not self._catch_up(item):

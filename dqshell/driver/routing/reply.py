@@ -159,6 +159,7 @@ class Result:
     rows_affected: int | None = None
     last_insert_id: int | None = None
     data_version: DataVersion | None = None  # from just before the query, if Session.run was asked for it
+    _seconds: float = 0.0  # that the node has taken for the first rows of a query
     _close: Callable[[], None] | None = None
 
     @classmethod

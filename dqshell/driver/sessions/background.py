@@ -307,6 +307,10 @@ class Pages:
             raise StopIteration
         return page
 
+    def pass_through(self, generator: Callable[[Iterator[Page]], Iterator[Page]]) -> None:
+        """Let the pages pass through this generator, also those that are read only to be discarded."""
+        self._pages = generator(self._pages)
+
     def close(self, in_finalizer: bool = False) -> None:
         """Give up the remaining pages."""
         if not self._is_over:

@@ -2,7 +2,7 @@
 
 If `books` refers to `authors` with ON DELETE CASCADE, then `DROP TABLE authors` also deletes books, without a word.
 foreign_keys.py refuses or reports such statements, and asks here first: `of_drop("authors")` returns ["books"],
-provided that a book really refers to an author. Only direct children count, and the queries change nothing.
+provided that a book really refers to an author. That means direct children, and the queries change nothing.
 """
 
 from collections.abc import Callable, Sequence
@@ -32,6 +32,19 @@ class Cascades:
     def of_drop(self, table: str) -> list[str]:
         """The other tables in which something happens if this one is dropped."""
         return self._tables_reached(table, f"main.{quoted(table)}")
+
+    def further(self, table: str, children: Sequence[str]) -> list[str]:
+        """The tables that these children of a dropped table may reach in turn, as far as the deletion cascades."""
+        reached = {fold(name): name for name in (table, *children)}
+        direct = len(reached)
+        emptied = [table]
+        for parent in emptied:  # the list grows meanwhile
+            for key in self._schema.foreign_keys_to(parent):
+                child = fold(key.table)
+                if key.on_delete == "CASCADE" and child in reached and child not in emptied:
+                    emptied.append(child)
+                    reached |= {fold(name): name for name in self.of_drop(child)}
+        return list(reached.values())[direct:]
 
     def of_delete(self, delete: Statement, params: Params) -> list[str]:
         """The other tables in which something happens if this DELETE is run.

@@ -15,25 +15,32 @@ the cases:
     DROP TABLE              of a table whose rows were copied to a successor: a similar table that the session has
                             declared, or any similar table if the script goes on to bring the dropped name back
     CREATE TABLE, RENAME    that brings back a table which this transaction has copied and dropped
+    DROP TABLE              outside a transaction, if the script brings the name back, and keeps the other tables
+    COMMIT                  of a transaction that has done that
 
-Any other DROP TABLE that reaches other tables gives a notice, unless the user has just confirmed that.
+Any other DROP TABLE that reaches other tables gives a notice, unless the user has just confirmed that. A program with
+autocommit is the exception. Nothing tells what it will do next, and nothing could bring the rows back. So its DROP
+TABLE leaves them alone, as in SQLite, unless the program has turned foreign keys on itself.
 """
 
 import logging
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from itertools import islice
 
 from ...errors import Refused
-from ...sqltext.quoting import fold, folded_name
+from ...sqltext.quoting import fold, quoted
 from ...sqltext.statement import ROLLBACK_TO, Statement
-from ...sqltext.target import StatementTarget, tables_read, target_of
+from ...sqltext.target import tables_read
 from ...sqltext.tokens import tokens
 from ...wire.values import Params
 from ..node.connection import Connection
 from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
+from .transaction import Transaction
 lazy from .cascades import Cascades
+lazy from .dropped_tables import DroppedTable, new_table, table_in_main
 
 _log = logging.getLogger(__name__)
 
@@ -64,31 +71,50 @@ def ignored_pragma(on: bool) -> str:
 
 
 class ForeignKeys:
-    """Checks the statements of one session for rows that foreign keys would delete by surprise."""
+    """Checks the statements of one session for rows that foreign keys would delete by surprise.
 
-    def __init__(self, link: Link) -> None:
+    `following` returns the statements that the script will run next. It is None if a program runs them one by one.
+    """
+
+    def __init__(self, link: Link, transaction: Transaction) -> None:
         self._link = link
+        self._transaction = transaction
+        self.following: Callable[[], Iterable[Statement]] | None = tuple
+        self._turned_off: Connection | None = None  # the connection on which we have done that for the last statement
         # All names of tables are folded.
         self._sources: dict[str, set[str]] = {}  # for each table that a query has filled, the tables that it has read
         self._repeats: dict[str, int] = {}  # for each such table, the statements in a row that added no new source
         self._declared: set[str] = set()  # tables that the session has created with a list of columns, or as temporary
         self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
-        # For each table that the open transaction has copied and then dropped, the tables that lost rows by the DROP.
-        self._dropped: dict[str, list[str]] = {}
+        self._dropped: list[DroppedTable] = []  # by the open transaction, if that has cost rows of other tables
         self.is_deferring = False  # PRAGMA defer_foreign_keys=ON was set outside a transaction; see `_defer_again`
         self.announced: Sequence[str] = ()  # the user has just agreed that the next statement reaches these tables
 
+    @contextmanager
+    def followed_by(self, following: Callable[[], Iterable[Statement]]) -> Iterator[None]:
+        """Set `following` for the statements of this block."""
+        outer, self.following = self.following, following
+        try:
+            yield
+        finally:
+            self.following = outer
+
+    @property
+    def _chosen(self) -> bool | None:
+        """What the user's last PRAGMA foreign_keys has set; None if there was none."""
+        pragmas = [setting.pragma for setting in self._link.settings.values() if setting.pragma]
+        values = [value for name, value in pragmas if name == "foreign_keys" and value]
+        return turns_on(values[-1]) if values else None
+
     def are_enforced(self, connection: Connection) -> bool:
         """Whether this connection enforces foreign keys. Raises DatabaseError."""
-        if self._link.is_bare:
-            # No database is open on the connection yet, so look at the PRAGMAs that are kept until one is opened.
-            pragmas = [setting.pragma for setting in self._link.settings.values() if setting.pragma]
-            values = [value for name, value in pragmas if name == "foreign_keys" and value]
-            return not values or turns_on(values[-1])
+        if self._link.is_bare:  # no database is open on the connection yet
+            return self._chosen is not False
         return connection.query("PRAGMA foreign_keys", reply_timeout=ReplyTimeout(self._link)).fetchall() == [(1,)]
 
     def check_pragma(self, connection: Connection, name: str, argument: str | None, in_transaction: bool) -> None:
         """Check a PRAGMA before it is sent. Raises DatabaseError."""
+        self._turn_on_again(connection)
         if argument is None:
             return
         if name == "defer_foreign_keys":
@@ -101,30 +127,24 @@ class ForeignKeys:
                 _log.info("SQLite ignores PRAGMA foreign_keys here, because a transaction is open")
                 self._link.listener.caveat(ignored_pragma(on))
 
-    def prepare(
-        self,
-        connection: Connection,
-        statement: Statement,
-        params: Params,
-        in_transaction: bool,
-        following: Iterable[str],
-    ) -> str:
+    def prepare(self, connection: Connection, statement: Statement, params: Params) -> str:
         """Call this last before a statement that may write is sent. Returns a notice for after its success, or "".
 
-        `following`: the next statements of the script, as far as they are known. Raises Refused, DatabaseError.
+        Raises Refused, DatabaseError.
         """
+        self._turn_on_again(connection)
+        in_transaction = self._transaction.is_open
         if not in_transaction:
             self._should_be_off = False
-        if not in_transaction or statement.control == ROLLBACK_TO:
             self._dropped.clear()
+        if self._dropped:
+            self._follow_dropped(statement)
         notice = ""
         announced, self.announced = self.announced, ()
         if statement.verb == "DROP":
-            notice = self._check_drop(connection, statement, following, announced, in_transaction)
+            notice = self._check_drop(connection, statement, announced)
         elif statement.verb == "DELETE" and self._should_be_off:
             self._check_delete(connection, statement, params)
-        elif statement.verb == "ALTER":
-            self._check_return(_new_table(statement.sql))
         elif statement.verb == "CREATE":
             self._note_creation(statement)
         elif statement.verb in ("INSERT", "REPLACE"):
@@ -156,7 +176,6 @@ class ForeignKeys:
         if target is None or target.kind != "table":
             return
         table = fold(target.name)
-        self._check_return(table)
         self._repeats.pop(table, None)
         if len(self._declared) > _MAX_REMEMBERED_TABLES:
             self._declared.clear()
@@ -196,27 +215,14 @@ class ForeignKeys:
     def _without_copy(self, cascades: Cascades, names: Sequence[str]) -> list[str]:
         return [name for name in names if not self._copies(cascades, fold(name))]
 
-    def _check_drop(
-        self,
-        connection: Connection,
-        statement: Statement,
-        following: Iterable[str],
-        announced: Sequence[str],
-        in_transaction: bool,
-    ) -> str:
+    def _check_drop(self, connection: Connection, statement: Statement, announced: Sequence[str]) -> str:
         """Refuse a DROP TABLE that costs rows which should stay. Returns the notice for its success, or "".
 
         The DROP *reaches* the tables in which foreign keys delete or change rows. `losing` are those of them whose rows
         the session has not copied to another table.
         """
-        table = _table_in_main(statement.target)
-        if not table:
-            return ""
-        # Rows that a table has lost do not matter if that table goes, too.
-        self._dropped = {
-            name: [child for child in lost if fold(child) != table] for name, lost in self._dropped.items()
-        }
-        if not self.are_enforced(connection):
+        table = table_in_main(statement.target)
+        if not (table and self.are_enforced(connection)):
             return ""
         cascades = self._cascades(connection)
         reached = cascades.of_drop(table)
@@ -224,42 +230,54 @@ class ForeignKeys:
             return ""
         losing = self._without_copy(cascades, reached)
         _log.info("DROP TABLE reaches %d tables by foreign keys; %d of them have no copy", len(reached), len(losing))
-        if losing:
-            self._check_loss(table, losing, self._copies(cascades, table), following, in_transaction)
+        copies = self._copies(cascades, table)
+        if losing and (self._should_be_off or self._is_rebuilt(table, losing, copies)):
+            raise self._refusal_of_drop(table, losing)
+        losing += self._without_copy(cascades, cascades.further(table, reached))
+        dropped = DroppedTable(table, losing, bool(copies), self._transaction.openers)
+        if losing and self._transaction.is_open:
+            self._dropped.append(dropped)
+        elif losing and self.following is not None:
+            if lost := dropped.lost_after(self.following()):
+                raise self._refusal_of_drop(table, lost)
+        elif losing and self._chosen is None:
+            _log.info("turning foreign keys off for this DROP TABLE, because the program may bring the table back")
+            self._turned_off = connection
+            connection.exec("PRAGMA foreign_keys=OFF")
+            return ""
         if set(reached) <= set(announced):
             return ""
         return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
 
-    def _check_loss(
-        self, table: str, losing: list[str], copies: list[str], following: Iterable[str], in_transaction: bool
-    ) -> None:
-        """Refuse a DROP TABLE that costs rows of the tables `losing`, if the session shows that they should stay.
+    def _turn_on_again(self, connection: Connection) -> None:
+        if self._turned_off is connection:
+            connection.exec("PRAGMA foreign_keys=ON")
+        self._turned_off = None
 
-        `copies` are the tables that the session has filled from the dropped one, and that are much like it.
-        """
-        has_successor = not self._declared.isdisjoint(copies)
-        is_rebuilt = has_successor or (copies and _comes_back(table, losing, following))
-        if self._should_be_off or is_rebuilt:
-            rows = f"rows of {', '.join(losing)}"
-            keep = _PRAGMA_ADVICE if in_transaction else "Run `PRAGMA foreign_keys=OFF` directly before the DROP"
-            advice = (
-                f"{keep}, to keep the {rows}. If those {rows} should be deleted or changed, run "
-                f"`DELETE FROM {table}` directly before the DROP, and no earlier."
+    def _is_rebuilt(self, table: str, losing: list[str], copies: list[str]) -> bool:
+        """Whether one of the `copies` is a successor of the table. Otherwise, they may only be archives."""
+        if not copies:
+            return False
+        following = self.following() if self.following else ()
+        return not self._declared.isdisjoint(copies) or bool(DroppedTable(table, losing, True).lost_after(following))
+
+    def _refusal_of_drop(self, table: str, losing: Sequence[str]) -> Refused:
+        in_transaction = self._transaction.is_open
+        rows = f"rows of {', '.join(losing)}"
+        keep = _PRAGMA_ADVICE if in_transaction else "Run `PRAGMA foreign_keys=OFF` directly before the DROP"
+        advice = f"{keep}, to keep the {rows}. {_delete_advice(table, rows)}"
+        if self._should_be_off:
+            advice += " In that case, leave the PRAGMA out."
+        if not in_transaction:
+            advice += (
+                " No transaction is open, so the earlier statements stay applied. Do not repeat them: run only "
+                "the added statement, the DROP and what follows, in one session."
             )
-            if self._should_be_off:
-                advice += " In that case, leave the PRAGMA out."
-            if not in_transaction:
-                advice += (
-                    " No transaction is open, so the earlier statements stay applied. Do not repeat them: run only "
-                    "the added statement, the DROP and what follows, in one session."
-                )
-            raise Refused(f"dropping {table} would delete or change {rows}: {self._why}", advice=advice)
-        if copies:  # the copy may only be an archive, so refuse only if the table comes back (`_check_return`)
-            self._dropped[table] = losing
+        return Refused(f"dropping {table} would delete or change {rows}: {self._why}", advice=advice)
 
     def _check_delete(self, connection: Connection, statement: Statement, params: Params) -> None:
         """Refuse a DELETE that costs rows of other tables, of which the session has made no copy."""
-        if not _table_in_main(statement.target):
+        if not table_in_main(statement.target):
             return
         cascades = self._cascades(connection)
         if losing := self._without_copy(cascades, cascades.of_delete(statement, params)):
@@ -268,14 +286,21 @@ class ForeignKeys:
                 advice=f"{_PRAGMA_ADVICE}, to keep those rows. If the rows should go, leave that PRAGMA out.",
             )
 
-    def _check_return(self, table: str) -> None:
+    def _follow_dropped(self, statement: Statement) -> None:
         """Refuse to bring back a table whose DROP has cost rows, as long as a rollback can save them."""
-        if losing := self._dropped.get(table):
-            raise Refused(
-                f"{table} is being rebuilt, and dropping it has deleted or changed rows of {', '.join(losing)}: "
-                f"{self._why}",
-                advice=f"ROLLBACK brings those rows back. {_PRAGMA_ADVICE}, to keep them.",
-            )
+        if statement.control == ROLLBACK_TO:
+            self._dropped = [dropped for dropped in self._dropped if not dropped.is_undone_by(statement)]
+        commits = self._transaction.would_commit(statement)
+        for dropped in self._dropped:
+            dropped.follow(statement)
+            is_rebuilt = dropped.is_copied and new_table(statement) == dropped.name
+            if dropped.lost and (commits or is_rebuilt):
+                rows = f"rows of {', '.join(dropped.lost)}"
+                raise Refused(
+                    f"{dropped.name} is being replaced, and dropping it has deleted or changed {rows}: {self._why}",
+                    advice=f"ROLLBACK brings those rows back. {_PRAGMA_ADVICE}, to keep them. "
+                    + _delete_advice(dropped.name, "rows"),
+                )
 
     @property
     def _why(self) -> str:
@@ -284,33 +309,6 @@ class ForeignKeys:
         return "unlike SQLite, dqlite enforces foreign keys by default"
 
 
-def _table_in_main(target: StatementTarget | None) -> str:
-    """The folded name of a target that may be a table in the schema main; otherwise ""."""
-    if target is None or target.kind != "table" or not target.may_be_in_main:
-        return ""
-    return fold(target.name)
-
-
-def _new_table(sql: str) -> str:
-    """The name that a CREATE TABLE or an ALTER TABLE ... RENAME TO gives to a table; otherwise ""."""
-    verb = next(tokens(sql), "")
-    target = target_of(sql, verb) if verb in ("CREATE", "ALTER") else None
-    if target is None or target.kind != "table":
-        return ""
-    if verb == "CREATE":
-        return fold(target.name)
-    change = list(islice(tokens(sql, target.end), 3))
-    if change[:-1] == ["RENAME", "TO"]:
-        return folded_name(change[-1])
-    return ""
-
-
-def _comes_back(table: str, children: Sequence[str], following: Iterable[str]) -> bool:
-    """Whether the following statements make a table of this name again, while one of its children is still there."""
-    left = set(map(fold, children))
-    for sql in following:
-        if next(tokens(sql), "") == "DROP":
-            left.discard(_table_in_main(target_of(sql, "DROP")))
-        elif _new_table(sql) == table:
-            return bool(left)
-    return False
+def _delete_advice(table: str, rows: str) -> str:
+    delete = f"DELETE FROM {table if table.isidentifier() else quoted(table)}"
+    return f"If those {rows} should be deleted or changed, run `{delete}` directly before the DROP, and no earlier."

@@ -257,9 +257,7 @@ class Sender:
         self._behind = state.counters.prepare(connection, statement, self._behind)
         if not statement.reads:
             values = () if isinstance(params, BulkWork) else params
-            script = self._creation.behind
-            following = (item.text for item in script) if script else ()
-            self._notice = state.foreign_keys.prepare(connection, statement, values, is_open, following)
+            self._notice = state.foreign_keys.prepare(connection, statement, values)
         return None
 
     # What goes around the statement.
@@ -532,8 +530,8 @@ class Sender:
                 raise
             _log.debug("the server could not begin the query, which means that the database is locked")
             raise Busy("database is locked", code=5, node=error.node) from None
-        state.has_read(is_confirmed, connection.last_used - limit.begun)
-        result = Result(connection.address)
+        result = Result(connection.address, _seconds=connection.last_used - limit.begun)
+        state.has_read(is_confirmed, result._seconds)
         result.columns = rows.columns
         if not rows.complete:
             state.rows = rows

@@ -87,7 +87,7 @@ class State:
         self.temporary = TemporaryObjects()
         self.counters = Counters(partial(ReplyTimeout, link), self.declared, self.temporary)
         self.reads = Reads()
-        self.foreign_keys = ForeignKeys(link)
+        self.foreign_keys = ForeignKeys(link, self.transaction)
         self.retry_rule = RetryRule(link, unsafe)
         self.load = Load(link)
         self.rows: Rows | None = None

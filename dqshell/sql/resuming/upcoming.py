@@ -16,9 +16,10 @@ from typing import BinaryIO, NamedTuple
 from ...errors import Error
 from ...errors.classes import Cancelled
 from ..script import Item, Script
-from ..script_file import has_writer
+from ..script_file import has_more_within, has_writer
 
 _MAX_BYTES_AHEAD = 16 << 20
+_MAX_SILENT_SECONDS = 5.0
 
 type Piece = tuple[str | bytes, list[Item]]
 
@@ -71,11 +72,23 @@ class ScriptPieces:
                 break
         return items
 
-    def further(self, may_wait: bool) -> Iterator[Item]:
+    def rest(self) -> Iterator[Item]:
+        """All items after the current one that can be seen. Raises Cancelled.
+
+        A pipe that falls silent counts as ended, because its writer may be waiting for our answer.
+        """
+        yield from self.at_hand()
+        try:
+            yield from self.further(may_wait=not _is_typed(self.file), patience=_MAX_SILENT_SECONDS)
+        except InputNotVisible:
+            if isinstance(self._failure, Cancelled):
+                raise self._failure from None
+
+    def further(self, may_wait: bool, patience: float | None = None) -> Iterator[Item]:
         """The items after those `at_hand`, which are read ahead if necessary.
 
         Raises InputNotVisible if there are too many, if reading fails, or if a pipe is still being written and
-        `may_wait` is false.
+        `may_wait` is false, or nothing comes for `patience` seconds.
         """
         size = 0
         for text, items in list(self._ahead):
@@ -83,7 +96,7 @@ class ScriptPieces:
             yield from items
         if self._failure is not None or not (may_wait or _is_complete(self.file)):
             raise InputNotVisible
-        while size < _MAX_BYTES_AHEAD:
+        while size < _MAX_BYTES_AHEAD and (patience is None or has_more_within(self.file, patience)):
             try:
                 piece = next(self._reading, None)
             except (Error, Cancelled, OSError) as failure:
@@ -99,5 +112,8 @@ class ScriptPieces:
 
 def _is_complete(file: BinaryIO | Iterable[bytes] | None) -> bool:
     """Whether the file can be read to its end without waiting for a writer, or for somebody who types."""
-    is_typed = isinstance(file, IOBase) and file.isatty()
-    return file is None or not (is_typed or has_writer(file))
+    return file is None or not (_is_typed(file) or has_writer(file))
+
+
+def _is_typed(file: BinaryIO | Iterable[bytes] | None) -> bool:
+    return isinstance(file, IOBase) and file.isatty()
