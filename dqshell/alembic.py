@@ -105,7 +105,7 @@ class _Orphans:
 
 def _is_too_late(cursor: Any) -> bool:
     """Whether PRAGMA foreign_keys would have no effect, because the transaction has done more than read."""
-    return bool(cursor.connection.in_transaction and not cursor.connection.has_only_read)
+    return bool(cursor.connection.in_transaction and not cursor.connection.beginning.has_only_read)
 
 
 def _discard(_: object, record: Any) -> None:

@@ -3,6 +3,7 @@
 This is SQLAlchemy's own dialect for SQLite over `dqshell.driver`. What differs is listed in docs/reference/library.md.
 """
 
+from collections.abc import Callable
 from contextlib import suppress
 from importlib import import_module
 from types import ModuleType
@@ -100,6 +101,14 @@ class Dialect(SQLiteDialect):
                 host = f"{host}:{url.port}"
             servers.insert(0, host)
         return [",".join(servers), url.database], settings
+
+    def on_connect(self) -> Callable[[Any], None]:
+        """Keep CREATE and RELEASE inside the transaction, so that a migration or a `begin()` block is atomic."""
+
+        def keep_in_transaction(dbapi_connection: Any) -> None:
+            dbapi_connection.beginning.commits_early = False
+
+        return keep_in_transaction
 
     def initialize(self, connection: Any) -> None:
         super().initialize(connection)

@@ -302,7 +302,7 @@ CLUSTER = _table(
         "begin",
         choice("optimistic", "deferred", "immediate", "sqlite3"),
         "choose when a transaction begins in Python programs that use dqshell's driver. With `optimistic`, the first "
-        "write begins it, and fails if another client has written since the first query. With `deferred`, any "
+        "write begins it, and fails if the result of an earlier query has changed. With `deferred`, any "
         "statement begins a transaction. With `immediate`, any statement begins one, and waits for other "
         "writers. With `sqlite3`, only INSERT, REPLACE, UPDATE and DELETE begin one, and earlier queries are not "
         "checked",

@@ -67,7 +67,8 @@ def test_a_transaction_lasts_until_it_is_committed(connection: DatabaseConnectio
     assert rows_elsewhere(connection) == [(1, "x")]
 
 
-def test_a_savepoint_belongs_to_a_transaction(connection: DatabaseConnection) -> None:
+def test_a_savepoint_after_a_write_belongs_to_its_transaction(connection: DatabaseConnection) -> None:
+    connection.execute("INSERT INTO t VALUES (3, 4)")
     connection.execute("SAVEPOINT s")
     connection.execute("INSERT INTO t VALUES (1, 2)")
     connection.execute("RELEASE s")

@@ -2,14 +2,16 @@
 
 import re
 import sqlite3
+import time
 from contextlib import closing
+from subprocess import DEVNULL, PIPE, Popen
 
 import pytest
 
 from dqshell import driver
 from dqshell.driver.sessions.foreign_keys import turns_on
 from dqshell.errors import BusySnapshot, Error, Refused
-from tests.cli.program import within
+from tests.cli.program import command, surroundings, within
 from tests.facts import Facts
 
 SCHEMA = """CREATE TABLE users (id INTEGER PRIMARY KEY, name);
@@ -109,6 +111,142 @@ def test_the_rest_of_a_script_shows_a_rebuild_outside_a_transaction(program, clu
     assert done.code == code
     if code:
         assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
+# Reloading a table without a copy.
+
+DROP = "DROP TABLE IF EXISTS users;"
+CREATE = "CREATE TABLE users (id INTEGER PRIMARY KEY, name); INSERT INTO users VALUES (1, 'b');"
+RELOAD = DROP + CREATE
+NEW_ORDERS = "CREATE TABLE orders (user REFERENCES users ON DELETE CASCADE);"
+ITEMS = """DROP TABLE orders; CREATE TABLE orders (user UNIQUE REFERENCES users ON DELETE CASCADE);
+    CREATE TABLE items (o REFERENCES orders (user) ON DELETE CASCADE);
+    INSERT INTO orders VALUES (1); INSERT INTO items VALUES (1);"""
+LOSING = {
+    "the same rows": RELOAD,
+    "a rename": f"CREATE TABLE new (id INTEGER PRIMARY KEY, name); {DROP} ALTER TABLE new RENAME TO USERS;",
+    "new orders": f"{RELOAD} INSERT INTO orders VALUES (1), (1);",
+    "a late copy": f"{RELOAD} CREATE TABLE new AS SELECT * FROM orders; DROP TABLE orders;",
+    "a savepoint after it": f"{DROP} SAVEPOINT s; ROLLBACK TO s; RELEASE s; {CREATE}",
+}
+HARMLESS = {
+    "the whole schema": f"{DROP} DROP TABLE orders; {CREATE} {NEW_ORDERS}",
+    "table by table": f"{RELOAD} DROP TABLE orders; {NEW_ORDERS}",
+    "orders emptied, too": f"{RELOAD} DELETE FROM orders;",
+    "the advice": f"DELETE FROM users; {RELOAD}",
+    "gone again": f"{RELOAD} {DROP}",
+}
+
+
+def one_by_one(program, script):
+    with program:
+        for sql in script.split(";"):
+            program.execute(sql)
+
+
+WAYS = {
+    "script": lambda program, script: program.executescript(script),
+    "transaction": lambda program, script: program.executescript(f"BEGIN; {script} COMMIT"),
+    "savepoint": lambda program, script: program.executescript(f"SAVEPOINT a; {script} RELEASE a"),
+    "execute": one_by_one,
+}
+
+
+def users_and_orders(program):
+    return program.execute("SELECT * FROM users, orders").fetchall()
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("script", LOSING)
+def test_a_reload_that_would_cost_the_children_is_refused(program, way, script):
+    program.executescript(SCHEMA.format("CASCADE"))
+    with pytest.raises(Refused, match="orders") as caught:
+        WAYS[way](program, LOSING[script])
+    assert "`DELETE FROM users`" in caught.value.advice
+    program.rollback()
+    assert users_and_orders(program) == [(1, "a", 1)]
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("script", HARMLESS)
+def test_a_reload_that_gives_up_the_children_goes_on(program, way, script):
+    program.executescript(SCHEMA.format("CASCADE"))
+    WAYS[way](program, HARMLESS[script])
+    assert program.execute("SELECT * FROM orders").fetchall() == []
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_the_children_of_children_count(program, way):
+    program.executescript(SCHEMA.format("CASCADE") + ITEMS)
+    with pytest.raises(Refused, match="items"):
+        WAYS[way](program, HARMLESS["table by table"])
+    program.rollback()
+    assert program.execute("SELECT * FROM items").fetchall() == [(1,)]
+
+
+def test_a_drop_that_was_rolled_back_does_not_count(program):
+    program.executescript(f"{SCHEMA.format('CASCADE')} BEGIN; SAVEPOINT s; {RELOAD} ROLLBACK TO s; COMMIT")
+    assert users_and_orders(program) == [(1, "a", 1)]
+
+
+def test_a_program_cannot_commit_after_it_has_caught_the_refusal(program):
+    program.executescript(SCHEMA.format("CASCADE"))
+    for sql in f"CREATE TABLE {SAVE_AND_DROP}".split(";"):
+        program.execute(sql)
+    with pytest.raises(Refused):
+        program.execute("ALTER TABLE saved RENAME TO users")
+    with pytest.raises(Refused):
+        program.commit()
+    program.rollback()
+    assert users_and_orders(program) == [(1, "a", 1)]
+
+
+@pytest.mark.parametrize(("first", "left"), [("", [(1, "b", 1)]), ("PRAGMA foreign_keys=ON;", [])])
+def test_with_autocommit_a_drop_does_what_it_does_in_sqlite3(program, first, left):
+    program.autocommit = True
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as referee:
+        for connection in referee, program:
+            one_by_one(connection, SCHEMA.format("CASCADE") + first + RELOAD)
+            assert users_and_orders(connection) == left
+    program.execute("DELETE FROM users")  # foreign keys are enforced again
+    assert program.execute("SELECT * FROM orders").fetchall() == []
+
+
+FILLER = "SELECT 1 WHERE 0; -- " + "." * 70_000 + "\n"  # more than is read at once
+INPUTS = {
+    "stdin": ([], f"{RELOAD}\n"),
+    "far apart": ([], f"{DROP}\n{FILLER * 2}{CREATE}\n"),
+    "--yes": (["--yes", RELOAD], ""),
+    "--transaction": (["--transaction", RELOAD], ""),
+    "--keep-going": (["--keep-going", f"BEGIN; {RELOAD} COMMIT;"], ""),
+    "two options": (["-e", DROP, "-e", CREATE], ""),
+    "--read": (["-e", DROP, "--read", "create.sql"], ""),
+    ".read": ([], f"{DROP}\n.read create.sql\n"),
+    "after .read": ([], f".read drop.sql\n{CREATE}\n"),
+    ".import": ([], f"{DROP}\n.import --csv users.csv users\n"),
+}
+
+
+@pytest.mark.parametrize("form", INPUTS)
+def test_the_shell_sees_a_reload_in_any_form_of_input(program, cluster, database, form, tmp_path, monkeypatch):
+    program.executescript(SCHEMA.format("CASCADE"))
+    monkeypatch.chdir(tmp_path)
+    for name, text in {"create.sql": CREATE, "drop.sql": DROP, "users.csv": "id,name\n1,b"}.items():
+        (tmp_path / name).write_text(f"{text}\n")
+    words, stdin = INPUTS[form]
+    done = within("-s", ",".join(cluster.addresses), database, *words, stdin=stdin)
+    assert (done.code, done.stderr) == (7, Facts("orders", "DELETE FROM users")), done
+    assert users_and_orders(program) == [(1, "a", 1)]
+
+
+def test_the_shell_waits_for_the_rest_of_a_slow_pipe(program, cluster, database):
+    program.executescript(SCHEMA.format("CASCADE"))
+    words = command("-s", ",".join(cluster.addresses), database)
+    with Popen(words, stdin=PIPE, stderr=DEVNULL, text=True, env=surroundings()) as shell:
+        print(DROP, file=shell.stdin, flush=True)
+        time.sleep(1)
+        shell.communicate(f"{CREATE}\n")
+    assert (shell.returncode, users_and_orders(program)) == (7, [(1, "a", 1)])
 
 
 def test_after_an_ignored_pragma_only_what_would_lose_rows_is_refused(program):

@@ -193,7 +193,8 @@ class AllOrNothing(RuleBasedStateMachine):
         is_first = not self.referee.in_transaction or self.has_failed
         is_immediate = begins and is_first and (self.begin in ("immediate", "optimistic") or sql in WITHOUT_EFFECT)
         self.may_have_lock |= is_immediate or verb == "INSERT" or sql == "BEGIN IMMEDIATE"
-        if begins and not self.referee.in_transaction:
+        is_ended_by_release = self.begin == "optimistic" and verb == "SAVEPOINT"
+        if begins and not (self.referee.in_transaction or is_ended_by_release):
             self.referee.execute("BEGIN")
 
     def _execute(self, sql: str, accident: int | None) -> None:

@@ -1,43 +1,35 @@
 """PEP 249 (DB-API 2.0) over a Session: connections with transactions, and cursors.
 
-The first write begins a transaction, which lasts until `commit` or `rollback`; the setting `begin` has other choices.
+The first write begins a transaction, which lasts until `commit` or `rollback`; beginning.py has the exact rules.
 With `autocommit`, only an explicit BEGIN begins a transaction. After a transaction was lost with its leader, every
 statement raises TransactionLost until `rollback`.
 
 A node sends one result at a time. So before the next statement, the unread rows of the last one are read into memory.
 """
 
-import logging
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from itertools import islice
 from os import getpid
 from threading import RLock
 from typing import Any
-from warnings import warn
 
 from ... import errors
 from ...config.schema import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
 from ...errors.facts import Effect
-from ...sqltext.pragmas import WRITING_PRAGMAS
-from ...sqltext.quoting import fold
-from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, SAVEPOINT, Statement, parsed, statements
+from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, statements
 from ...wording import counted
 from ..node.connection import Connection
 from ..node.signals import came_after_commit, verdict_of
 from ..quirks.releases import LOSES_RETURNING
 from ..routing.reply import Result
-from ..sessions.foreign_keys import ignored_pragma, turns_on
-from ..sessions.ignored_pragmas import without_effect
 from ..sessions.session import Session
-from ..sessions.transaction import Stage
 from .adapting import sql_parameters
+from .beginning import Beginning
 from .executemany import ManyRows, after_changes
 from .fetching import Unfetched, row_maker
-from .first_query import FirstQuery
-
-_log = logging.getLogger(__name__)
 
 type Parameters = Sequence[object] | Mapping[str, object]
 type RowFactory = Callable[[Any, Any], Any]
@@ -67,14 +59,6 @@ def autocommit_flag(autocommit: object) -> bool:
         raise ConfigurationError(f"autocommit: expected {error}") from None
 
 
-# The verbs of the statements before which no transaction is begun. "" is the verb of an empty statement.
-_BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))
-# Returns 1 for a temporary table without triggers, which could write to the database.
-_IS_TEMPORARY = (
-    "SELECT min(type = 'table') FROM sqlite_temp_master WHERE tbl_name = ? COLLATE NOCASE AND type <> 'index'"
-)
-
-
 class DatabaseConnection:
     """A connection of PEP 249, as `connect` returns it. Use it from one thread at a time.
 
@@ -90,14 +74,13 @@ class DatabaseConnection:
 
     def __init__(self, session: Session, autocommit: bool = False, begin: str = "optimistic") -> None:
         self.session = session
+        session.foreign_keys.following = None
         self.row_factory: RowFactory | None = None
         self.text_factory: Callable[[bytes], Any] = str
         self.is_supervised = False  # True while run_transaction runs; only that function may end the transaction
         self._autocommit = autocommit
-        self._begin = begin  # the setting: "optimistic", "deferred", "immediate" or "sqlite3"
+        self.beginning = Beginning(session, begin)
         self._level = ""  # what `isolation_level` was set to
-        self._first_query = FirstQuery(session)
-        self._is_begun_by_query = False  # whether a query has begun the open transaction
         self._arriving: Unfetched | None = None  # the rows of the last result, which the node may still be sending
         self._many: ManyRows | None = None  # the running executemany, whose iterator of rows may run statements, too
         self._is_closed = False
@@ -143,13 +126,7 @@ class DatabaseConnection:
     @property
     def in_transaction(self) -> bool:
         """Whether a transaction is open, or was lost or refused and not rolled back yet."""
-        return self.session.transaction.in_progress or self._first_query.is_outdated
-
-    @property
-    def has_only_read(self) -> bool:
-        """Whether a query has begun the open transaction, which has neither changes nor savepoints."""
-        transaction = self.session.transaction
-        return self._is_begun_by_query and transaction.openers == [BEGIN] and not transaction.has_changes
+        return self.beginning.in_transaction
 
     @property
     def has_returning(self) -> bool:
@@ -190,7 +167,7 @@ class DatabaseConnection:
         self._notice_fork()
         with self._lock:
             self._check_open()
-            self._first_query.forget()
+            self.beginning.forget_queries()
             if self.in_transaction:
                 if sql == ROLLBACK:
                     self._arriving = None  # the session gives up these rows
@@ -201,7 +178,14 @@ class DatabaseConnection:
         self._is_closed = True
         self._notice_fork()
         with self._lock:  # closing between another thread's BEGIN and its statement would apply that at once
-            self.session.close()
+            try:
+                self.beginning.warn_of_discarding()  # this raises if the program has turned warnings into errors
+            finally:
+                self.session.close()
+
+    def __del__(self) -> None:
+        if self._process == getpid():
+            self.beginning.warn_of_discarding()
 
     def _check_open(self) -> None:
         if self._is_closed:
@@ -216,8 +200,8 @@ class DatabaseConnection:
             # Another thread of the parent may have held the lock during the fork.
             self._process, self._lock = getpid(), RLock()
             # A program that has only read has nothing to lose, so the child need not roll back.
-            has_only_read = self.has_only_read
-            self._first_query.forget()
+            has_only_read = self.beginning.has_only_read
+            self.beginning.leave_to_parent()
             self.session.check()
             if has_only_read:
                 self.session.transaction.ended()
@@ -228,34 +212,16 @@ class DatabaseConnection:
         if arriving is not None:
             arriving.receive()
 
-    def _prepare(self, statement: Statement, may_begin: bool) -> None:
-        """Get ready for a statement: receive what is left of the last result, and begin a transaction if necessary.
-
-        No transaction is begun while one is open, or while a lost one awaits `rollback`. A transaction whose BEGIN has
-        failed (Stage.UNBEGUN) also counts as lost, but it has lost no work. So it needs no `rollback`, and the program
-        may just try its statement again, as in sqlite3.
-        """
+    def _prepare(self, statement: Statement) -> None:
+        """Get ready for a statement: check that it may run, and finish what is left of the last one."""
         self._check_open()
-        ends = statement.control in (BEGIN, COMMIT, ROLLBACK)
-        if ends and (self.is_supervised or self._many):
+        if statement.control in (BEGIN, COMMIT, ROLLBACK) and (self.is_supervised or self._many):
             owner = "run_transaction" if self.is_supervised else "executemany"
             raise ProgrammingError(f"{statement.verb} is refused while {owner} is running")
         self.check_supervised()
         self._receive()
         if self._many is not None:
             self._many.flush()
-        transaction = self.session.transaction
-        if ends or statement.verb == "VACUUM":  # the program expects no transaction after these
-            if statement.control in (COMMIT, ROLLBACK) and self._first_query.version and not transaction.in_progress:
-                self.session.run(BEGIN)  # so that its COMMIT or ROLLBACK finds one
-            self._first_query.forget()
-        if transaction.is_open:
-            if self._first_query.version is not None and self._writes_to_database(statement):
-                self._first_query.allow_write()
-        elif not transaction.is_lost or transaction.stage is Stage.UNBEGUN:
-            self._is_begun_by_query = False
-            if may_begin and not (ends or self._autocommit) and self._belongs_in_transaction(statement):
-                self._begin_for(statement)
 
     def check_supervised(self) -> None:
         """Raise OperationalError if the function of run_transaction has caught the error that ended its transaction."""
@@ -264,41 +230,6 @@ class DatabaseConnection:
                 "the transaction was rolled back by an earlier error",
                 advice="Do not catch an error of OR ROLLBACK or RAISE(ROLLBACK) inside run_transaction.",
             ).amended(Effect.NOTHING_OF_IT_APPLIED)
-
-    def _belongs_in_transaction(self, statement: Statement) -> bool:
-        """After a query, even `PRAGMA user_version = 2` is a part of the transaction that the program has in mind."""
-        if statement.pragma and statement.pragma[0] in WRITING_PRAGMAS:
-            return self._first_query.version is not None and not (statement.reads or self._first_query.is_only_pragma)
-        return statement.verb not in _BEGIN_NO_TRANSACTION
-
-    def _begin_for(self, statement: Statement) -> None:
-        """Begin a transaction, if the setting `begin` demands one for this statement."""
-        session = self.session
-        if self._begin == "sqlite3":
-            if statement.changes_rows:
-                self._first_query.allow_write()
-        elif self._begin != "optimistic":
-            session.run("BEGIN IMMEDIATE" if self._begin == "immediate" or statement.writes else BEGIN)
-            self._is_begun_by_query = statement.reads
-            if statement.writes:
-                self._first_query.allow_write()  # it may have read in an earlier one; see `_allow_foreign_keys`
-        else:
-            session.transaction.ended()  # if the last BEGIN has failed, that must not stop a query
-            if statement.control == SAVEPOINT or self._writes_to_database(statement):
-                self._first_query.allow_write()
-            elif statement.writes:  # to a temporary table, which needs no lock
-                session.run(BEGIN)
-            elif statement.makes_temporary:  # it may copy rows
-                self._first_query.note()
-
-    def _writes_to_database(self, statement: Statement) -> bool:
-        """Whether the statement may write, and not only to a temporary table."""
-        if not (self.session.temporary.are_there and (statement.changes_rows or statement.verb == "DROP")):
-            return statement.writes
-        target = statement.target
-        if target is None or target.kind != "table" or fold(target.schema) not in ("", "temp"):
-            return True
-        return self.session.run(_IS_TEMPORARY, [target.name]).fetchall() != [(1,)]
 
     def _take_turn(self) -> RLock:
         """Acquire the connection's lock, and return it for the caller to release.
@@ -318,72 +249,27 @@ class DatabaseConnection:
         """Run a statement for a cursor. Returns the result, and its rows if it has any."""
         lock = self._take_turn()
         try:
-            self._prepare(statement, may_begin)
-            if statement.verb == "PRAGMA" and not values:
-                if may_begin and self._needs_version:
-                    self._first_query.note_pragma(statement)
-                result = self._pragma(statement)
-            elif statement.reads and may_begin and self._needs_version:
-                result = self.session.run(statement, values, with_version=True)
-                self._first_query.version = result.data_version
-            else:
-                self._first_query.is_only_pragma = False
-                result = self.session.run(statement, values)
+            self._prepare(statement)
+            result = self.beginning.run(statement, values, may_begin and not self._autocommit)
             if result.columns is None:
                 return result, None
             self._arriving = rows = Unfetched(result.pages)
             return result, rows
         except (BusySnapshot, ProgrammingError) as error:
-            raise _for_programs(error) from error.__cause__
+            raise _for_programs(error, self.beginning.objection) from error.__cause__
         finally:
             lock.release()
-
-    @property
-    def _needs_version(self) -> bool:
-        """Whether a query is the first one that a later write may rest on, and no transaction protects that write."""
-        if self._begin != "optimistic" or self._autocommit or self.session.readonly:
-            return False
-        return self._first_query.version is None and not self.in_transaction
-
-    def _pragma(self, statement: Statement) -> Result:
-        """Run a PRAGMA. busy_timeout is answered here, without asking the node."""
-        name, argument = statement.pragma or ("", None)
-        session = self.session
-        if name == "busy_timeout" and (argument is None or argument.isdecimal()):  # the client does the waiting
-            _log.debug("PRAGMA busy_timeout is answered here, and not sent")
-            if argument is not None:
-                session.limits.busy = int(argument) / 1000
-            return Result.of_value(session.node, "timeout", round(session.limits.busy * 1000))
-        if name == "foreign_keys" and argument is not None and session.transaction.is_open:
-            self._allow_foreign_keys(turns_on(argument))
-        result = session.run(statement)
-        if not result.columns and (reason := without_effect(session, statement)):
-            warn(reason, RuntimeWarning, stacklevel=5)
-        return result
-
-    def _allow_foreign_keys(self, on: bool) -> None:
-        """Before PRAGMA foreign_keys, which SQLite ignores inside a transaction: end the transaction, or warn.
-
-        It is ended if a mere query has begun it, because in sqlite3 the PRAGMA works after queries. The next write is
-        then checked like one that follows a query outside a transaction.
-        """
-        if self.session.run("PRAGMA foreign_keys").fetchall() == [(on,)]:
-            return
-        if self.has_only_read:
-            self._first_query.note()
-            self.session.run(ROLLBACK)
-        else:
-            warn(ignored_pragma(on), RuntimeWarning, stacklevel=6)
 
     def run_many(self, work: ManyRows, rows: Iterable[Parameters]) -> None:
         """Run a statement for many rows: inside a transaction, for all or none."""
         lock = self._take_turn()
         try:
-            self._prepare(work.statement, may_begin=True)
+            self._prepare(work.statement)
+            self.beginning.prepare(work.statement, may_begin=not self._autocommit)
             with self.session.atomic(write=True) if self.in_transaction else nullcontext():
                 self._run_many(work, rows)
         except (BusySnapshot, ProgrammingError) as error:
-            raise _for_programs(error) from error.__cause__
+            raise _for_programs(error, self.beginning.objection) from error.__cause__
         finally:
             lock.release()
 
@@ -397,11 +283,12 @@ class DatabaseConnection:
                 self._receive()
 
 
-def _for_programs(error: Error) -> Error:
-    """The error of a session as this interface raises it."""
+def _for_programs(error: Error, objection: str) -> Error:
+    """The error of a session as this interface raises it. `objection` is that of the earlier queries, if any."""
     if isinstance(error, BusySnapshot):
+        why = f", and {objection}" if objection else ""
         return error.amended(
-            reason=f"{error.reason}: another connection wrote after this one had read (see the setting `begin`)",
+            reason=f"{error.reason}: another connection wrote after this one had read{why} (see the setting `begin`)",
             advice="Roll back, and run the transaction again. To wait for other writers before the first query, use "
             "run_transaction, or connect with begin=immediate.",
         )
@@ -526,10 +413,13 @@ class Cursor:
                 raise
             raise after_changes(error, "only the commit that precedes the script") from None
         applied = 0
-        for number, statement in enumerate(statements(script), 1):
+        waiting = deque(statements(script))
+        for number in range(1, len(waiting) + 1):
+            statement = waiting.popleft()
             commits = connection.session.transaction.would_commit(statement)
             try:
-                _, rows = connection.run(statement, may_begin=False)
+                with connection.session.foreign_keys.followed_by(lambda: waiting):
+                    _, rows = connection.run(statement, may_begin=False)
                 for _ in rows.left if rows else ():
                     pass
             except BaseException as error:

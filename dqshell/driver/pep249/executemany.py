@@ -15,7 +15,7 @@ from contextlib import suppress
 from itertools import chain, islice
 from typing import Any
 
-from ...errors import Error, NotApplied, OperationalError, Outcome, ProgrammingError
+from ...errors import Error, NotApplied, OperationalError, Outcome, ProgrammingError, Refused
 from ...errors.classes import LocalProtocolError, PartlyDone
 from ...errors.facts import Effect, Partial
 from ...sqltext.counters import counters_called
@@ -245,4 +245,6 @@ def _partly_applied(error: Error, applied: str) -> Error:
         error = error.converted(PartlyDone).amended(contact=error.contact)
     if error.outcome is Outcome.UNKNOWN:  # its advice says how to find out
         return error.amended(partial=Partial(applied))
-    return error.amended(Effect.APPLIED, partial=Partial(applied), advice="Repeat only the part that was not applied.")
+    way_on = f"{error.advice} " if isinstance(error, Refused) and error.advice else ""
+    advice = f"{way_on}Repeat only the part that was not applied."
+    return error.amended(Effect.APPLIED, partial=Partial(applied), advice=advice)

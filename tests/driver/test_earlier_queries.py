@@ -1,6 +1,7 @@
 """By default, a query begins no transaction, and yet a write that rests on it loses nobody's update."""
 
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 from threading import Timer
 
@@ -66,6 +67,12 @@ def outdated(counter, program):
 
 def node_connection(program):
     return program.session._state.link.connection
+
+
+def read_much(program):
+    """Run queries whose parameters are more than is remembered."""
+    for letter in "abcde":
+        program.execute("SELECT * FROM log WHERE n = ?", [letter * (1 << 20)]).fetchall()
 
 
 def test_a_query_begins_no_transaction(counter, program):
@@ -193,7 +200,7 @@ def test_run_transaction_reads_anew_and_has_the_lock(counter, program):
 
 @pytest.mark.parametrize(
     "query",
-    ["SELECT n FROM counter WHERE n > 5", "VALUES ((SELECT n FROM counter))", MANY_ROWS],
+    ["SELECT n FROM counter WHERE n > 0", "VALUES ((SELECT n FROM counter))", MANY_ROWS],
     ids=["no rows", "values", "unfetched rows"],
 )
 def test_any_query_counts(counter, program, query):
@@ -247,17 +254,222 @@ def test_a_reader_may_set_savepoints(counter):
     program.execute("RELEASE a")
 
 
+# What has not changed refuses nothing.
+
+LOG = "INSERT INTO log VALUES (random())"
+MANY_PAGES = MANY_ROWS.replace("100000", "5000")
+READS = {
+    "a row": lambda program: program.execute(READ).fetchall(),
+    "parameters": lambda program: program.execute("SELECT n, ?, ?, ? FROM counter", [b"\0", 0.5, "\udcff"]).fetchall(),
+    "nothing fetched": lambda program: program.execute(READ),
+    "many pages": lambda program: program.execute(MANY_PAGES).fetchall(),
+    "a dropped cursor": lambda program: program.execute(MANY_PAGES).fetchone(),
+    "a closed cursor": lambda program: program.execute(MANY_PAGES).close(),
+    "again and again": lambda program: [program.execute(READ).fetchall() for _ in range(3)],
+    "chance, too": lambda program: [program.execute(sql).fetchall() for sql in (READ, *["SELECT random()"] * 2)],
+    "then a table": lambda program: [program.execute(sql) for sql in (READ, "CREATE TABLE t (a)")],
+    "a copy": lambda program: program.execute("CREATE TABLE t AS SELECT n, ? FROM counter -- all", [1]),
+    "a temporary copy": lambda program: program.execute(f"CREATE TEMP TABLE t AS WITH c AS ({READ}) SELECT * FROM c"),
+}
+
+
+@pytest.mark.parametrize("read", READS)
+def test_a_write_is_refused_only_if_what_was_read_has_changed(counter, read):
+    program = counter.connect()
+    READS[read](program)
+    counter.other.execute(LOG)
+    program.execute(ADD_ONE)
+    program.execute("DROP TABLE IF EXISTS t")
+    program.commit()
+    READS[read](program)
+    counter.other.execute(ADD_ONE)
+    with pytest.raises(BusySnapshot, match="FROM counter"):
+        program.execute(SET)
+    assert counter.value == 2
+
+
+@pytest.mark.parametrize(("old", "new"), [("-1", "-2"), ("1", "1.0"), ("'1'", "1"), ("'a'", "x'61'"), ("''", "NULL")])
+def test_similar_values_are_told_apart(counter, old, new):
+    program = counter.connect()
+    counter.other.execute(f"UPDATE counter SET n = {old}")
+    program.execute(READ).fetchall()
+    counter.other.execute(f"UPDATE counter SET n = {new}")
+    with pytest.raises(BusySnapshot):
+        program.execute(SET)
+
+
+def test_a_change_in_the_last_of_many_rows_is_noticed(counter):
+    program = counter.connect()
+    counter.other.execute(f"INSERT INTO log SELECT i FROM ({MANY_PAGES})")
+    cursor = program.execute("SELECT n FROM log ORDER BY n")
+    cursor.fetchone()
+    counter.other.execute("UPDATE log SET n = 5001 WHERE n = 5000")
+    with pytest.raises(BusySnapshot):
+        program.execute(SET)
+
+
+def test_a_second_look_does_not_excuse_the_first(outdated):
+    """An ORM keeps the values that it has read first."""
+    outdated.execute(READ).fetchall()
+    with pytest.raises(BusySnapshot):
+        outdated.execute(SET)
+
+
+def test_a_program_may_wait_for_a_row(counter, program):
+    waiting = "SELECT n FROM log"
+    assert program.execute(waiting).fetchall() == []
+    counter.other.execute("INSERT INTO log VALUES (7)")
+    assert program.execute(waiting).fetchall() == [(7,)]
+    with program:
+        program.execute("DELETE FROM log WHERE n = 7")
+    assert counter.other.query(waiting) == []
+
+
+def test_a_refusal_stands_if_the_change_is_taken_back(counter, outdated):
+    for _ in range(2):
+        with pytest.raises(BusySnapshot):
+            outdated.execute(SET)
+        counter.other.execute("UPDATE counter SET n = 0")
+    with pytest.raises(BusySnapshot):
+        outdated.execute("CREATE TABLE t (a)")
+
+
+@pytest.mark.parametrize("change", ["DROP TABLE log", "ALTER TABLE log ADD COLUMN more"])
+@pytest.mark.parametrize("query", ["SELECT * FROM log", "PRAGMA table_info(log)"])
+def test_a_change_of_the_schema_is_noticed(counter, change, query):
+    program = counter.connect()
+    counter.other.execute(LOG)
+    program.execute(query).fetchall()
+    counter.other.execute(change)
+    with pytest.raises(BusySnapshot):
+        program.execute(SET)
+
+
+def read_slowly(program):
+    """Run a query that takes more than a second."""
+    steps, seconds = 1_000_000, 0
+    while seconds < 1.2:
+        program.rollback()
+        steps, begun = 2 * steps, time.monotonic()
+        program.execute(f"SELECT count(*) FROM ({MANY_ROWS.replace('100000', '?')})", [steps]).fetchall()
+        seconds = time.monotonic() - begun
+
+
+@pytest.mark.parametrize("read", [read_much, pytest.param(read_slowly, marks=pytest.mark.slow)])
+def test_beyond_the_limits_any_commit_refuses_the_write(fresh_cluster, read):
+    with ExitStack() as stack:
+        counter = Counter(fresh_cluster(1, UNHURRIED_MS), "shop", stack)
+        program = counter.connect()
+        read(program)
+        counter.other.execute(LOG)
+        with pytest.raises(BusySnapshot, match="too slow"):
+            program.execute(SET)
+        program.rollback()
+        read_much(program)
+        with program:
+            program.execute(SET)
+        assert counter.value == 100
+
+
+def test_threads_that_share_a_row_lose_no_update_and_others_never_fail(counter):
+    counter.other.execute("INSERT INTO log(rowid, n) VALUES (1, 100), (2, 200), (3, 300)")
+
+    def count(job):
+        program, table, row = job
+        committed = 0
+        for _ in range(10):
+            with suppress(BusySnapshot):
+                with program:
+                    [(n,)] = program.execute(f"SELECT n FROM {table} WHERE rowid = ?", [row])
+                    program.execute(f"UPDATE {table} SET n = ? WHERE rowid = ?", [n + 1, row])
+                committed += 1
+        return committed
+
+    rows = [("log", 1), ("log", 2), ("log", 3), *[("counter", 1)] * 3]
+    with ThreadPoolExecutor(len(rows)) as pool:
+        commits = list(pool.map(count, [(counter.connect(busy_timeout=60), *row) for row in rows]))
+    assert counter.other.query("SELECT n FROM log ORDER BY n") == [(110,), (210,), (310,)]
+    assert counter.value == sum(commits[3:])
+
+
+# Statements that sqlite3 commits at once.
+
+
+def test_a_create_is_not_refused_and_does_not_end_the_check(counter, outdated):
+    outdated.execute("CREATE TABLE IF NOT EXISTS t (a)")
+    assert counter.other.query("SELECT * FROM t") == []
+    with pytest.raises(BusySnapshot):
+        outdated.execute(SET)
+
+
+def test_a_failed_alter_keeps_no_lock_and_does_not_end_the_check(counter, program):
+    program.execute(READ).fetchall()
+    with pytest.raises(driver.OperationalError, match="duplicate"):
+        program.execute("ALTER TABLE counter ADD COLUMN n")
+    counter.other.execute(ADD_ONE)
+    with pytest.raises(BusySnapshot):
+        program.execute(SET)
+
+
+def test_a_version_is_not_set_after_another_program_has_migrated(counter, program):
+    program.execute("PRAGMA user_version").fetchall()
+    counter.other.execute("PRAGMA user_version = 2")
+    with pytest.raises(BusySnapshot):
+        program.execute("PRAGMA user_version = 1")
+
+
+@pytest.mark.parametrize("sql", ["DROP TABLE counter", "ALTER TABLE counter RENAME TO other"])
+def test_close_warns_if_it_discards_a_drop_or_an_alter(counter, sql):
+    program = counter.connect()
+    program.execute(sql)
+    with pytest.warns(RuntimeWarning, match=sql.split()[0]) as caught:
+        program.close()
+    assert ([warning.filename for warning in caught], counter.value) == ([__file__], 0)
+
+
+def test_a_connection_that_is_forgotten_warns_too(cluster, database, counter):
+    with pytest.warns(RuntimeWarning, match="DROP"):
+        driver.connect(cluster.addresses, database).execute("DROP TABLE counter")
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("script", [["DROP TABLE log", "ROLLBACK", "BEGIN"], [SET, "DROP TABLE log"]], ids=str)
+def test_close_is_silent_if_sqlite3_would_discard_the_same(counter, script):
+    with closing(counter.connect()) as program:
+        for sql in script:
+            program.execute(sql)
+    assert counter.other.query("SELECT * FROM log") == []
+
+
+@pytest.mark.parametrize("begin", ["deferred", "immediate"])
+def test_other_manners_keep_create_and_release_in_the_transaction(counter, begin):
+    program = counter.connect(begin=begin)
+    for script in ["CREATE TABLE t (a)"], ["SAVEPOINT s", SET, "RELEASE s"]:
+        for sql in script:
+            program.execute(sql)
+        program.rollback()
+    assert counter.other.query("SELECT n FROM counter WHERE 't' NOT IN (SELECT name FROM sqlite_master)") == [(0,)]
+
+
 # Another connection.
 
 
 @pytest.mark.parametrize("reads_again", [False, True])
-def test_a_write_after_a_reconnection_is_refused(counter, program, reads_again):
+def test_a_change_is_noticed_after_a_reconnection(counter, outdated, reads_again):
     """A new connection begins with the same data_version as the old one has begun."""
-    program.execute(READ).fetchall()
-    counter.other.execute(ADD_ONE)
-    node_connection(program).close()
+    node_connection(outdated).close()
     if reads_again:
-        program.execute("SELECT * FROM log").fetchall()
+        outdated.execute("SELECT * FROM log").fetchall()
+    for _ in range(2):
+        with pytest.raises(BusySnapshot):
+            outdated.execute(SET)
+    outdated.commit()
+    assert counter.value == 1
+
+
+def test_a_write_after_a_reconnection_is_refused_if_the_queries_cannot_be_checked(counter, program):
+    read_much(program)
+    node_connection(program).close()
     for attempt in lambda: program.execute(SET), lambda: program.execute(SET), program.commit:
         with pytest.raises(TransactionLost) as caught:
             attempt()
@@ -266,7 +478,7 @@ def test_a_write_after_a_reconnection_is_refused(counter, program, reads_again):
     program.rollback()
     with program:
         program.execute(ADD_ONE)
-    assert counter.value == 3
+    assert counter.value == 2
 
 
 def test_a_program_that_only_reads_does_not_notice_a_reconnection(program):
@@ -295,7 +507,7 @@ def test_a_write_after_a_change_of_the_leader_is_refused(fresh_cluster, event):
         if event != "crash":
             transfer(cluster, second, first)
         for program in programs:
-            with pytest.raises((BusySnapshot, TransactionLost)):
+            with pytest.raises(BusySnapshot):
                 program.execute(SET)
             program.rollback()
             assert program.execute(READ).fetchall() == [(1,)]
@@ -420,7 +632,7 @@ def test_a_write_through_a_temporary_trigger_is_checked(counter, program):
         program.execute("UPDATE easy SET n = 100")
 
 
-@pytest.mark.parametrize("sql", ["CREATE TABLE copy (n)", "UPDATE main.counter SET n = 100"])
+@pytest.mark.parametrize("sql", ["DROP TABLE main.counter", "UPDATE main.counter SET n = 100"])
 def test_a_temporary_table_of_the_same_name_does_not_spare_the_check(counter, program, sql):
     program.execute("CREATE TEMP TABLE copy (n)")
     program.execute("CREATE TEMP TABLE counter (n)")
