@@ -18,7 +18,7 @@ import marshal
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
-lazy from hashlib import blake2b
+lazy from hashlib import sha256
 
 from ...errors import BusySnapshot, ProgrammingError, Refused, TransactionLost
 from ...errors.facts import Effect
@@ -55,7 +55,7 @@ class _Digest:
     """A digest of rows, which does not depend on how they are divided into pages."""
 
     def __init__(self, pages: Iterable[Page] = ()) -> None:
-        self._hash = blake2b(digest_size=16)
+        self._hash = sha256()
         for page in pages:
             self.add(page)
 
