@@ -115,8 +115,8 @@ def test_the_advice_of_a_class_gets_the_options_of_the_run_in_every_thread_and_o
     environment.choices = UserChoices("sql", {"cluster": "prod"})
     with using(ShellWriter(environment)), ThreadPoolExecutor() as pool:
         advice = pool.submit(lambda: errors.Busy("locked").advice).result()
-    assert (type(advice), "`dqshell transfer --unsafe -C prod`" in advice) == (str, True)
-    assert "`dqshell transfer --unsafe`" in errors.Busy("locked").advice
+    assert (type(advice), "dqshell health --write DATABASE -C prod" in advice) == (str, True)
+    assert errors.Busy("locked").advice.endswith("dqshell health --write DATABASE")
 
 
 def test_a_caution_stays_in_front_of_all_later_advice():

@@ -118,8 +118,8 @@ NOT_WHILE_IT_RUNS = (
 )
 
 
-def how_to_wait() -> str:
-    """The first part of the advice for Busy.
+def how_to_wait(database: str | None = None) -> str:
+    """The advice for Busy. A lock that stays is left to `health`, which knows the release and the number of voters.
 
     The way to wait longer depends on the command that is running, whose name and options are in `choices`. A command
     without the option --wait does not reach a cluster, so it gets the general advice, as `sql` does.
@@ -131,7 +131,8 @@ def how_to_wait() -> str:
         way = "add --busy-timeout SECONDS"
     else:
         way = "raise the setting busy_timeout, in the configuration file or in a DSN"
-    return f"Another connection has an open transaction. To wait longer for its end, {way}."
+    health = shell_command("dqshell", "health", "--write", "--", database or "DATABASE")
+    return f"Another connection has an open transaction. To wait longer, {way}. If the lock stays, run:\n  {health}"
 
 
 class Busy(OperationalError):
@@ -139,13 +140,7 @@ class Busy(OperationalError):
 
     @property
     def default_advice(self) -> str:
-        return (
-            f"{how_to_wait()} If the transaction never ends, because its client is gone, end it in one of two ways:\n"
-            "- With one voter, or on dqlite 1.18.2, do not transfer, but restart the leader.\n"
-            f"- Otherwise, a transfer ends it. {NOT_WHILE_IT_RUNS}. When no such statement runs, use "
-            f"`{shell_command('dqshell', 'transfer', '--unsafe')}`. From dqlite 1.18.3 on, restart the former leader "
-            "afterwards."
-        )
+        return how_to_wait()
 
 
 class BusySnapshot(Busy):

@@ -8,6 +8,7 @@ import pytest
 from dqshell.driver.node.restart_marker import RestartMark, set_mark
 from dqshell.errors import Busy, OutcomeUnknown
 from tests.driver.simulated import CTRL_C, N1, NEWEST, V1_18_1, V1_18_2
+from tests.facts import Facts
 
 pytestmark = pytest.mark.parametrize("kind", [V1_18_1, V1_18_2, NEWEST], ids=str)
 
@@ -18,16 +19,24 @@ def check(advice, kind, ends_a_transaction=True):
     assert kind is not V1_18_2 or f"restart {N1}" in advice.lower()
 
 
-@pytest.mark.parametrize("is_ours", [False, True])
-def test_for_a_lock(sim, kind, is_ours):
+def test_for_a_lock_that_we_have_lost(sim, kind):
     sim.kind = kind
     session = sim.session()
     sim.sqlite.execute("BEGIN IMMEDIATE")
-    if is_ours:
-        sim.network.lost_locks.note(N1, "db")
+    sim.network.lost_locks.note(N1, "db")
     with pytest.raises(Busy) as caught:
         session.run("INSERT INTO t VALUES (1)")
     check(caught.value.advice, kind)
+
+
+def test_the_lock_of_another_client_is_left_to_health(sim, kind):
+    sim.kind = kind
+    session = sim.session()
+    sim.sqlite.execute("BEGIN IMMEDIATE")
+    with pytest.raises(Busy) as caught:
+        session.run("INSERT INTO t VALUES (1)")
+    advice = caught.value.advice
+    assert (advice, "transfer" in advice, "restart" in advice) == (Facts("--busy-timeout", "health --write db"), 0, 0)
 
 
 def test_for_a_commit_that_may_still_arrive(sim, kind):

@@ -27,7 +27,6 @@ from dqshell.tools.kube.kubectl import kubectl
 from tests.cli.program import Finished, within
 from tests.commands.hints import PACKAGE
 from tests.config.machines import MICROK8S, write
-from tests.conftest import server_version
 from tests.memory import console
 from tests.repl.terminal import CTRL_D, Terminal
 from tests.tools.kube.conftest import File, Running, file, live  # noqa: F401
@@ -216,12 +215,12 @@ def test_a_private_key_is_not_repeated(tls_cluster: Sandbox) -> None:
 
 def test_the_advice_of_a_class_has_the_options_but_not_in_the_library(cluster: Sandbox, database: str) -> None:
     with Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE u(a)")
         session.run("BEGIN IMMEDIATE")
         done = within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)", "--busy-timeout", "0")
-    options = ["--unsafe"] if server_version() >= (1, 18, 3) else []
-    assert printed(done, "transfer") == ["transfer", *options, "-s", cluster.addresses[0]]
-    assert within(*printed(done, "transfer"), "--dry-run").code == 0
-    assert "use `dqshell transfer --unsafe`" in Busy("locked").advice
+    assert printed(done, "health") == ["health", "--write", database, "-s", cluster.addresses[0]]
+    assert within(*printed(done, "health")).code == 0
+    assert Busy("locked").advice.endswith("dqshell health --write DATABASE")
 
 
 def test_advice_follows_the_session_to_another_cluster(cluster: Sandbox, database: str, free_port: int) -> None:

@@ -11,13 +11,10 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from ...errors import Busy
-from ...errors.classes import NOT_WHILE_IT_RUNS, how_to_wait
-from ...shell_command import shell_command
+from ...errors.classes import how_to_wait
 from ...system.deadline import Deadline
-from ...wire.messages import ServerInfo
-from ..node.advice import is_only_voter
 from ..node.connection import Connection
-from .releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, WAITS_FOR_STATEMENTS, Releases, needs_lock_for_handover
+from .releases import Releases, needs_lock_for_handover
 
 _RETRY_PAUSE_SECONDS = 0.02  # seconds between two attempts
 _SHORT_PAUSE_SECONDS = 0.001  # the same among writers, because a busy database is free only for moments
@@ -50,37 +47,16 @@ def _repeat[T](leader: Connection, request: Callable[[], T], seconds: float, pau
             return request()
         except Busy as error:
             if leader.closed or not deadline.pause(pause):
-                raise _for_this_release(error, leader) from None
+                raise _with_database(error, leader) from None
 
 
-def _for_this_release(error: Busy, leader: Connection) -> Busy:
-    """Replace the general advice of Busy, which covers all releases, with the advice for this leader's release.
-
-    The error stays as it is if it is of a subclass, if it has advice of its own, or if the release is not known.
-    """
-    if type(error) is not Busy or error.has_own_advice or not isinstance(leader.release, Releases):
+def _with_database(error: Busy, leader: Connection) -> Busy:
+    """Name the database in the general advice of Busy. Subclasses have advice of their own."""
+    if type(error) is not Busy or error.has_own_advice:
         return error
-    return error.amended(advice=how_to_get_the_lock(leader.address, (), leader.release))
+    return error.amended(advice=how_to_wait(leader.database))
 
 
 def despite_lock(kind: Releases) -> list[str]:
     """The options that `transfer` needs if it is to end a transaction, whose lock it would otherwise wait for."""
     return ["--unsafe"] if needs_lock_for_handover(kind) else []
-
-
-def how_to_get_the_lock(leader: str, members: Sequence[ServerInfo], kind: Releases) -> str:
-    """The advice for Busy on a leader of this `kind`. `members` is empty if they are not known."""
-    if is_only_voter(members) or kind.may(KEEPS_TRANSACTIONS):
-        return f"{how_to_wait()} If the transaction never ends, because its client is gone, restart {leader}."
-    afterwards = f", and restart {leader} afterwards" if kind.may(HANGS_ON_CUT_RESULTS) else ""
-    transfer = f"{afterwards}:\n  {shell_command('dqshell', 'transfer', *despite_lock(kind))}"
-    if not members:
-        transfer += f"\nIf there is no other voter, only restart {leader}."
-    if_gone = "If the transaction never ends, because its client is gone,"
-    if kind.may(WAITS_FOR_STATEMENTS):
-        return (
-            f"{how_to_wait()}\n{if_gone} you can end it by moving the leadership. {NOT_WHILE_IT_RUNS}. Such a "
-            "statement goes on without its client, and keeps a CPU of the node busy.\n"
-            f"If no statement is running, run this command{transfer}"
-        )
-    return f"{how_to_wait()} {if_gone} end the transaction with this handover{transfer}"

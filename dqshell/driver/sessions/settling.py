@@ -34,13 +34,13 @@ from ...errors import (
     TransactionLost,
 )
 from ...errors.bugs import unforeseen
-from ...errors.classes import ANSWERS_NOTHING, how_to_find_out, interrupted
+from ...errors.classes import ANSWERS_NOTHING, how_to_find_out, how_to_wait, interrupted
 from ...errors.facts import Effect
 from ...sqltext.statement import ROLLBACK
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
-from ..quirks.write_lock import despite_lock, how_to_get_the_lock
+from ..quirks.write_lock import despite_lock
 from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
 from .outcome import judge
@@ -135,7 +135,7 @@ class Settlement:
         link = self._state.link
         if type(verdict) is not Busy:
             return verdict
-        verdict = verdict.amended(advice=how_to_get_the_lock(link.address or "the leader", link.members, link.kind))
+        verdict = verdict.amended(advice=how_to_wait(link.database))
         lost_locks = link.network.lost_locks
         return lost_locks.explained(verdict, link.address, link.database, link.members, link.kind) or verdict
 

@@ -161,15 +161,11 @@ def test_only_a_node_that_runs_statements_alone_is_said_to_answer_nothing(sim, f
     assert (message, "answers nothing" in message, "1.18" in message) == (Facts("go on running"), is_blocked, False)
 
 
-@pytest.mark.parametrize(("kind", "transfers", "restarts"), [(OLDEST, 1, 1), (V1_18_2, 0, 1), (NEWEST, 1, 2)], ids=str)
-def test_the_lock_of_a_plain_connection_has_the_advice_for_its_release(sim, kind, transfers, restarts):
-    sim.kind = kind
+def test_the_lock_of_a_plain_connection_has_the_advice_for_its_database(sim):
     sim.fail("BEGIN IMMEDIATE", BUSY)
     with sim.network.connect(N1) as leader:
         identify(leader)
         leader.open("db")
         with pytest.raises(Busy) as caught:
             take_write_lock(leader, 0)
-    advice = caught.value.advice
-    assert (advice.count("dqshell transfer"), advice.count(f"restart {N1}")) == (transfers, restarts)
-    assert ("--unsafe" in advice, "1.18" in advice) == (kind is NEWEST, False)
+    assert caught.value.advice == Facts("--busy-timeout", "health --write db")

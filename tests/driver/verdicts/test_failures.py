@@ -431,7 +431,7 @@ def test_a_write_waits_no_longer_than_the_busy_timeout(sim):
     assert (type(error), error.outcome, error.advice) == (
         errors.Busy,
         Outcome.NOT_APPLIED,
-        Facts("Another connection", "--busy-timeout", "transfer"),
+        Facts("Another connection", "--busy-timeout", "health --write"),
     )
     assert 0.4 <= sim.clock.elapsed <= 0.5
     assert (session.transaction.is_open, session.transaction.only_reads) == (True, True)
