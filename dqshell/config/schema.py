@@ -200,7 +200,7 @@ CLUSTER = _table(
     SettingKey(
         "servers",
         SERVERS,
-        "connect to these nodes, given as host:port,host:port or as the path of a cluster.yaml. You can also "
+        "connect to these nodes, given as host:port,host:port or as a cluster.yaml or its directory. You can also "
         "give a URL that includes the database and settings, such as dqlite://host:port/database?cert=FILE",
         variable="DQSHELL_SERVERS",
     ),
@@ -255,8 +255,8 @@ CLUSTER = _table(
     SettingKey(
         "wait",
         SECONDS,
-        "wait this long for a leader, and for a change to take effect. dqshell waits for a leader only if at "
-        "least one node answers",
+        "wait this long for a leader, and for a change to take effect. If you give this option, dqshell also "
+        "waits for nodes that do not answer yet",
         15.0,
     ),
     SettingKey(

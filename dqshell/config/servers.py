@@ -2,6 +2,7 @@
 
     10.0.0.1:9001,10.0.0.2:9001                       addresses: see `read`
     file:///var/lib/app/cluster.yaml                  go-dqlite's list of members, which is only read: see `read`
+                                                      (its directory, /var/lib/app, means the same)
     dqlite://10.0.0.1:9001/shop?cert=a.crt&key=a.key  a DSN, which also carries other settings: see `read_dsn`
 
 The setting `servers` in config.toml and DQSHELL_SERVERS have the same forms. settings.py calls these functions.
@@ -39,13 +40,19 @@ class GivenServers:
 
 
 def with_file_scheme(text: str, base: str = "") -> str:
-    """Put `file://` before a text that is a path, for `read`. A relative path begins at the directory `base`."""
+    """Put `file://` before a text that is a path, for `read`. A relative path begins at the directory `base`.
+
+    A directory stands for the cluster.yaml in it. A word without a slash is a directory only if it has that file.
+    """
+    path = os.path.join(base, os.path.expanduser(text.removeprefix("file://")))
+    inside = os.path.join(path, "cluster.yaml")
+    if (os.path.isdir(path) and "/" in text) or (text and ":" not in text and os.path.isfile(inside)):
+        return f"file://{inside}"
     # HOST:PORT is a server, even if a file of that name exists. Only the part after the last slash is tested, because a
     # folder may have such a name, as in /tmp/dqlite-demo/127.0.0.1:9001/cluster.yaml.
     has_port = ":" in text.rpartition("/")[2] and not text.endswith(".yaml")
     if has_port or "://" in text or any(part.strip().startswith("unix:") for part in text.split(",")):
         return text
-    path = os.path.join(base, os.path.expanduser(text))
     # The suffix also identifies a file that we cannot see, because only root may enter its directory.
     return f"file://{path}" if path.endswith(".yaml") or os.path.isfile(path) else text
 

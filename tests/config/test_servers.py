@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.config.servers import read
+from dqshell.config.servers import read, with_file_scheme
 from dqshell.errors import ConfigurationError
 from dqshell.errors.facts import ExitCode
 from tests.facts import Facts
@@ -123,3 +123,19 @@ def test_a_file_that_cannot_be_read_is_named_with_its_reason(tmp_path: Path) -> 
     assert failure(f"file://{tmp_path}/none").message == f"cannot read {tmp_path}/none: no such file or directory"
     assert failure(f"file://{tmp_path}").message == f"cannot read {tmp_path}: is a directory"
     assert failure("file://").message.startswith("cannot read ")
+
+
+@pytest.mark.parametrize("text", ["{}/app", "{}/app/", "file://{}/app", "app", "./n1.invalid:1"])
+def test_a_directory_stands_for_its_cluster_yaml(text: str, tmp_path: Path) -> None:
+    for name in "app", "n1.invalid:1":
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "cluster.yaml").write_text(AS_GO_DQLITE_WRITES_IT)
+    servers = read(with_file_scheme(text.format(tmp_path), str(tmp_path)))
+    assert (servers.addresses[0], Path(servers.file).name) == ("n1.invalid:9001", "cluster.yaml")
+    assert with_file_scheme("n1.invalid:1", str(tmp_path)) == "n1.invalid:1"
+
+
+def test_a_directory_without_that_file_is_said_to_lack_it(tmp_path: Path) -> None:
+    (tmp_path / "node1").mkdir()
+    assert failure(with_file_scheme(f"{tmp_path}/node1")).message == Facts(f"{tmp_path}/node1/cluster.yaml")
+    assert with_file_scheme("node1", str(tmp_path)) == "node1"
