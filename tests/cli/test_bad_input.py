@@ -64,7 +64,7 @@ def test_an_unknown_host_is_named_with_its_cause() -> None:
 def test_a_port_where_nobody_listens_is_refused_at_once() -> None:
     with nobody() as address:
         begun = monotonic()
-        done = dqshell("-s", address, *PATIENT, "db", "SELECT 1")
+        done = dqshell("-s", f"dqlite://{address}?timeout=100&wait=100", "db", "SELECT 1")
         assert monotonic() - begun < AT_ONCE
     assert done.code == 3
     assert done.first.startswith("error: no node ")
@@ -85,7 +85,7 @@ def test_a_port_where_nobody_listens_is_refused_at_once() -> None:
 def test_a_port_that_speaks_something_else_is_found_out(answer: bytes) -> None:
     with server(answer) as address:
         begun = monotonic()
-        done = dqshell("-s", address, *PATIENT, "db", "SELECT 1")
+        done = dqshell("-s", f"dqlite://{address}?timeout=100&wait=100", "db", "SELECT 1")
         assert monotonic() - begun < AT_ONCE
     assert done.code == 3
     assert done.stderr == Facts(address)

@@ -263,6 +263,7 @@ class Call:
                 statement=self.values.get("statement_timeout") or None,
                 silence=None if self.environment.interactive else SILENCE,
                 idle=idle_limit(chosen),
+                patient=bool(self.values.get("wait")),
             ),
             readonly=self.readonly,
             may_create=chosen["create"] is not False,
@@ -441,7 +442,7 @@ class PromptCall(Call):
         self.target = cast(CommandTarget, CommandTarget.of(session))
         self.target.typed_busy_timeout = values.get("busy_timeout")
         if values.get("wait") is not None:
-            self.target.wait = values["wait"]
+            self.target.wait, self.target.is_patient = values["wait"], bool(values["wait"])
         self.database = session.database or None
         self.readonly = session.readonly
         self.exactly_once = session.exactly_once

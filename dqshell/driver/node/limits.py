@@ -25,6 +25,7 @@ class Limits:
     statement  a hard limit for a statement; None for none
     silence    the longest silence of a statement, if there is no hard limit
     idle       how long an open transaction may be without a statement; 0 for ever, and None for the default
+    patient    the first search for a leader goes on even while no node answers, as later searches always do
     """
 
     step: float = 5.0
@@ -33,6 +34,7 @@ class Limits:
     statement: float | None = None
     silence: float | None = SILENCE
     idle: float | None = None
+    patient: bool = False
 
     @property
     def patience(self) -> float:

@@ -306,7 +306,7 @@ class Link:
                 self.network,
                 self.limits.wait,
                 self.listener,
-                patient=bool(self.members),  # after an earlier connection, wait even while no node answers
+                patient=self.limits.patient or bool(self.members),
                 spent=clock.monotonic() - begun,
                 former=self.before,
                 questions=QUESTIONS,
