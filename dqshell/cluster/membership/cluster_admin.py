@@ -75,12 +75,13 @@ class ClusterAdmin:
         """The cluster, with a leader that a majority names.
 
         It always waits for an election. If no majority of the voters even answers, it fails at once, unless `patient`.
+        A command's first probe is also patient if the user has typed --wait.
 
         Raises NoLeader, Refused (there are several clusters, or a member has an unknown role).
         """
         is_first = not self.view.nodes
         if is_first:
-            self.view = self._first_probe(patient)
+            self.view = self._first_probe(patient or self.target.is_patient)
         else:
             self.view = wait_for_confirmed_leader(self.target, self.listener, patient)
         for node in self.view.nodes:

@@ -47,10 +47,10 @@ def prove_write(
     `known` has the names of the databases that are known to exist. Raises Refused if the database does not exist, or if
     the session is `readonly`.
 
-    If `view` has no leader, and --wait is 0, no write is tried. The exception is a `readonly` call, which goes on so
-    that it raises Refused, as it would with a leader.
+    If `view` has no leader, and a typed --wait is used up or 0, no write is tried. The exception is a `readonly` call,
+    which goes on so that it raises Refused, as it would with a leader.
     """
-    if view.leader is None and not target.wait and not readonly:
+    if view.leader is None and (target.is_patient or not target.wait) and not readonly:
         return 0.0, f"no write to {database!r} was tried: there is no leader"
     leader = view.leader.address if view.leader else target.addresses[0]
     begun = clock.monotonic()

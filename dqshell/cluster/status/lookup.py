@@ -4,9 +4,10 @@ A frozen node would hold up an ordinary probe for seconds, although `dqshell lea
 voters agree. `network.brief(N)` is a timeout of N seconds, unless the user has given one.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from ...driver import Connection, Listener
+from ...driver.routing.countdown import Countdown
 from ...driver.routing.leader import find_leader
 from ...driver.routing.remembered_members import remembered_cluster
 from ...errors import InterfaceError
@@ -17,6 +18,23 @@ from .probe import leader_of, once_led, probe
 from .target import Target
 
 _BRIEF_STEP_SECONDS = 2.0  # for one step with a node; MicroK8s gives a whole command only 4 seconds
+
+
+def missing_leader(view: View) -> str:
+    """What to show while a command waits for a leader; "" if a majority has confirmed one."""
+    return "" if view.leader_is_confirmed else "waiting for a leader"
+
+
+def missing_majority(view: View) -> str:
+    """What to show while too few voters answer for an election; otherwise ""."""
+    return "" if view.leader_is_confirmed or view.majority_answers else "waiting for a majority of the voters to answer"
+
+
+def patiently(
+    look: Callable[[], View], target: Target, listener: Listener, obstacle: Callable[[View], str] = missing_leader
+) -> View:
+    """Look at the cluster. If the user has typed --wait, look again for so long while there is an `obstacle`."""
+    return Countdown(target.wait, listener).until(look, obstacle) if target.is_patient else look()
 
 
 def probe_majority(listener: Listener, target: Target) -> View:
@@ -68,11 +86,17 @@ def find_node(listener: Listener, target: Target, wanted: str, *, lenient: bool 
             return None  # it may be the application's name for a node, which only the whole view tells
         return None if address in waiting else 0.0
 
-    return probe(target, listener, until=once_heard).find(wanted, lenient=lenient)
+    def obstacle(view: View) -> str:
+        is_missing = view.authority is None or view.find(wanted, lenient=lenient).error is not None
+        return f"waiting for {wanted} to answer" if is_missing else ""
+
+    view = patiently(lambda: probe(target, listener, until=once_heard), target, listener, obstacle)
+    return view.find(wanted, lenient=lenient)
 
 
 def connect_to_leader(listener: Listener, target: Target, patient: bool = False) -> Connection:
-    """Connect to the leader. Raises NoLeader. `patient`: also wait if no node answers."""
+    """Connect to the leader. Raises NoLeader. `patient`: also wait if no node answers, even without --wait."""
+    patient = patient or target.is_patient
     connection, search = find_leader(target.cluster, target.network, target.wait, listener, patient=patient)
     search.census.tell_members(search.members)  # for the next search, if only this leader was named
     return connection

@@ -42,6 +42,7 @@ class Target:
     cluster       identifies the cluster: by its members once they are known, and until then by these addresses
     network       connects to the nodes
     wait          seconds to wait for a leader; see also `patience`
+    is_patient    the user has typed --wait, so the command also waits for nodes that do not answer yet
     listed        addresses by id, if they come from a cluster.yaml
     silence       nodes that have not answered this command
     awaited       nodes that the command needs, and that get the whole --timeout to answer, whatever their role
@@ -69,6 +70,7 @@ class Target:
         self.wait = wait
         self.listed = listed or {}
         self._limits = limits or Limits()
+        self.is_patient = self._limits.patient
         self._readonly = readonly
         self.may_create = may_create
         self.silence: Silence = {}
@@ -88,6 +90,8 @@ class Target:
             may_create=not session.creation.is_forbidden,
         )
         target.cluster = session.cluster
+        if session.members:  # the nodes have started, so a later outage is reported without delay
+            target.is_patient = False
         return target
 
     def reached_through(self, addresses: Iterable[str]) -> Target:
@@ -108,7 +112,7 @@ class Target:
     @property
     def limits(self) -> Limits:
         """The time limits for a new session, which may change them."""
-        return replace(self._limits, step=self.network.timeout, wait=self.wait)
+        return replace(self._limits, step=self.network.timeout, wait=self.wait, patient=self.is_patient)
 
     @property
     def patience(self) -> float:

@@ -17,6 +17,7 @@ from ...errors import Refused, TimedOut
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
 from .agreement import leaders, several_clusters
+from .lookup import missing_majority
 from .node import Node, View
 from .poller import ClusterPoller
 from .probe import all_heard, probe
@@ -38,13 +39,15 @@ def wait_for_confirmed_leader(target: Target, listener: Listener, patient: bool 
     poller = ClusterPoller(target, listener, wait=target.wait)
     # A separate poller, so that even with --wait 0 the last voter gets a moment to hear of our own transfer.
     view = ClusterPoller(target, listener).probe_settled()
-    if _lacks_majority(view):
+    if missing_majority(view):
         view = probe(target, listener, until=all_heard)  # now give slow nodes their full time
+    if patient:
+        view = poller.until(poller.probe_settled, missing_majority, view)
     # A leader that has just failed seems to be out of reach, too, until an election.
     view = poller.until(poller.probe_settled, _about_unreached_leader, view)
     if error := view.out_of_reach():
         raise error
-    if _lacks_majority(view) and not patient:
+    if missing_majority(view):
         if not view.voters:
             raise view.no_leader(view.no_members)
         lead = "Nothing can be changed without a majority of the voters"
@@ -60,10 +63,6 @@ def wait_for_confirmed_leader(target: Target, listener: Listener, patient: bool 
 def _about_unreached_leader(view: View) -> str:
     error = view.out_of_reach()
     return f"waiting for a leader with a majority: {error.message}" if error else ""
-
-
-def _lacks_majority(view: View) -> bool:
-    return not view.leader_is_confirmed and not view.majority_answers
 
 
 def _check_that_one_is_meant(view: View, target: Target) -> None:
