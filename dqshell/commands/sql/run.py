@@ -360,7 +360,7 @@ def _check_database_is_meant(call: Call, session: Session, *, is_prompt: bool = 
         wait, at_most = session.limits.wait, session.limits.patience
     try:
         search = Search(session.addresses, session.network, cluster=session.cluster)
-        with search.run(wait, at_most=at_most) as leader:
+        with search.run(wait, session.limits.patient, at_most=at_most) as leader:
             members = search.members
             if databases.has(name, members):
                 return

@@ -227,7 +227,7 @@ def settle_later(
 def _leader_of(cluster: KnownCluster, limits: Limits, network: Network) -> tuple[str, list[ServerInfo]]:
     """The leader's address, and its members. Raises NoLeader, Refused."""
     search = Search(cluster.addresses, network, cluster=cluster)
-    with search.run(limits.wait) as leader:
+    with search.run(limits.wait, limits.patient) as leader:
         return leader.address, search.members
 
 
