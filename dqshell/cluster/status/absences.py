@@ -24,7 +24,7 @@ from ...driver import VOTER
 from ...driver.routing.advice.absent import Absent, Presence, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.cluster_identity import distinctive, keys
-from ...shell_command import shell_command
+from ...shell_command import remote_command, shell_command
 from ...wording import listed, plural
 from .agreement import about
 from .node import ALONE, Node, View
@@ -48,13 +48,21 @@ def absence_of_several(nodes: Sequence[Node], view: View) -> str:
 def step_for_absences(nodes: Sequence[Node], view: View) -> str:
     """The step for members that are not online. It offers to remove the first, unless they show signs of running."""
     absent = view.absent(nodes)
-    machines = plural(len(nodes), "that node's machine", "their machines")
     brief = briefly_about(absent, view)
-    step = brief or f"To see why, run on {machines}:\n  {health_elsewhere()}"
+    step = brief or _how_to_see_why(nodes, view)
     if absent.unusable or absent.accepting:
         return step
     first = plural(len(nodes), "the node", nodes[0].address)
     return (" " if brief else "\n").join([step, if_gone_for_good(nodes[0], view, first)])
+
+
+def _how_to_see_why(nodes: Sequence[Node], view: View) -> str:
+    """Where to look for the cause. On the node's machine, `health` says more only if it finds the node's files."""
+    machines = plural(len(nodes), "that node's machine", "their machines")
+    if view.application is not None:
+        return f"The cause shows only on {machines}. To check the disk and files, run there:\n  {health_elsewhere()}"
+    inspect = remote_command("dqshell", "inspect", "DATA_DIR")
+    return f"To see why, read the log on {machines}, and run there:\n  {inspect}"
 
 
 def if_gone_for_good(node: Node, view: View, called: str) -> str:
