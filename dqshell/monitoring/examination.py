@@ -109,26 +109,27 @@ class Examination:
         # Checks that could not be made, and tests that the user has not asked for.
         self._not_possible = [*findings.unchecked, *_voters_not_tested(view, proof)]
         self._not_requested = list(_tests_not_requested(view, gathered.scope, proof))
-        self.unchecked = [*map(on_one_line, self._not_possible), *self._optional_tests()]
+        self.unchecked = [*map(on_one_line, self._not_possible), *self.optional_tests()]
 
-    def _optional_tests(self, command: str = "") -> list[str]:
-        return [f"{test.question} ({command}{test.option})" for test in self._not_requested]
+    def optional_tests(self, in_short: bool = False, command: str = "") -> list[str]:
+        """What only --prove or --write would check. `command` is put before these options.
 
-    def remarks(
-        self, *, on_terminal: bool = False, in_short: bool = False, is_health: bool = True
-    ) -> Iterator[tuple[str, str]]:
-        """The lines below the summary, each with its label: the problems, hints and warnings, and what was not checked.
+        `in_short`: one short text for all, and none if the cluster has a problem.
+        """
+        tests = self._not_requested
+        if not in_short:
+            return [f"{test.question} ({command}{test.option}{test.cost})" for test in tests]
+        text = ", ".join(f"{test.subject} ({test.option})" for test in tests)
+        return [text] if text and not self.health.problems else []
 
-        See `Health.remarks` for the arguments. `in_short` gives the tests that need --prove or --write one line, and
-        none if the cluster has a problem. Unless the command `is_health`, these options get its name before them.
+    def remarks(self, *, on_terminal: bool = False, in_short: bool = False) -> Iterator[tuple[str, str]]:
+        """The problems, hints and warnings, and the checks that could not be made, each with its label.
+
+        See `Health.remarks` for the arguments.
         """
         yield from self.health.remarks(on_terminal=on_terminal, in_short=in_short)
         for text in self._not_possible:
             yield "not checked", text if on_terminal else on_one_line(text)
-        if not in_short:
-            yield from (("not checked", text) for text in self._optional_tests("" if is_health else "health "))
-        elif self._not_requested and not self.health.problems:
-            yield "not checked", ", ".join(f"{test.subject} ({test.option})" for test in self._not_requested)
 
     def line(self, may_wrap: bool) -> str:
         """The verdict in one line. If there is no problem, it also names the first check that could not be made."""
@@ -156,13 +157,15 @@ class _OptionalTest(NamedTuple):
     option: str
     subject: str
     question: str
+    cost: str = ""
 
 
 def _tests_not_requested(view: View, scope: CheckScope, proof: ElectionsResult | None) -> Iterator[_OptionalTest]:
     has_others = len(view.voters) > 1
     if view.leader and proof is None and has_others:
-        option = "--prove, moves the leadership"
-        yield _OptionalTest(option, "connectivity", "whether the voters reach each other")
+        yield _OptionalTest(
+            "--prove", "links between voters", "whether the voters reach each other", ", moves the leadership"
+        )
     if view.leader and not scope.write_to:
-        subject, question = (" and replication", ", and the voters keep up") if has_others else ("", "")
-        yield _OptionalTest("--write", f"writes{subject}", f"whether a database accepts writes{question}")
+        replication = ", and the voters keep up" if has_others else ""
+        yield _OptionalTest("--write", "writes", f"whether a database accepts writes{replication}")

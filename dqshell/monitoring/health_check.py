@@ -10,10 +10,12 @@ needs sessions and moves the leadership, is imported only when one is requested.
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass, replace
+from functools import partial
 
 from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.health_findings import HealthFindings
+from ..cluster.status.lookup import missing_majority
 from ..cluster.status.node import View
 from ..cluster.status.poller import ClusterPoller
 from ..cluster.status.probe import probe
@@ -178,6 +180,8 @@ def _probe_past_an_election(console: Console, target: Target, wait: float) -> tu
 
     If a majority answers, wait up to `wait` seconds for an election. Also wait if a leader is out of reach: it may just
     have failed. `poller.settled` gives voters a moment to learn of a new leader, and new stand-bys to get their data.
+
+    If the user has typed --wait, the time is also spent on waiting for a majority to answer.
     """
     poller = ClusterPoller(target, console, with_releases=True, wait=wait)
 
@@ -186,9 +190,12 @@ def _probe_past_an_election(console: Console, target: Target, wait: float) -> tu
             return "the leader does not answer"
         return "there is no leader" if view.leader is None and view.majority_answers else ""
 
-    view = poller.settled(probe(target, console, with_releases=True), with_stand_bys=True)
+    look = partial(probe, target, console, with_releases=True)
+    view = poller.until(look, missing_majority) if target.is_patient else look()
+    starting = poller.elapsed if target.is_patient else 0.0  # no election could succeed during that time
+    view = poller.settled(view, with_stand_bys=True)
     view = poller.until(lambda: poller.settled(poller.probe(), with_stand_bys=True), obstacle, view)
-    leaderless = poller.elapsed if view.leader is None else 0.0
+    leaderless = poller.elapsed - starting if view.leader is None else 0.0
     return view, leaderless
 
 
@@ -209,7 +216,7 @@ def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str
 
     If the findings do not fit on the screen, the verdict is repeated below them.
     """
-    lines = list(_lines(checked, console.on_terminal, in_short=console.on_terminal and not verbose))
+    lines = list(_lines(checked, console.on_terminal, verbose))
     if console.on_terminal:
         width, height = console.environment.size
         if rows_needed("\n".join(lines), width) >= height:  # the verdict has scrolled away
@@ -217,15 +224,18 @@ def in_words(checked: HealthResult, console: Console, verbose: bool) -> list[str
     return lines
 
 
-def _lines(checked: HealthResult, on_terminal: bool, in_short: bool) -> Iterator[str]:
-    health = checked.health
+def _lines(checked: HealthResult, on_terminal: bool, verbose: bool) -> Iterator[str]:
+    health, examination = checked.health, checked.examination
     yield health.summary
-    if health.state == GREEN and checked.proof is None:  # the line about the proof names the leader, too
+    have_led = len(checked.proof.heard) if checked.proof else 0
+    if health.is_confirmed and have_led < 2:  # the line about the quorum check names the leader, too
         yield f"leader: {health.leader}"
-    for label, text in checked.examination.remarks(on_terminal=on_terminal, in_short=in_short):
+    for label, text in examination.remarks(on_terminal=on_terminal, in_short=on_terminal and not verbose):
         yield f"{label}: {text}"
-    if checked.proof is not None and len(checked.proof.heard) > 1:
-        yield f"quorum check: {len(checked.proof.heard)} voters have led in turn; {health.leader or 'none'} leads now"
+    for text in examination.optional_tests(in_short=not verbose):
+        yield f"not checked: {text}"
+    if have_led > 1:
+        yield f"quorum check: {have_led} voters have led in turn; {health.leader or 'none'} leads now"
     write = checked.write
     if write.milliseconds is not None:
         text = f"a write to {checked.options.scope.write_to} took {write.milliseconds:.0f} ms"

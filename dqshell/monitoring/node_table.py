@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from ..cluster.planning.drain_records import with_recorded_drains
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
-from ..cluster.status.lookup import probe_majority, unconfirmed, why_no_leader
+from ..cluster.status.lookup import patiently, probe_majority, unconfirmed, why_no_leader
 from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
 from ..cluster.status.probe import probe
@@ -101,11 +101,11 @@ def _probe_past_a_failover(console: Console, target: Target) -> View:
     """Probe all nodes, and wait for an election if a voter has died during the probe, and nobody leads.
 
     A voter that dies while it is asked closes the connection at the first probe, and refuses the connection at a second
-    one. In any other outage, or if no majority answers, the view is returned without waiting.
+    one. In any other outage, or if no majority answers, only a --wait that the user has typed makes it wait.
     """
-    view = probe(target, console, with_releases=True)
+    view = patiently(lambda: probe(target, console, with_releases=True), target, console)
     cut = [node.address for node in view.voters if _has_closed_connection(node)]
-    if view.leader is not None or not (cut and view.majority_answers):
+    if view.leader is not None or target.is_patient or not (cut and view.majority_answers):
         return view
     target = target.reached_through(node.address for node in view.nodes)
 
@@ -270,7 +270,7 @@ def show_like_go_dqlite(console: Console, target: Target) -> None:
     if console.is_for_a_person or console.settings.mode not in ("list", "json"):
         show_nodes(console, target)
         return
-    view = probe_majority(console, target)
+    view = patiently(lambda: probe_majority(console, target), target, console)
     if view.authority is None:
         raise NoLeader(view.no_members)
     members = view.authority.members

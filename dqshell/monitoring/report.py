@@ -9,10 +9,11 @@ import os
 import platform
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from time import gmtime, strftime
 
 from .. import __version__
+from ..cluster.status.lookup import patiently
 from ..cluster.status.naming import id_text
 from ..cluster.status.node import Node, View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
@@ -131,7 +132,9 @@ class Report:
         target = self._context.target
         timeout = target.network.brief(STEP_TIMEOUT_SECONDS)
         until = once_led(target.network.brief(STEP_TIMEOUT_SECONDS / 2))
-        return probe(target, self._context.console, until=until, timeout=timeout, with_releases=True)
+        console = self._context.console
+        look = partial(probe, target, console, until=until, timeout=timeout, with_releases=True)
+        return patiently(look, target, console)
 
     @cached_property
     def _examination(self) -> Examination:
@@ -166,7 +169,9 @@ class Report:
     def _health(self) -> Lines:
         yield f"**{_escaped(self._examination.health.summary)}**"
         examination = self._examination
-        remarks = list(examination.remarks(in_short=bool(examination.health.problems), is_health=False))
+        in_short = bool(examination.health.problems)
+        remarks = list(examination.remarks(in_short=in_short))
+        remarks += [("not checked", text) for text in examination.optional_tests(in_short, "health ")]
         if remarks:
             yield ""
         for label, text in remarks:

@@ -29,6 +29,7 @@ KEYS = [
     "needs_restart",
 ]
 WELL = "green: 3 voters, 3 online, quorum 2: works, tolerates 1 more failure"
+IN_SHORT = "not checked: links between voters (--prove), writes (--write)"
 UNCHECKED = [
     "whether the voters reach each other (--prove, moves the leadership)",
     "whether a database accepts writes, and the voters keep up (--write)",
@@ -44,7 +45,8 @@ def health(cluster: Sandbox, *arguments: str) -> tuple[str, int]:
 def test_a_cluster_that_is_well_exits_with_0(cluster: Sandbox) -> None:
     leader = cluster.addresses[leader_of(cluster) - 1]
     unchecked = "".join(f"not checked: {text}\n" for text in UNCHECKED)
-    assert health(cluster) == (f"{WELL}\nleader: {leader}\n{unchecked}", 0)
+    assert health(cluster) == (f"{WELL}\nleader: {leader}\n{IN_SHORT}\n", 0)
+    assert within("-s", cluster.addresses[0], "health", "-v").stdout == f"{WELL}\nleader: {leader}\n{unchecked}"
     assert health(cluster, "-q", "--require-leader", "--max-latency", "5000") == (f"{WELL}\n", 0)
     stdout, code = health(cluster, "-q", "-f", "json")
     assert code == 0
@@ -62,6 +64,7 @@ def test_a_voter_that_is_too_slow_is_not_well(cluster: Sandbox) -> None:
     stdout, code = health(cluster, "--max-latency", "0")
     assert code == 6
     assert stdout.startswith("degraded: 3 voters, 3 online")
+    assert stdout.splitlines()[1] == f"leader: {cluster.addresses[leader_of(cluster) - 1]}"
 
 
 def test_a_wait_that_was_not_for_green_names_the_option_that_is(cluster: Sandbox, database: str) -> None:
@@ -119,6 +122,8 @@ def test_failures_are_told_one_after_the_other(fresh_cluster: ClusterFactory) ->
         f"degraded: 3 voters, 2 online, quorum 2: works, tolerates 0 more failures; {down}\n",
         6,
     )
+    assert health(cluster)[0] == Facts(f"leader: {cluster.addresses[leader - 1]}", "dqshell inspect DATA_DIR")
+    assert within("inspect", cluster.nodes[first - 1].home).stdout == Facts(cluster.addresses[first - 1])
     cluster.pause(second)
     assert health(cluster, "--require-leader", "-q")[1] == 3, "it may claim to lead, but no majority says so"
     wait_until(lambda: health(cluster)[1] == 3, "a leader without a majority does not step down")

@@ -35,7 +35,8 @@ def fifty(*down: int) -> Cluster:
 
 
 def shown(health: Health, *, on_terminal: bool = True, verbose: bool = False) -> list[str]:
-    checked = SimpleNamespace(health=health, examination=health, proof=None, write=health_check.WriteTest())
+    examination = SimpleNamespace(remarks=health.remarks, optional_tests=lambda in_short: [])
+    checked = SimpleNamespace(health=health, examination=examination, proof=None, write=health_check.WriteTest())
     return health_check.in_words(checked, console(on_terminal=on_terminal), verbose)
 
 
@@ -49,14 +50,15 @@ def test_the_verdict_and_the_lost_voter_stay_on_the_screen(down) -> None:
     lines = shown(health)
     assert rows_needed("\n".join(lines), 80) < 24
     assert (lines[0], lines.count(health.summary), str(lines).count("connection refused")) == (health.summary, 1, 1)
-    assert lines[1] == Facts(f"{len(down)} nodes", VOTER_49)
+    assert lines[2 if health.leader else 1] == Facts(f"{len(down)} nodes", VOTER_49)
 
 
 def test_voters_come_first_and_different_errors_share_their_hint() -> None:
     cluster = fifty(*range(2, 50))
     for node in cluster.nodes[1:4]:
         node.error = NodeUnreachable("cannot connect: no route to host")
-    _, refused, unrouted, hint = shown(health_of(cluster.view))
+    _, leader, refused, unrouted, hint = shown(health_of(cluster.view))
+    assert (leader, hint, "dqshell health" in hint) == (f"leader: {LEADER}", Facts("dqshell inspect"), False)
     assert refused.index(f"the voter {VOTER_49}") < refused.index(f"the stand-by {STAND_BY}") < refused.index("spares")
     assert (unrouted, hint) == (Facts("3 nodes", "no route"), Facts("gone for good", f"dqshell remove {VOTER_49}"))
 
@@ -65,9 +67,9 @@ def test_the_command_of_an_application_keeps_its_caution() -> None:
     view = fifty(2, 3, 49).view
     view.application, names = by_name("lxd"), {f"n{number}.invalid:1": f"m{number}" for number in range(1, 51)}
     view.names = lambda: names
-    _, problem, hint = shown(health_of(view))
+    _, _, problem, hint = shown(health_of(view))
     assert problem == Facts(f"m49 at {VOTER_49}", "m2", "m3")
-    assert hint == Facts(view.application.removal_effect, "lxc cluster remove", "m49")
+    assert hint == Facts(view.application.removal_effect, "lxc cluster remove", "m49", "dqshell health")
 
 
 def test_any_finding_is_merged_unless_its_step_differs() -> None:

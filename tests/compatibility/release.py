@@ -41,7 +41,14 @@ class Change(NamedTuple):
 #     Change("docs/guides/data.md", "import library books.csv", "import library books.csv --yes", "It asks first."),
 #
 # A test finds its block by some words in it. If you replace those words, keep them in a comment of the example.
-CHANGES: list[Change] = []
+CHANGES: list[Change] = [
+    Change(
+        "docs/guides/monitoring.md",
+        "problem: 127.0.0.1:9003 does not answer",
+        "leader: 127.0.0.1:9001\nproblem: 127.0.0.1:9003 does not answer",
+        "A degraded `health` names the leader.",
+    ),
+]
 
 # The tests that no such change can mend, each with the reason. They must fail. Name them as pytest does.
 BROKEN: dict[str, str] = {}

@@ -60,7 +60,7 @@ def test_every_command_on_a_screen_is_marked():
     ("name", "containing", "command"),
     [
         ("drain", "", "dqshell undrain node1"),
-        ("health-down", "health", "dqshell health"),
+        ("health-down", "inspect", "dqshell inspect DATA_DIR"),
         ("health-down", "remove", "dqshell remove node3"),
         ("health-no-quorum", "", "dqshell recover --keep node1 DATA_DIR"),
         ("recover", "add", "dqshell -s node1 add ADDRESS --id ID --role voter"),

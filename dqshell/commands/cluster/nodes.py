@@ -107,7 +107,7 @@ def nodes(call: Call, *, watch: float | None, exec: str | None) -> None:
     help="exit with 3 unless a majority of the voters confirms the leader within --wait seconds",
 )
 @show_options
-def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: float | None) -> CommandResult | ExitCode:
+def leader(call: Call, *, id: bool, expected: str | None, fresh: bool) -> CommandResult | ExitCode:
     """Print the address of the leader. The exit code is 3 if the cluster has no leader.
 
     If a job starts on every machine but should run only on the leader, begin it with `leader --is self`. That succeeds
@@ -130,11 +130,10 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
     matches NODE, the exit code is 2.
     """
     console, target = call.console, call.target
-    patient = wait is not None  # with --wait, also wait if no node answers yet
     view = probe_majority(console, target)
     if (fresh or call.must_be_fresh or expected is not None) and not view.leader_is_confirmed:
         try:
-            view = wait_for_confirmed_leader(target, console, patient)
+            view = wait_for_confirmed_leader(target, console, target.is_patient)
         except NoLeader as error:
             # With --is, a script gets only the exit code. But if no node lists any members, the address may be wrong,
             # so the error is shown.
@@ -150,7 +149,7 @@ def leader(call: Call, *, id: bool, expected: str | None, fresh: bool, wait: flo
             raise Error(f"{expected} is not the leader")
         return ExitCode.FAILED
     if view.leader is None and target.wait:
-        with connect_to_leader(console, target, patient) as connection:
+        with connect_to_leader(console, target) as connection:
             found = connection.server
         assert found is not None
         return _leader_result(found.address, found.id, is_confirmed=None, shows_id=id)
@@ -243,13 +242,13 @@ def health(
       dqshell health -q --require-leader --max-latency 200
       dqshell health -f prometheus
 
-    The result begins with a verdict on the whole cluster, such as "green" or "degraded". Below "green", it names the
+    The result begins with a verdict on the whole cluster, such as "green" or "degraded". The next line names the
     leader. If no member answers, the verdict is "unknown", because the cluster may be working although this machine
     cannot reach it.
 
-    If the cluster has no leader, `health` waits up to --wait seconds for an election. With --until-green, it also waits
-    for all other problems to end, even if no node answers yet. The tests of --write and --prove run once, after the
-    waiting has ended.
+    If the cluster has no leader, `health` waits up to --wait seconds for an election. If you give --wait yourself, it
+    also waits for nodes that are still starting, until there is a leader. With --until-green, it waits for all problems
+    to end. The tests of --write and --prove run once, after the waiting has ended.
 
     A green verdict does not mean that you may reboot a machine, because a drained node and a mix of dqlite releases are
     only warnings. Before a reboot, run `drain --strict`.

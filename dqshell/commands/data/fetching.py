@@ -8,7 +8,8 @@ crashed it. It is then not repeated, because it could crash one leader after ano
 from collections.abc import Callable
 from functools import partial
 
-from ...cluster.status.lookup import connect_to_leader
+from ...cluster.status.lookup import connect_to_leader, patiently
+from ...cluster.status.probe import probe_nodes
 from ...cluster.status.target import Target
 from ...driver import Connection
 from ...driver.node.crashes import died_in_routine
@@ -39,6 +40,9 @@ def dump_files(
     )
     if node is None:
         return from_leader(console, target, partial(copy, leader_of=target))
+    if target.is_patient:
+        look = partial(probe_nodes, [node], target.network)
+        patiently(look, target, console, lambda view: "" if view.find(node).is_online else f"waiting for {node}")
     with target.network.connect(node) as connection:
         return copy(connection)
 

@@ -14,6 +14,7 @@ import click
 
 from ... import applications
 from ...cluster.status.health import GREEN
+from ...cluster.status.lookup import patiently
 from ...cluster.status.probe import probe
 from ...config import settings
 from ...data_directory import lz4
@@ -242,7 +243,7 @@ def _check_cluster(call: Call) -> CheckResult:
         target = call.target
     except Error as error:
         return CheckResult(BAD, error.message, error.advice)
-    view = probe(target, call.console, with_releases=True)
+    view = patiently(lambda: probe(target, call.console, with_releases=True), target, call.console)
     scope = CheckScope(reads_stopped_node=not view.leader_is_confirmed)
     examination = Examination(call, view, gather(call, view, scope))
     health, line = examination.health, examination.line(call.console.is_for_a_person)
