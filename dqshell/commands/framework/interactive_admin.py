@@ -26,7 +26,8 @@ With --dry-run, nothing is performed, and the result names the `conditions` that
 """
 
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cached_property
 
 import click
 
@@ -260,11 +261,19 @@ class InteractiveAdmin(ClusterAdmin):
             "data. To avoid that, add a third member."
         )
 
+    @cached_property
+    def names(self) -> Mapping[str, str]:
+        """The application's names for the nodes, by address. They are kept, because a change may remove a node."""
+        return self.view.names()
+
     def with_names(self, text: str) -> str:
-        """Put the application's name for each node before the first mention of that node's address in the text."""
-        for address, name in self.view.names().items():
-            if found := re.search(rf"(?<!\S){re.escape(address)}(?!\d)", text):
-                text = f"{text[: found.start()]}{name} ({address}){text[found.end() :]}"
+        """Put the application's name for each node before the first mention of that node's address in the text.
+
+        Commands must stay as they are, so the search ends at the first backtick or line break.
+        """
+        for address, name in self.names.items():
+            if found := re.match(rf"[^`\n]*?(?<!\S)({re.escape(address)})(?!\d)", text):
+                text = f"{text[: found.start(1)]}{name} ({address}){text[found.end(1) :]}"
         return text
 
     def approve(
@@ -329,7 +338,8 @@ class InteractiveAdmin(ClusterAdmin):
     ) -> CommandResult:
         """The result of a change. `after` is None if the cluster could not be seen afterwards."""
         result = CommandResult.change(
-            *text,
+            *map(self.with_names, text[:1]),
+            *text[1:],
             steps=[str(step) for step in steps],
             dry_run=self.dry_run,
             before=_state(before),
