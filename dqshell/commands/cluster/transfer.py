@@ -90,8 +90,8 @@ def transfer(
         return result(plan.in_words("would move"), *costs, steps=[step], after=step.applied(before)).wrapped()
     # The transfer is bound to the chosen voter if the user has named it, or is asked. With only --yes, any will do.
     is_bound = voter is not None or console.will_ask
-    summary = [admin.with_names(f"The {plan}."), *costs] if console.will_ask else []
-    approval = admin.approve(Plan(before, [step] if is_bound else []), str(plan), summary)
+    summary = [admin.with_names(f"The {plan}."), *costs]  # this reads the names while their source still leads
+    approval = admin.approve(Plan(before, [step] if is_bound else []), str(plan), summary if console.will_ask else [])
     plan = _from_present_leader(plan, admin, is_named=voter is not None, is_bound=is_bound)
     if plan.is_done:
         now = plan.leader.address
