@@ -175,6 +175,29 @@ def test_an_argument_that_is_missing_is_not_null(shell: Shell, data: Path) -> No
     assert shell.run(".parameter set ?2 5\n.parameter set ?1 1\n.run set\nSELECT a FROM t;") == "5\n"
 
 
+@pytest.mark.parametrize(
+    ("sql", "arguments", "shown"),
+    [
+        (":a, :b", "b=5 a=x", "'x',5"),
+        (":a, @b, ?", "1 @b=NULL 3", "1,NULL,3"),
+        (":a, $a", "a='5'", "'5','5'"),
+        (":a, :b", 'a=app=web "b=two words"', "'app=web','two words'"),
+        (":a, :b", "\"'b=5'\" http://x/?y=1", "'b=5','http://x/?y=1'"),
+        ("?, ?2", "app=web c=", "'app=web','c='"),
+    ],
+)
+def test_an_argument_may_name_its_parameter(sql: str, arguments: str, shown: str, shell: Shell, data: Path) -> None:
+    assert shell.run(f".mode quote\n.save q SELECT {sql}\n.run q {arguments}\n") == f"{shown}\n", shell.errors
+
+
+@pytest.mark.parametrize(
+    ("arguments", "reason"),
+    [("1 bb=2", "no parameter 'bb'"), ("1 b:text=2", "'b:text'"), ("a=1 a=2", "two values"), ("b=1", "2 arguments")],
+)
+def test_a_name_that_does_not_fit_is_no_value(arguments: str, reason: str, shell: Shell, data: Path) -> None:
+    assert (shell.run(f".save q SELECT :a, :b\n.run q {arguments}\n"), shell.errors) == ("", Facts(reason))
+
+
 @pytest.mark.parametrize("line", [".backup x.db", ".restore x.db", f".dump {NOBODY}"])
 def test_without_a_database_nothing_is_copied(line: str, cluster: Sandbox) -> None:
     with Session(cluster.addresses, None) as session:

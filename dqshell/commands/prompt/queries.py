@@ -5,17 +5,22 @@ Named queries come from the configuration file, and from `.save`, which writes e
 
 import os
 import re
+from collections.abc import Sequence
 from pathlib import Path
 
 from ...config.settings import Preferences
 from ...errors.classes import InterfaceError, reason_of
 from ...output.recent import RecentStatement
 from ...render.literals import expression
-from ...sqltext.parameters import parameters
+from ...sql.parameters import argument
+from ...sqltext.parameters import parameter_names, parameters
 from ...system import directories, small_files
+from ...wire.values import Value
+from ...wording import counted, listed
 from ..framework.dot_command import Shell
 
 _NAME = re.compile(r"[\w-]+")
+_NAME_AND_VALUE = re.compile(r"([:@$]?\w+(?::\w+)?)=(.*)", re.DOTALL)
 _LITERAL = re.compile(r"[\w.]+|'(?:[^']|'')*'")
 
 
@@ -74,6 +79,36 @@ def find(name: str, preferences: Preferences) -> str:
     known = f"The saved queries are: {saved}" if saved else "None is saved yet; `.save NAME` saves the last statement"
     advice = " ".join(preferences.about_ignored) or None
     raise InterfaceError(f"there is no query {name!r}. {known}", advice=advice)
+
+
+def values_for(query: str, sql: str, arguments: Sequence[str]) -> list[Value]:
+    """The values of a query's parameters, from the arguments of `.run`. Raises InterfaceError.
+
+    NAME=VALUE is an ordinary text only if no parameter of the query has a name. Otherwise, a mistyped name would
+    silently become a part of the value.
+    """
+    wanted = parameter_names(sql)
+    with_names = [name for name in wanted if name and name[0] != "?"]
+    by_name: dict[str, str] = {}
+    in_order = []
+    for text in arguments:
+        pair = _NAME_AND_VALUE.fullmatch(text)
+        if pair is None or not with_names:
+            in_order.append(text)
+            continue
+        meant = [name for name in with_names if pair[1] in (name, name[1:])]
+        if not meant:
+            raise InterfaceError(
+                f"{query} has no parameter {pair[1]!r}, only {listed(with_names)}",
+                advice="If the whole argument is the value, put the parameter's name and another = before it.",
+            )
+        if by_name.keys() & meant:
+            raise InterfaceError(f"{query} got two values for {meant[0]}")
+        by_name |= dict.fromkeys(meant, pair[2])
+    if len(by_name) + len(in_order) != len(wanted):
+        raise InterfaceError(f"{query} needs {counted(len(wanted), 'argument')}, but got {len(arguments)}")
+    texts = [by_name[name] if name in by_name else in_order.pop(0) for name in wanted]
+    return [None if text.upper() == "NULL" else argument(text) for text in texts]
 
 
 def save(name: str, sql: str) -> Path:

@@ -7,19 +7,18 @@ of its name, and an `offline` command runs without connecting first.
 to the session. A time limit is also stored in `shell.chosen.typed`, so that it still holds after `.connect`.
 """
 
+import shlex
 from functools import partial
 
 from ...cluster.status.target import Target
 from ...config import servers
 from ...config.schema import CLUSTER, ONLY_IN_FILE, SHELL, Setting
 from ...driver.routing.database_names import which_databases
-from ...errors import InterfaceError
-from ...sql.parameters import argument
+from ...errors import ConfigurationError, InterfaceError
 from ...sqltext.parameters import parameter_names
-from ...wording import counted
 from ..framework.call import Call, run_at_prompt
 from ..framework.dot_command import Shell, check_no_transaction, dot_command
-from ..framework.options import choose, sql_options
+from ..framework.options import choose, is_address, sql_options
 from ..framework.parsing import options_of, read
 from ..framework.words import on_or_off
 from . import queries
@@ -108,9 +107,22 @@ def _use(shell: Shell, database: str | None = None) -> None:
     session = shell.session.elsewhere(juju_models.for_session(database, shell.session, shell.console))
     shell.use(session)
     is_model = session.database != database
-    # A script needs no notice, because its next statement reveals a wrong name.
-    if not (shell.reads_script or is_model or is_known(session)):
+    if is_model or database in known_names(session):
+        return
+    if _names_cluster(shell, database):
+        shell.console.notice(
+            f"you are still on the same cluster, where no database {database!r} is known. To switch to the cluster "
+            f"{database}, type:\n  .connect {shlex.quote(database)}"
+        )
+    elif not (shell.reads_script or is_known(session)):  # in a script, the next statement reveals a wrong name
         shell.console.notice(f"{database!r} is not known to exist. {which_databases(known_names(session), database)}")
+
+
+def _names_cluster(shell: Shell, word: str) -> bool:
+    try:
+        return is_address(word) or word in shell.console.preferences.clusters
+    except ConfigurationError:  # a script that names its servers does not need the file
+        return False
 
 
 @dot_command("Applications", "query-models STATEMENT", short="que", offline=True)
@@ -158,10 +170,11 @@ def _connect_to(shell: Shell, target: str, database: str | None) -> None:
     if ":" not in target and target in shell.console.preferences.clusters:
         _connect_by_name(shell, target, database)
     elif target.replace("-", "").isidentifier() and servers.with_file_scheme(target) == target:
-        raise InterfaceError(
-            f"{target!r} is neither an address (host:port) nor a cluster in the configuration file",
-            advice="For a built-in name, such as sandbox or lxd, start another dqshell, and give the name with -C.",
-        )
+        advice = "For a built-in name, such as sandbox or lxd, start another dqshell, and give the name with -C."
+        if target in known_names(shell.session):
+            advice = f"To open the database {target!r}, type:\n  .use {target}"
+        message = f"{target!r} is neither an address (host:port) nor a cluster in the configuration file"
+        raise InterfaceError(message, advice=advice)
     else:
         _connect_by_address(shell, target, database)
 
@@ -338,9 +351,13 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
     QUERY is a name that you have given with .save, or in the section [queries] of the configuration file. The arguments
     become the values of the parameters ?1, ?2 and so on. Each argument is a number, NULL, or a text.
 
+    If the query has parameters with names, such as :city, you can also write NAME=VALUE. The other arguments then fill
+    the remaining parameters in their order.
+
     Examples:
       .run
       .run old 2024-01-01
+      .run people city=Oslo
     """
     if query is None:
         for name in queries.names(shell.console.preferences):
@@ -348,14 +365,9 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
             shell.console.line(f"{name:<16}  {one_line}")
         return None
     sql = queries.find(query, shell.console.preferences)
-    expected = len(parameter_names(sql))
-    uses_stored_values = not arguments and bool(shell.parameters)  # those of .parameter and --param
-    if len(arguments) != expected and not uses_stored_values:
-        raise InterfaceError(f"{query} needs {counted(expected, 'argument')}, but got {len(arguments)}")
-    if not arguments:
+    if not arguments and (shell.parameters or not parameter_names(sql)):  # it uses those of .parameter and --param
         return shell.run(sql)  # False after an error, which stops further input; `execute` raises instead
-    values = [None if text.upper() == "NULL" else argument(text) for text in arguments]
-    shell.execute(sql, values)
+    shell.execute(sql, queries.values_for(query, sql, arguments))
     return None
 
 
