@@ -56,6 +56,7 @@ class Settings:
         self.mode = "list"  # one of MODES or TABULATE_MODES
         self.is_mode_chosen = False
         self.unexpanded = ""  # the mode to which psql's \x off returns
+        self.before_tuples_only = ""  # while psql's \t is on: the mode to which \t off returns
         self._headers = False
         self._headers_chosen = False
         self.separator = "|"  # between two columns
