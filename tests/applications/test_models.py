@@ -123,9 +123,7 @@ def test_all_controllers_must_restart_after_a_restore(juju, tmp_path, name):
     ("theirs", "ours"),
     [
         (".switch model-shop", ".use"),
-        (".ddl model", ".schema"),
         (".fk-list a b", "\\d"),
-        (".describe-cluster", ".nodes"),
     ],
 )
 def test_the_commands_of_jujus_shell_lead_to_ours(juju, theirs, ours):

@@ -32,11 +32,47 @@ def test_an_index_and_a_trigger_are_described(run):
     assert run("-e", "\\d t_*").stdout == run("-e", "\\d t_b").stdout
 
 
-def test_a_list_says_what_its_suffix_does_not_add(run):
-    for typed, hint in ("dt+", ".size"), ("di+", ".size"), ("d+", ".size"), ("l+", ".size"), ("dtS", "sqlite_schema"):
-        done, plain = run("-e", f"\\{typed}"), run("-e", f"\\{typed[:-1]}")
-        assert (done.code, done.stdout, done.stderr, plain.stderr) == (0, plain.stdout, Facts(hint), "")
-    assert run("-q", "-e", "\\dt+").stderr == ""
+def test_a_suffix_adds_sizes_or_the_tables_of_sqlite(run):
+    assert run("-e", "CREATE TABLE u (a INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO u VALUES (1), (2)").code == 0
+    for typed, shown in (
+        ("dt+", ["t|table|1|4.1 KB", "u|table|2|4.1 KB"]),
+        ("dt+ u*;", ["u|table|2|4.1 KB"]),
+        ("di+ t_b", ["t_b|index|1|4.1 KB"]),
+        ("d+", ["t|table|1|4.1 KB", "u|table|2|4.1 KB", "v|view||"]),
+        ("dv+", ["v"]),
+        ("dtS sqlite_s*", ["sqlite_schema    sqlite_sequence"]),
+        ("dt sqlite_s*", []),
+    ):
+        done = run("-e", f"\\{typed}")
+        assert (done.code, done.stdout.splitlines()) == (0, shown), done
+    assert run("-e", "\\d+ t").stdout == run("-e", "\\d t").stdout
+    temporary = run("-e", "CREATE TEMP TABLE u (a)", "-e", "\\dt+ u")
+    assert temporary.stdout == "u|table|2|4.1 KB\nu|table||\n"
+
+
+@pytest.mark.parametrize(
+    ("typed", "shown"),
+    [
+        ("sv v", "CREATE VIEW v AS SELECT 1;"),
+        ("sv+ public.V", "CREATE VIEW v AS SELECT 1;"),
+        ("dfS+ ab?", "abs"),
+        ("dn m*", "main"),
+        ("dx json_e*", "json_each"),
+        ("dy", "g|t"),
+        ("dO no*", "NOCASE"),
+        ("dconfig user_*", "user_version"),
+        ("encoding", "UTF8"),
+    ],
+)
+def test_a_word_of_psql_shows_what_sqlite_has_in_its_place(typed, shown, run):
+    done = run("--readonly", "-e", f"\\{typed}")
+    assert (done.code, done.stdout, done.stderr) == (0, f"{shown}\n", "")
+
+
+def test_only_a_view_has_the_definition_of_a_view(run):
+    for name, reason in ("t", "not a view"), ("nothing", "no such table"):
+        done = run("-e", f"\\sv {name}")
+        assert (done.code, done.stdout, done.stderr) == (1, "", Facts(reason))
 
 
 @pytest.mark.parametrize("ending", [" \\gexec", " \\gset it's_", "\n\\gdesc", "\\G", " \\g f", " \\crosstabview a"])
@@ -56,7 +92,7 @@ def test_no_branch_of_a_condition_is_run(run):
 
 
 def test_hints_name_queries_and_commands_that_work(run):
-    habits = [f"\\{name}" for name in "sv+ dfS+ du dn dm dx dy dO dconfig encoding a t H errverbose n".split()]
+    habits = [f"\\{name}" for name in "ev sf du dm n".split()]
     for habit in [*habits, "SHOW FULL PROCESSLIST"]:
         done = run("-e", habit)
         lines = re.findall("`(.*?)`", done.stderr)

@@ -27,6 +27,30 @@ def test_an_edited_statement_is_in_the_history_unless_it_was_kept_out(prompt):
     assert "secret" not in history
 
 
+def test_words_of_psql_do_their_work(prompt):
+    prompt.run("CREATE TABLE t (a); CREATE VIEW v AS SELECT 42 AS answer;")
+    assert prompt.run("\\sv v") == ["CREATE VIEW v AS SELECT 42 AS answer;"]
+    assert "\n".join(prompt.run("\\dt+")) == Facts("t", "size", "4.1 KB")
+    for has_header in False, True:
+        prompt.clear()
+        prompt.run("\\t")
+        shown = "\n".join(prompt.run("SELECT * FROM v;"))
+        assert (shown, "answer" in shown) == (Facts(42), has_header)
+
+
+def test_a_cluster_in_place_of_a_database_leads_to_connect(cluster, database, tmp_path):
+    config = tmp_path / "config.toml"
+    config.write_text(f'[clusters.prod]\nservers = "{cluster.addresses[1]}"\ndatabase = "{database}"\n')
+    with Terminal("-s", cluster.addresses[0], database, home=tmp_path, DQSHELL_CONFIG=str(config)) as prompt:
+        prompt.run("CREATE TABLE t (a);")
+        assert " ".join(prompt.run(f".connect {database}")).endswith(f".use {database}")
+        assert prompt.run(f"\\c {cluster.addresses[1]}")[-1].strip() == f".connect {cluster.addresses[1]}"
+        advised = prompt.run("\\c prod")[-1].strip()
+        assert advised == ".connect prod"
+        prompt.run(advised)
+        assert prompt.run(".tables") == ["t"]
+
+
 def test_help_takes_the_words_of_a_statement(terminal):
     assert "\n".join(terminal.run("help drop index;")) == Facts("lang_dropindex.html")
 
@@ -56,7 +80,6 @@ def test_timing_shows_the_time_once_in_every_format(prompt):
         ("SELECT 1; \\dt", "a line of its own"),
         ("SHOW PROCESSLIST", ".nodes"),
         ("show full processlist\\G", ".nodes"),
-        ("\\dt+ nothing*", ".size"),
         ("\\copy t(a, b) from t.csv csv", "--columns"),
         ("SELECT readfile('f');", "dqshell shared"),
     ],

@@ -34,6 +34,14 @@ def show_size(session: Session, console: Console, *, is_on_files: bool = False) 
 
     `is_on_files`: the database was opened from files and not on a cluster, so the notices about nodes are left out.
     """
+    sizes = sizes_of(session, console)
+    _show_sizes(console, sizes)
+    if not is_on_files:
+        _tell_about_disk(session, console, sizes)
+
+
+def sizes_of(session: Session, console: Console) -> DatabaseSizes:
+    """Measure the session's database. Raises Error."""
 
     def ask(sql: str) -> list[Any]:
         return session.run(sql).fetchall()
@@ -45,9 +53,7 @@ def show_size(session: Session, console: Console, *, is_on_files: bool = False) 
         raise ProgrammingError(f"there is no database {name!r}", advice=console.other_databases(name))
     sizes = measure(ask) if can_measure(ask) else _measure_copy(session, console, pages, free)
     console.progress("")
-    _show_sizes(console, sizes)
-    if not is_on_files:
-        _tell_about_disk(session, console, sizes)
+    return sizes
 
 
 def _tell_about_disk(session: Session, console: Console, sizes: DatabaseSizes) -> None:

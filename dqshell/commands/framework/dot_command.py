@@ -288,8 +288,8 @@ def named(commands: Mapping[str, DotCommandSpec], name: str) -> DotCommandSpec:
     raise InterfaceError(f".{name} {what}", advice=f"{hint}.help lists the commands.")
 
 
-# Those of sqlite3, and those of the command line.
-_ALIASES = {"h": "headers", "indices": "indexes", **PROGRAM_ALIASES}
+# Those of sqlite3, of Juju's shell, and of the command line.
+_ALIASES = {"h": "headers", "indices": "indexes", "ddl": "schema", "describe-cluster": "nodes", **PROGRAM_ALIASES}
 
 _ALTERNATIVE_HINTS = {
     "export": " Or send the next result to a file with `.once FILE`.",
@@ -309,12 +309,10 @@ _ADVICE_FOR_MISSING_COMMANDS = {
     "views": r".tables lists the views with the tables, and \dv lists only them.",
     # Those of Juju's shell.
     "switch": "To switch to another database or model, type:\n  .use NAME",
-    "ddl": "To see the definition of a table, type:\n  .schema TABLE",
     "triggers": "`.schema TABLE` shows a table with its triggers.",
     **dict.fromkeys(
         ("fk-list", "fk_list", "foreign-key-list"), r"`\d TABLE` shows the foreign keys from and to a table."
     ),
-    "describe-cluster": ".nodes shows the cluster.",
     "change-log": "To see Juju's latest changes, type:\n  SELECT * FROM change_log ORDER BY id DESC LIMIT 20;",
     "change-stream": "To see how far Juju's controllers have read, type:\n  SELECT * FROM change_log_witness;",
 }

@@ -23,9 +23,9 @@ _SAME_ARGUMENTS = {
     **dict.fromkeys((r"\i", r"\include", r"\ir", r"\include_relative"), "read"),
     **dict.fromkeys((r"\o", r"\out"), "output"),
     **dict.fromkeys((r"\c", r"\connect", "use"), "use"),
-    **dict.fromkeys((r"\d", r"\d+", r"\dv", "desc", "describe"), "schema"),
+    **dict.fromkeys((r"\d", r"\d+", r"\dv", r"\sv", "desc", "describe"), "schema"),
     **dict.fromkeys((r"\echo", r"\qecho"), "print"),
-    r"\dt": "tables",
+    **dict.fromkeys((r"\dt", r"\dt+"), "tables"),
     r"\!": "shell",
 }
 

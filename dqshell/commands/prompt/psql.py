@@ -6,36 +6,28 @@ each line that begins with a backslash. help_topics.py has their help. A command
 session. An argument LINE takes the rest of the line as it is.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from copy import copy
-from fnmatch import fnmatchcase
 from functools import partial
 
 from ...errors import InterfaceError
 from ...output.output_file import OutputFile
 from ...output.recent import RecentStatement
-from ...render.renderer import Page
 from ...sql.description import COLUMNS, Description, definition_of, relations
 from ...sql.habits import PSQL_HELP, hint_for_psql
-from ...sql.schema import in_columns, schema_of
-from ...sqltext.quoting import fold
-from ...sqltext.schema import MAIN_AND_TEMP, SchemaObject
+from ...sqltext.schema import SchemaObject
 from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
 from .help_topics import MANUAL
 from .other_shells import columns_query, is_of_mysql
+from .psql_formats import encoding, expanded, field_separator, set_format, toggle_format, tuples_only
+from .psql_lists import QUERIES, list_objects, list_rows, show, show_view, tell
 from .psql_words import beside, path_of, plain, psql_words, schema_and_name
 from .watching import watch
 lazy from .psql_copy import run_copy
 
-_FORMATS = {"aligned": "table", "unaligned": "list", "wrapped": "auto", "latex-longtable": "latex_longtable"}
-
-# In psql, a + or an S after these commands shows more. Here, the command gets a notice on how to see that instead.
-_LISTS = ("d", "dt", "di", "dv", "l", "list")
-_ABOUT_SUFFIXES = (
-    "dqshell ignores the suffixes + and S. `.size` shows the size of each table and index, and "
-    "`SELECT name FROM sqlite_schema;` also lists SQLite's own tables"
-)
+# The commands that get their suffix, a + or an S. All others ignore it.
+_LISTS = ("d", "dt", "di")
 
 
 class PsqlCommand(DotCommandSpec):
@@ -44,7 +36,7 @@ class PsqlCommand(DotCommandSpec):
     def words(self, rest: str) -> list[str]:
         if self.kinds == ["LINE"] or (self.kinds == ["FILE"] and rest.startswith("|")):
             return [rest] if rest else []
-        return psql_words(rest.rstrip("; "))
+        return psql_words(rest if self.kinds == ["TEXT"] else rest.rstrip("; "))
 
     def misused(self) -> InterfaceError:
         hint = hint_for_psql(self.name[1:])
@@ -63,15 +55,10 @@ def find_psql(line: str) -> tuple[DotCommandSpec, list[str]]:
     command = _COMMANDS.get(bare)
     if command is None:
         raise InterfaceError(f"{name} is unknown here", advice=hint_for_psql(bare))
-    if bare in _LISTS and name.rstrip(";").endswith(("+", "S")):
+    if bare in _LISTS:
         command = copy(command)
-        command.action = partial(_with_notice, command.action)
+        command.action = partial(command.action, suffix=name.removeprefix(f"\\{bare}").rstrip(";"))
     return command, command.words("".join(rest))
-
-
-def _with_notice(action: Action, shell: Shell, *words: str) -> None:
-    action(shell, *words)
-    shell.console.notice(_ABOUT_SUFFIXES)
 
 
 def _command(names: str, arguments: str = "", offline: bool = False) -> Callable[[Action], Action]:
@@ -92,6 +79,7 @@ _command("conninfo", offline=True)(partial(_dot, "show"))
 _command("e edit")(partial(_dot, "edit"))
 _command("q quit", "[CODE]", offline=True)(partial(_dot, "quit"))
 _command("s", "[N]", offline=True)(partial(_dot, "last"))
+_command("errverbose", offline=True)(partial(_dot, "last"))
 _command("r reset", offline=True)(lambda shell: None)  # only the prompt can have an unfinished statement to discard
 
 
@@ -115,7 +103,7 @@ def _help(shell: Shell, *words: str) -> None:
         raise InterfaceError(f"there is no help on {topic!r}", advice=advice) from None
 
 
-@_command("c connect", "[DATABASE]")
+@_command("c connect u", "[DATABASE]")
 def _connect(shell: Shell, database: str = "-") -> None:
     if "=" in database or "://" in database:
         raise InterfaceError(
@@ -127,41 +115,13 @@ def _connect(shell: Shell, database: str = "-") -> None:
 # What the database contains.
 
 
-def _names(shell: Shell, kind: str, pattern: str) -> list[str]:
-    """The sorted names of the objects of this kind that match a pattern of psql. A % in it works like a *."""
-    schema, name = schema_and_name(pattern)
-    usual = MAIN_AND_TEMP if shell.session.temporary.are_there else "main"
-    wildcards = fold(name).replace("[", "[[]").replace("%", "*")
-    names = [entry.name for entry in schema_of(shell.session, schema or usual).objects(kind)]
-    found = [name for name in names if fnmatchcase(fold(name), wildcards)]
-    if kind == "table":
-        found = [name for name in found if not name.startswith("sqlite_")]
-    if not found:
-        _tell(shell, f"no {kind} has a name like {pattern}")
-    return sorted(found)
-
-
-def _list(kind: str, shell: Shell, pattern: str = "*") -> None:
-    for line in in_columns(_names(shell, kind, pattern)):
-        shell.console.line(line)
-
-
 _command("l list", offline=True)(partial(_dot, "databases"))
-_command("dt", "[PATTERN]")(partial(_list, "table"))
-_command("di", "[PATTERN]")(partial(_list, "index"))
-
-
-@_command("dv", "[PATTERN]")
-def _views(shell: Shell, pattern: str = "*") -> None:
-    _show(shell, ["name"], [(name,) for name in _names(shell, "view", pattern)])
-
-
-def _show(shell: Shell, columns: Sequence[str], rows: Page) -> None:
-    r"""Show rows like the result of a statement. No statement is recorded, so \g does not repeat this."""
-    renderer = shell.console.renderer()
-    renderer.columns(columns)
-    renderer.rows(rows)
-    renderer.finish()
+_command("dt", "[PATTERN]")(partial(list_objects, ["table"]))
+_command("di", "[PATTERN]")(partial(list_objects, ["index"]))
+_command("dv", "[PATTERN]")(partial(list_objects, ["view"]))
+_command("sv", "VIEW")(show_view)
+for _name, _sql in QUERIES.items():
+    _command(_name, "[PATTERN]")(partial(list_rows, _sql))
 
 
 @_command("dp z", "[PATTERN]")
@@ -171,10 +131,13 @@ def _privileges(shell: Shell, pattern: str = "*") -> None:
 
 
 @_command("d", "[PATTERN]")
-def _describe(shell: Shell, pattern: str = "") -> None:
+def _describe(shell: Shell, pattern: str = "", *, suffix: str = "") -> None:
     """Show people what psql shows them. Programs get the columns and the names of the indexes."""
     if not pattern:
-        _dot("tables", shell)
+        if suffix:
+            list_objects(["table", "view"], shell, suffix=suffix)
+        else:
+            _dot("tables", shell)
         return
     console = shell.console
     for relation in relations(shell.session, schema_and_name(pattern)[1]):
@@ -183,7 +146,7 @@ def _describe(shell: Shell, pattern: str = "") -> None:
             continue
         if not console.is_for_a_person:
             result = shell.session.run(columns_query(relation.name))
-            _show(shell, result.columns or [], result.fetchall())
+            show(shell, result.columns or [], result.fetchall())
             _dot("indexes", shell, relation.name)
             continue
         description = Description(shell.session, relation)
@@ -200,7 +163,7 @@ def _describe(shell: Shell, pattern: str = "") -> None:
 def _describe_index_or_trigger(shell: Shell, relation: SchemaObject) -> None:
     definition = definition_of(shell.session, relation)
     if not shell.console.is_for_a_person:
-        _show(
+        show(
             shell, ["type", "name", "table", "definition"], [(relation.kind, relation.name, relation.table, definition)]
         )
         return
@@ -247,6 +210,11 @@ def _echo(shell: Shell, line: str = "") -> None:
         _echo_with_results(shell, line)
 
 
+@_command("warn", "[LINE]", offline=True)
+def _warn(shell: Shell, line: str = "") -> None:
+    shell.console.narrate(" ".join(psql_words(line)), is_needed=True)
+
+
 @_command("copy", "[LINE]")
 def _copy(shell: Shell, line: str = "") -> None:
     before = shell.recent.latest
@@ -266,6 +234,11 @@ def _last(shell: Shell) -> RecentStatement:
     if last is None or not last.sql:
         raise InterfaceError("there is no last statement")
     return last
+
+
+@_command("p print", offline=True)
+def _print(shell: Shell) -> None:
+    shell.console.line(_last(shell).sql)
 
 
 @_command("g", "[FILE]")
@@ -304,10 +277,12 @@ def _watch(shell: Shell, seconds: str = "2") -> None:
 # Settings.
 
 
-def _tell(shell: Shell, message: str) -> None:
-    """Show a notice, but only at the prompt, and not in a script."""
-    if not shell.reads_script:
-        shell.console.notice(message)
+_command("x", "[on|off|auto]")(expanded)
+_command("a")(partial(toggle_format, "list"))
+_command("H html")(partial(toggle_format, "html"))
+_command("t", "[on|off]")(tuples_only)
+_command("f", "[TEXT]")(field_separator)
+_command("encoding", "[NAME]", offline=True)(encoding)
 
 
 @_command("timing", "[on|off]")
@@ -316,26 +291,7 @@ def _timing(shell: Shell, flag: str = "") -> None:
     message = f"timing is {on_or_off(shell.options.timer)}"
     if shell.console.has_footer and not shell.options.timer:
         message += ", but the line below each result always shows the time"
-    _tell(shell, message)
-
-
-@_command("x", "[on|off|auto]")
-def _expanded(shell: Shell, flag: str = "") -> None:
-    console, settings = shell.console, shell.console.settings
-    was_on = settings.mode == "vertical"
-    state = flag.lower()
-    if state != "auto":
-        state = on_or_off(on_off(flag) if flag else not was_on)
-    if not was_on:
-        settings.unexpanded = settings.mode  # the mode to return to
-    settings.mode = settings.unexpanded or ("auto" if console.on_terminal else "list")
-    if state == "on":
-        settings.mode = "vertical"
-    elif state == "off" and settings.mode == "auto":  # auto would still expand a result that is too wide
-        settings.mode = "table"
-    elif state == "auto" and console.on_terminal:
-        settings.mode = "auto"
-    _tell(shell, f"expanded display is {state}")
+    tell(shell, message)
 
 
 @_command("set", "[NAME] [VALUE...]")
@@ -364,17 +320,22 @@ def _pset(shell: Shell, *words: str) -> None:
         case ["null", text]:
             _dot("nullvalue", shell, plain(text))
         case ["format", name]:
-            mode = next((ours for theirs, ours in _FORMATS.items() if theirs.startswith(name.lower())), name)
-            shell.console.settings.set_mode(mode, options={"wrap": 0} if shell.console.on_terminal else {})
+            set_format(shell, name)
+        case ["fieldsep", *text]:
+            field_separator(shell, *text)
+        case ["recordsep", text]:
+            shell.console.settings.row_separator = plain(text)
+        case ["tuples_only" | "t", *flags]:
+            tuples_only(shell, *flags)
         case ["pager", flag]:
             _dot("set", shell, "pager", on_or_off(on_off(flag)))
         case ["expanded" | "x", *flags]:
-            _expanded(shell, *flags)
+            expanded(shell, *flags)
         case _:
             raise InterfaceError(f"\\pset {' '.join(words)} is unknown here", advice=_instead_of_pset(words[0]))
 
 
 def _instead_of_pset(name: str) -> str:
-    if name in ("csv_fieldsep", "fieldsep", "recordsep", "title", "tuples_only"):
+    if name in ("csv_fieldsep", "title"):
         return hint_for_psql(name)
     return f"`.help formats` shows how to change the look of results. {PSQL_HELP}"
