@@ -21,17 +21,18 @@ _SETTINGS = [
     ".mode csv", ".mode list", ".mode json", ".mode insert x", ".headers on", ".headers off", ".nullvalue NIL",
     ".separator ;", ".width 5 5", ".timeout 4000", ".timer off", ".log off", ".bail on", ".set confirm off", r"\x",
     r"\timing off", r"\pset null nothing", r"\pset format csv", r"\set ON_ERROR_STOP on", ".connect", r"\r", r"\reset",
-    ".parameter init", ".eqp off", ".echo off", ".changes off",
+    ".parameter init", ".eqp off", ".echo off", ".changes off", r"\a", r"\t", r"\H", r"\html", r"\f ,",
 ]
 # Their output is the same in each run.
 _STEADY_VIEWS = [
     ".tables", ".schema", ".indexes", ".dump t", ".print hello", ".databases", ".help quit", ".mode", ".set confirm",
     ".references t 1", ".parameter list", r"\d t", r"\dt", r"\di", r"\dv", r"\dp", r"\z", r"\l", r"\list",
     r"\qecho hi", r"\echo hi", r"\? quit", r"\h quit", r"\help quit", "SHOW TABLES;", "DESCRIBE t;",
+    r"\dconfig a*", r"\df a*", r"\dO", r"\dx", r"\dy", r"\encoding", r"\warn hi",
 ]
 # Their output has times or the leader. They leave the cluster as it is.
 _UNSTEADY_VIEWS = [
-    ".show", ".last", ".size", ".cluster", ".run", r"\s", r"\conninfo",
+    ".show", ".last", ".size", ".cluster", ".run", r"\s", r"\conninfo", r"\errverbose", r"\dn",
     ".plan transfer", ".transfer --dry-run", ".weight {node} 0", ".undrain {node} --dry-run",
     ".assign {node} voter --dry-run",
 ]
@@ -45,6 +46,9 @@ _UNSTEADY_VIEWS += [
 LEFT_OUT = {
     "watch": "it never ends",
     "\\watch": "it never ends",
+    "\\sv": "the scripts have no view",
+    **dict.fromkeys(("\\p", "\\print"), "it fails before the first statement"),
+    "\\u": "it is another name for \\c",
     "models": "it needs Juju",
     "query-models": "it needs Juju",
     "health": "it fails for a moment after a failover",
