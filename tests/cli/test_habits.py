@@ -57,7 +57,7 @@ def test_a_suffix_adds_sizes_or_the_tables_of_sqlite(run):
         ("sv+ public.V", "CREATE VIEW v AS SELECT 1;"),
         ("dfS+ ab?", "abs"),
         ("dn m*", "main"),
-        ("dx json_e*", "json_each"),
+        ("dx fts5", "fts5"),
         ("dy", "g|t"),
         ("dO no*", "NOCASE"),
         ("dconfig user_*", "user_version"),

@@ -28,11 +28,11 @@ _STEADY_VIEWS = [
     ".tables", ".schema", ".indexes", ".dump t", ".print hello", ".databases", ".help quit", ".mode", ".set confirm",
     ".references t 1", ".parameter list", r"\d t", r"\dt", r"\di", r"\dv", r"\dp", r"\z", r"\l", r"\list",
     r"\qecho hi", r"\echo hi", r"\? quit", r"\h quit", r"\help quit", "SHOW TABLES;", "DESCRIBE t;",
-    r"\dconfig a*", r"\df a*", r"\dO", r"\dx", r"\dy", r"\encoding", r"\warn hi",
+    r"\dconfig a*", r"\df a*", r"\dO", r"\dy", r"\encoding", r"\warn hi",
 ]
 # Their output has times or the leader. They leave the cluster as it is.
 _UNSTEADY_VIEWS = [
-    ".show", ".last", ".size", ".cluster", ".run", r"\s", r"\conninfo", r"\errverbose", r"\dn",
+    ".show", ".last", ".size", ".cluster", ".run", r"\s", r"\conninfo", r"\errverbose", r"\dn", r"\dx",
     ".plan transfer", ".transfer --dry-run", ".weight {node} 0", ".undrain {node} --dry-run",
     ".assign {node} voter --dry-run",
 ]
