@@ -5,6 +5,7 @@ A data directory has no file that SQLite could open, and the protocol cannot rea
 
     directory      everything in a directory: start with `read_directory`
     description    what that returns
+    listing        only the names of its databases, and its members; this is quick
     pages          the pages of its databases, from a snapshot and the log
     header         the fields in the first page of a database
     log            the entries of a series of segments

@@ -31,6 +31,13 @@ def page_count(first_page: bytes) -> int:
     return int.from_bytes(first_page[28:32], "big")
 
 
+def is_blank(first_page: bytes) -> bool:
+    """Whether nothing was ever written to the database: it has no schema version, user_version or application_id."""
+    return not any(
+        first_page[SCHEMA_VERSION_OFFSET : SCHEMA_VERSION_OFFSET + 4] + first_page[60:64] + first_page[68:72]
+    )
+
+
 def written_by(first_page: bytes) -> int:
     """The version of the SQLite that wrote the page, such as 3040001."""
     return int.from_bytes(first_page[96:100], "big")

@@ -21,9 +21,9 @@ from io import BytesIO
 
 from . import lz4
 from .damage import CutOff, Damaged
-from .header import HEADER_SIZE, MAGIC, database_size, page_count, page_size
+from .header import HEADER_SIZE, MAGIC, database_size, is_blank, page_count, page_size
 from .segments import Frames
-from .source import ByteSource
+from .source import PIECE_BYTES, ByteSource
 
 FORMAT = 1
 MAX_NAME_BYTES = 4096
@@ -144,13 +144,36 @@ def read_snapshot(source: ByteSource, collector: Collector, together: int = 1) -
         raise Damaged(f"{error.what} (at byte {error.at} of the decompressed content)", 0, error.kind) from None
 
 
+def databases_in_snapshot(source: ByteSource) -> Iterator[str]:
+    """Yield the names of the databases that were written to, and not deleted. Raises Damaged.
+
+    The reading ends with the header of the last database. A WAL is not read, because the releases that put one into a
+    snapshot cannot delete a database.
+    """
+    stream = _Stream(lz4.decompress(source) if is_compressed(source) else source.pieces(0, source.size))
+    rest = 0  # the bytes of the previous database that were not read
+    for _ in range(_count_databases(stream)):
+        while rest:
+            rest -= len(stream.take(min(rest, PIECE_BYTES)))
+        database, main_size, wal_size = stream.text(), stream.number(), stream.number()
+        header = stream.take(min(main_size, HEADER_SIZE))
+        if wal_size > _WAL_HEADER_BYTES or (page_count(header) and not is_blank(header)):
+            yield database
+        rest = main_size + wal_size - len(header)
+
+
+def _count_databases(stream: _Stream) -> int:
+    """Read the beginning of a snapshot's content. Raises Damaged."""
+    if (form := stream.number()) != FORMAT:
+        raise Damaged(f"the snapshot has format {form} instead of {FORMAT}", 0, "format")
+    return stream.number()
+
+
 def read_content(pieces: Iterator[bytes], collector: Collector, together: int = 1) -> bool:
     """Read the uncompressed content of a snapshot, which comes in pieces. Returns and raises as `read_snapshot`."""
     stream = _Stream(pieces)
-    if (form := stream.number()) != FORMAT:
-        raise Damaged(f"the snapshot has format {form} instead of {FORMAT}", 0, "format")
     has_wal = False
-    for _ in range(stream.number()):
+    for _ in range(_count_databases(stream)):
         offset = stream.position
         database = stream.text()
         main_size = stream.number()
