@@ -6,7 +6,7 @@ LogPosition, as an election does: the term counts first, so LogPosition(term=5, 
 LogPosition(term=4, index=120).
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from .configuration import RaftConfiguration, StoredMember
@@ -27,6 +27,25 @@ class LogPosition:
 
 NOTHING = LogPosition(0, 0)
 """The last entry of an empty log."""
+
+
+def last_committed(transactions: Iterable[tuple[int, str]], covered: int, voters: int, last: int) -> int:
+    """The last entry of a log that was certainly committed. Nothing on disk tells it for the ones after it.
+
+    `transactions` has the index and the database of each, `covered` is the index of the newest snapshot, and `last`
+    that of the last entry.
+
+    A leader writes a transaction only when the one before it, in the same database, is committed. So the last but one
+    transaction of each database is committed, and so are all entries before it.
+    """
+    if voters == 1:  # a single voter is a majority by itself
+        return last
+    latest_write: dict[str, int] = {}  # the entry, by database
+    committed = covered
+    for index, database in transactions:
+        committed = max(committed, latest_write.get(database, 0))
+        latest_write[database] = index
+    return committed
 
 
 @dataclass(frozen=True)
@@ -57,6 +76,7 @@ class DataDirectory:
     segments: list[Segment] = field(default_factory=list)
     terms: list[LogPosition] = field(default_factory=list)  # the index at which each term begins
     entries: dict[int, Fingerprint] = field(default_factory=dict)  # the term and a checksum of each, by index
+    transactions: dict[int, str] = field(default_factory=dict)  # the database of each after the snapshot, by index
     configuration: RaftConfiguration | None = None
     recovered_at: int = 0  # the index of the last entry that seems to be from a recovery; 0 if there is none
     last: LogPosition = NOTHING  # the last entry that can be read
@@ -103,6 +123,16 @@ class DataDirectory:
     def covered(self) -> int:
         """The index up to which the `snapshot` contains everything; 0 if there is none."""
         return self.snapshot.index if self.snapshot else 0
+
+    @property
+    def highest_term(self) -> int:
+        """That of the last entry, unless dqlite's own recovery (raft_recover) has added an entry of term 1."""
+        return max([self.last.term, *(start.term for start in self.terms)])
+
+    @property
+    def committed(self) -> int:
+        """The last entry that was certainly committed."""
+        return last_committed(self.transactions.items(), self.covered, len(self.voters), self.last.index)
 
     @property
     def has_all_pages(self) -> bool:

@@ -418,6 +418,7 @@ class _DirectoryReader:
         if not check_frames(source, frames, self.collector.pages.get(frames.database, b"")):
             self.directory.incomplete.add(frames.database)  # some of its pages are missing from the log
         read_frames(source, frames, self.collector)
+        self.directory.transactions[entry.index] = frames.database
 
 
 def _stray_finding(segment: ClosedSegment, directory: DataDirectory, *, differs: bool) -> FileFinding:

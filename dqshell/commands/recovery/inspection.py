@@ -5,8 +5,9 @@ a report for people, or with -f as one row. The report has the node, its log, it
 cure.
 
 Before a recovery, the user must know which directory is the newest, so several are also compared. One may have entries
-that the newest lacks, because they were never committed. Or their logs have "parted": they agree up to a recovery, and
-each side may have committed transactions of its own since then. In that case, neither replaces the other.
+that the newest lacks, because they were never committed. Or their logs have "parted": they agree up to a recovery, or
+the return to an older copy, and each side may have committed transactions of its own since then. In that case, neither
+replaces the other.
 """
 
 from collections.abc import Iterator, Sequence
@@ -37,6 +38,7 @@ from ..framework.parsing import DIRECTORY, Command
 from ..framework.result import CommandResult
 
 _WIDTH_COLUMNS = 80
+_NOT_COMMITTED = "Unless the cluster was put back from an older copy, those changes were never committed"
 _MAX_DESCRIBED_FILES = 10  # damaged files that are described
 _SNAPSHOT_KEYS = ("file", "index", "size", "compressed", "wal", "sound")
 
@@ -70,8 +72,8 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Comma
     you should do.
 
     To prepare a recovery, name the directories of all nodes. dqshell reports which directory is the newest, and whether
-    the others contain anything that the newest one lacks. If an earlier recovery has split the logs into two different
-    histories, dqshell counts the transactions that exist in only one of the two.
+    the others contain anything that the newest one lacks. If an earlier recovery, or the return to an older copy, has
+    split the logs into two different histories, dqshell counts the transactions that exist in only one of the two.
 
     You do not have to stop the node, because `inspect` only reads its files.
     """
@@ -330,6 +332,8 @@ def _own_parts(inspections: Sequence[Inspection], newest: str) -> Iterator[str]:
             yield f"{shown} may belong to another cluster: it has no member in common with {newest}"
         elif inspection.alone:
             own = entries(*inspection.alone)
-            yield f"{shown} has {own}, which {newest} lacks. Those changes were never committed, so this is no loss"
+            yield f"{shown} has {own}, which {newest} lacks. {_NOT_COMMITTED}"
+        elif not inspection.newest and inspection.is_too_old:
+            yield f"{shown} is too old to be compared with {newest}, whose log begins after its last entry"
         elif not inspection.newest:
             yield f"{shown} has nothing that {newest} lacks"

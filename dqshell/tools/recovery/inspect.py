@@ -64,6 +64,7 @@ class Inspection:
     # `compare` fills in the rest.
     newest: bool = False  # no other directory has a newer log, apart from those that it has parted from
     alone: tuple[int, int] | None = None  # the first and last entry that the newest directory does not have
+    is_too_old: bool = False  # the newest log begins after its last entry
     is_foreign: bool = False  # it has no member in common with the newest directory
     parting: Parting | None = None  # where it has parted from another side; `alone` then has its entries from there
     own_part: str = ""  # what its log has after the parting, in words
@@ -265,6 +266,8 @@ def compare(inspections: Sequence[Inspection]) -> Inspection:
     newest = newest_of(inspections)
     for inspection in inspections:
         inspection.alone = only_in(inspection.directory, newest.directory)
+        end = inspection.directory.last.index
+        inspection.is_too_old = 0 < end < newest.directory.first and newest.directory.term_at(end) is None
         inspection.is_foreign = inspection.directory.is_foreign_to(newest.directory)
         _compare_sides(inspection, inspections)
     # The log of another cluster differs anyway, and must not outvote the others.
@@ -304,12 +307,8 @@ def newest_of(inspections: Sequence[Inspection]) -> Inspection:
 
 
 def election_rank(directory: DataDirectory) -> LogPosition:
-    """The position that nodes compare in an election. The greater one is the newer log: by term, then by index.
-
-    dqlite's own recovery (raft_recover) ends the log with an entry of term 1. So the highest term in the log is used,
-    which need not be that of the last entry.
-    """
-    return LogPosition(max([directory.last.term, *(start.term for start in directory.terms)]), directory.last.index)
+    """The position that nodes compare in an election. The greater one is the newer log: by term, then by index."""
+    return LogPosition(directory.highest_term, directory.last.index)
 
 
 def only_in(directory: DataDirectory, newest: DataDirectory) -> tuple[int, int] | None:

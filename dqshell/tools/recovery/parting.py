@@ -1,4 +1,4 @@
-"""Recognise two logs that have parted at a recovery.
+"""Recognise two logs that have parted, at a recovery or at the return to an older copy.
 
 Within one cluster, the log with the higher term has all that was committed. After a recovery, the old members may go on
 as a second cluster. Then both commit, and their terms say nothing about which data is worth more.
@@ -11,6 +11,9 @@ These logs have "parted" at entry 201. They must be told from the logs of one cl
 entries that were never committed. If the entry of the recovery is gone, only signs remain, such as terms that are a
 million apart, and the result is not certain. `inspect`, `recover`, `compare` and `history` use this, so as not to take
 one side for an outdated copy of the other.
+
+Logs also part if a cluster is put back from an older copy of its directories, and goes on. No entry records that. It
+shows only if the log with the higher term lacks an entry that the other one proves to be committed.
 
 Entries that are only in a snapshot cannot be compared. `inspect` then says only that the logs "may have diverged".
 """
@@ -33,12 +36,33 @@ class Parting:
     index: int
     is_certain: bool  # whether the logs still have the entry of the recovery, and the last one that they share
     is_guess: bool = False  # the logs do not overlap, so no entry is known to differ
+    is_rollback: bool = False  # there is no sign of a recovery, but the newer log lacks a committed entry
 
     def __str__(self) -> str:
+        if self.is_rollback:
+            return "have diverged, as they do when a cluster is put back from an older copy"
         return f"{'have' if self.is_certain else 'may have'} diverged at an earlier recovery"
 
 
 def find_parting(one: DataDirectory, other: DataDirectory) -> Parting | None:
+    """Where two logs have parted; None if there is no sign of that."""
+    return _parting_at_recovery(one, other) or _parting_at_rollback(one, other)
+
+
+def _parting_at_rollback(one: DataDirectory, other: DataDirectory) -> Parting | None:
+    """Where the log with the higher term lacks a committed entry of the other, which no election brings about."""
+    older, newer = sorted((one, other), key=lambda directory: directory.highest_term)
+    shared = sorted(older.entries.keys() & newer.entries.keys())
+    replaced = (index for index in shared if older.entries[index].term != newer.entries[index].term)
+    lacking = next(replaced, newer.last.index + 1)
+    if older.highest_term == newer.highest_term or lacking > older.committed or older.is_foreign_to(newer):
+        return None
+    # Both sides may have used the same term at first.
+    index = next((index for index in shared if older.entries[index] != newer.entries[index]), lacking)
+    return Parting(index, is_certain=bool(shared) and index > shared[0], is_rollback=True) if index > 1 else None
+
+
+def _parting_at_recovery(one: DataDirectory, other: DataDirectory) -> Parting | None:
     """Where two logs have parted at a recovery; None if there is no sign of that.
 
     `entries` has the term and a checksum of each entry, by index. `recovered_at` is the index of the last entry that

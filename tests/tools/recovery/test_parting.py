@@ -8,7 +8,7 @@ from dqshell.data_directory.configuration import RaftConfiguration, encode_confi
 from dqshell.data_directory.segments import CONFIGURATION
 from tests.cli.program import within
 from tests.facts import Facts
-from tests.tools.archive.recorded_node import THREE, RecordedNode, rows_at
+from tests.tools.archive.recorded_node import SNAPSHOT_EVERY, THREE, RecordedNode, rows_at
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 
@@ -129,9 +129,24 @@ def test_a_log_that_ends_before_the_recovery_has_nothing_of_its_own(tmp_path):
     assert within("inspect", new, side(tmp_path / "old", 1, 0)).stdout == Facts(f"newest: {new}", "has nothing")
 
 
+@pytest.mark.parametrize("new_writes", [1, 6])
+def test_committed_changes_that_the_newest_log_lacks_are_a_loss(tmp_path, new_writes):
+    """The cluster was put back from a copy. The fifth write proves that the first four were committed."""
+    new, old = of_node(side(tmp_path / "new", 2, new_writes), 1), of_node(side(tmp_path / "old", 1, 5), 2)
+    inspected, planned = within("inspect", new, old).stdout, plan(new, old)
+    assert inspected == Facts("have diverged", "older copy", "5 transactions in library")
+    assert " ".join(planned.split()) == Facts("lost:", "5 transactions in library")
+    assert not any(words in inspected + planned for words in ("never committed", "not committed", "lost: nothing"))
+
+
+def test_nothing_is_claimed_of_a_log_that_ends_before_the_newest_begins(tmp_path):
+    new = side(tmp_path / "new", 2, 2 * SNAPSHOT_EVERY, first=SNAPSHOT_EVERY + 1)
+    assert within("inspect", new, side(tmp_path / "old", 1, 5)).stdout == Facts("too old to be compared")
+
+
 def test_an_election_is_no_recovery(tmp_path):
     done = within("inspect", side(tmp_path / "new", 2, 2), side(tmp_path / "old", 1, 1))
-    assert done.stdout == Facts("newest:", "never committed")
+    assert done.stdout == Facts("newest:", "Unless", "never committed")
 
 
 @pytest.mark.parametrize("term", [2, 1_000_001])
