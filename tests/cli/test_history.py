@@ -20,7 +20,7 @@ from tests.tools.history.recorded import Recorded, recorded_home
 
 pytestmark = pytest.mark.slow
 
-KEYS = ["entry", "term", "time", "database", "table", "change", "key", "before", "after"]
+KEYS = ["entry", "term", "time", "database", "table", "change", "key", "before", "after", "earliest", "latest"]
 
 STATEMENTS = (
     "CREATE TABLE books(id INTEGER PRIMARY KEY, title TEXT, price REAL)",

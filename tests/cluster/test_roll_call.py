@@ -269,7 +269,7 @@ def test_a_leftover_in_a_cluster_yaml_is_not_asked(scene, tmp_path):
 def test_the_readers_of_a_data_directory_show_neither_a_call_nor_a_leftover(scene):
     def history():
         """Without the times, which are estimated."""
-        return re.sub(r"~\S+ \S+", "", within("history", "--directory", scene.first.home).stdout)
+        return re.sub(r"[~<]?\d{4}-\S+ \S+", "", within("history", "--directory", scene.first.home).stdout)
 
     scene.execute("app", "INSERT INTO t VALUES (1)")
     before = history()

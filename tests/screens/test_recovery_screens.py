@@ -8,7 +8,7 @@ LOG = [
     (r"\b(last entry|, entry|up to entry|entries 1 to)(\s+)\d+", r"\1\g<2>7"),
     (r"term(\s+)\d+", r"term\g<1>1"),
     (r"[\d.]+ KB in \d+ files?", "13.0 KB in 2 files"),
-    (r",[\w\s]+(?=\sbefore\s+the\s+last)", ", 4 seconds"),
+    (r"(?s), and\s+so\s+at\s+least\s+since.*?last\s+entry", ""),  # only if the log was written for over a second
     (r"\.(before|undone)-[\w-]+", r".\1-20260131-021000"),
 ]
 

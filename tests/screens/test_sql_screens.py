@@ -16,8 +16,9 @@ SHOP = """dqshell shop "
     INSERT INTO order_items VALUES (1, 1); INSERT INTO complaints VALUES (1)" """
 # Releases differ in the entries that they write by themselves.
 ENTRIES = [
-    (r"(?m)^\d+  ~[\d: -]{8,19}  ", "12  ~02:10:00  "),
+    (r"(?m)^\d+  [~<]?\d[\d: .-]{7,39}?  ", "12  ~02:10:00  "),
     (r"([Ee]ntry|from|to|--undo)(\s+)\d\d?\b", r"\1\g<2>12"),
+    (r"(?s), and\s+so\s+at\s+least\s+since.*?last\s+entry", ""),  # only if the log was written for over a second
     (r"\d+(\s+)seconds?", r"5\1seconds"),
 ]
 

@@ -16,6 +16,7 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import datetime
 from heapq import nlargest
+from math import ceil
 from typing import Any
 
 import click
@@ -142,8 +143,9 @@ def history(
 
     Each transaction is one numbered entry of the log. You can give these numbers to --since, --until and --undo.
 
-    The log does not record who wrote an entry, or when. The times in the output are therefore estimates, and are marked
-    with "~".
+    The log does not record who wrote an entry, or when. So the output shows what the files allow: ~TIME is right within
+    seconds, TIME..TIME is a range, and <TIME means that the entry may be much older. With -f, the column `time` is only
+    an estimate, and the columns `earliest` and `latest` have the bounds.
 
     dqshell masks the passwords and keys of applications that it knows, also in a file or a pipe. The SQL of --undo is
     never masked, and so a terminal gets it only if it has no secrets, or with --show-secrets.
@@ -410,22 +412,29 @@ def _show_lines(console: Console, entries: Iterable[HistoryEntry], *, with_datab
 def _show_table(console: Console, entries: Iterable[HistoryEntry]) -> None:
     is_json = console.settings.mode in ("json", "jsonl")
     renderer = console.renderer()
-    renderer.columns(("entry", "term", "time", "database", "table", "change", "key", "before", "after"))
+    renderer.columns(
+        ("entry", "term", "time", "database", "table", "change", "key", "before", "after", "earliest", "latest")
+    )
     for count, entry in enumerate(entries):
-        time = datetime.fromtimestamp(entry.time).astimezone().isoformat(timespec="seconds")
-        entry_cells = entry.event.index, entry.event.term, time, entry.database or None
+        entry_cells = entry.event.index, entry.event.term, _iso(entry.time), entry.database or None
+        earliest, latest = entry.when.earliest, entry.when.latest
+        bounds = None if earliest is None else _iso(earliest), _iso(latest if entry.when.is_exact else ceil(latest))
         rows: list[Any] = []
         for change in entry.changes:
             cells: tuple[Any, ...] = change.key, change.before, change.after
             if not is_json:
                 # Other formats cannot nest values, so a row or a composite key becomes a JSON text.
                 cells = tuple([json_of(cell) if isinstance(cell, (dict, tuple)) else cell for cell in cells])
-            rows.append((*entry_cells, change.table or None, change.change, *cells))
+            rows.append((*entry_cells, change.table or None, change.change, *cells, *bounds))
         renderer.rows(rows)
         console.shown()
         if not count:  # the next one may be far away
             console.flush()
     renderer.finish()
+
+
+def _iso(time: float) -> str:
+    return datetime.fromtimestamp(time).astimezone().isoformat(timespec="seconds")
 
 
 # --summary: which tables and rows are written most.

@@ -28,7 +28,7 @@ from ...wire.values import Value
 from ...wording import plural
 from ..recovery.packed import PackedFolder
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
-from .clock import EntryClock
+from .clock import EntryClock, EntryTime
 from .following import TableTracker
 from .log import Log, LogEvent
 from .moment import DamagedSegment, Moment
@@ -42,7 +42,7 @@ type ReportEntry = Callable[[int, int, int], None]
 
 _PAGES_PER_ENTRY = 20  # to look at this many pages of a table takes as long as to decode an entry
 _MAX_NODE_LOG_ENTRIES = 10_000  # the entries that we assume a node's own log to have at most
-_MAX_HELD_STEPS = 32  # steps that wait for the next exact time
+_MAX_HELD_STEPS = 4096  # steps that wait for the next exact time; a segment has fewer
 _LARGE_STEP_CHANGES = 1024  # a step with more changes is not held back, which would take too much memory
 _VAGUE_INTERVAL_SECONDS = 600.0  # known times that are further apart say too little about the entries between
 
@@ -52,11 +52,15 @@ class HistoryEntry:
     """One step of the history: what an entry of the log has changed, and about when."""
 
     event: LogEvent
-    time: float  # about when it was written, in seconds since 1970
+    when: EntryTime
     database: str  # "" for an election or a change of the members
     changes: Sequence[Change]
-    is_exact: bool = False  # whether the time was read from a row or a file, rather than estimated
     tables: frozenset[str] = frozenset()  # the names of all tables in the database
+
+    @property
+    def time(self) -> float:
+        """About when it was written, in seconds since 1970."""
+        return self.when.estimate
 
     @property
     def is_transaction(self) -> bool:
@@ -106,19 +110,23 @@ def history(
             why = f"{entries(first, end)} {plural(end - first + 1, 'depends', 'depend')} on the segment {error.message}"
             why += f". {' '.join((error.advice or '').split())}"  # on one line, as it is also a value of a row
             change = Change("", UNREADABLE, None, None, None, why=why)
-            yield HistoryEntry(LogEvent(first, log.term), log.bounds(first)[1], database or "", [change])
+            earliest, latest = log.bounds(first)
+            yield HistoryEntry(LogEvent(first, log.term), EntryTime(latest, earliest, latest), database or "", [change])
             first = end + 1
 
 
 def _with_ordered_times(steps: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
-    """Hold a few steps with estimated times back, so that none is later than the next one whose time is known."""
+    """Hold steps with estimated times back, so that none is later than the next one whose time is known.
+
+    A step is released once its latest time has passed, which is at the end of its segment at the latest.
+    """
     held: deque[HistoryEntry] = deque()
     for step in steps:
-        if step.is_exact:
-            held = deque(replace(earlier, time=min(earlier.time, step.time)) for earlier in held)
+        if step.when.is_exact:
+            held = deque(replace(earlier, when=earlier.when.not_after(step.time)) for earlier in held)
         held.append(step)
-        is_large = len(step.changes) > _LARGE_STEP_CHANGES
-        while held and (step.is_exact or is_large or len(held) > _MAX_HELD_STEPS):
+        now = inf if len(step.changes) > _LARGE_STEP_CHANGES else step.when.earliest or 0.0
+        while held and (held[0].when.latest <= now or len(held) > _MAX_HELD_STEPS):
             yield held.popleft()
     yield from held
 
@@ -211,7 +219,7 @@ class _HistoryReader:
             changes = _changes_in(fold(self.table), changes)
         if self.sift:
             changes = [change for change in changes if change.change != TIMES]  # only for the clock
-        return HistoryEntry(event, time, database, changes, self._clock.is_exact, tables)
+        return HistoryEntry(event, time, database, changes, tables)
 
     def _change_finder(self, moment: Moment, index: int, database: str) -> RowChanges | TableTracker:
         """Return the object that finds the changes of this entry: the fastest that the known pages allow.
@@ -288,7 +296,7 @@ def _cluster_steps(
     """Yield the election and the change of members in an entry. `members` are those before it."""
     if event.elected:
         change = Change("", ELECTION, None, {"term": event.previous_term}, {"term": event.term})
-        yield HistoryEntry(event, clock.time(event), "", [change], clock.is_exact)
+        yield HistoryEntry(event, clock.election(event), "", [change])
     if event.members is not None and members is not None and list(event.members) != list(members):  # or a roll call
         yield HistoryEntry(event, clock.time(event), "", list(_changed_members(members, event.members)))
 

@@ -95,15 +95,15 @@ def step_lines(step: HistoryEntry, with_database: bool, width: int | None, bulk:
     `width` is that of the terminal, or None. On a terminal, lines are wrapped, and long values are shortened.
     `with_database`: put the name of the database before each table.
     """
-    time = shown_time(step.time)
+    time = step.when.shown(shown_time)
     longest = None
     if width is not None:  # a terminal is narrow
-        time = time.removeprefix(strftime("%Y-%m-%d "))
+        time = time.replace(strftime("%Y-%m-%d "), "")
         longest = _MAX_VALUE_CHARACTERS
     prefix = f"{step.database}." if with_database and step.database else ""
     single = (change for change in step.changes if (change.change, change.table) not in bulk)
     for first, *parts in chain(_line_parts(single, prefix, longest), _summary_parts(bulk, prefix)):
-        parts.insert(0, f"{step.event.index}  ~{time}  {first}")
+        parts.insert(0, f"{step.event.index}  {time}  {first}")
         if width is None:
             yield " ".join(parts)
         else:

@@ -21,7 +21,7 @@ from functools import cached_property
 from ...data_directory.chain import Chain, chain
 from ...data_directory.configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_snapshot_meta
 from ...data_directory.damage import Damaged, FileFinding
-from ...data_directory.description import DataDirectory
+from ...data_directory.description import DataDirectory, last_committed
 from ...data_directory.directory import read_directory
 from ...data_directory.files import Folder
 from ...data_directory.log import LogReader, Segment
@@ -46,7 +46,8 @@ from ..recovery.spares import caveats_if_left_behind, may_be_left_behind
 from ..recovery.steady_reading import steady_reading
 from .outline import EntryEffect, read_effect, read_outline
 
-_COPY_SECONDS = 5.0  # files whose times are all this close together may have got them from being copied
+_CATCH_UP_BATCHES = 3  # in which a node gets the entries that it has missed
+COPY_SECONDS = 5.0  # files whose times are all this close together may have got them from being copied
 
 
 @dataclass(slots=True)  # a log has one for each entry, and a frozen one takes much longer to make
@@ -168,6 +169,7 @@ class Log:
         self.events: list[LogEvent] = []
         self.damage: list[FileFinding] = []
         self._stale_watch = StaleWatch(self.files, self.snapshots)
+        self._first_batches: dict[str, list[Entry]] = {}  # the last entry of each of them, by segment
         if is_lazy:
             self._reader = outlines = _OutlineReader(self.files, chosen, self.damage.append, self._take_entry)
             outlines.take_effect = self._add_event
@@ -183,6 +185,11 @@ class Log:
             return
         effect = read_effect(source, entry)  # (frames, version, members), as in a LogEvent
         self._stale_watch.see(self._reader.file, source, entry, effect[0])  # effect[0]: the frames
+        batches = self._first_batches.setdefault(self._reader.file, [])
+        if batches and entry.at == batches[-1].at + batches[-1].size:  # a header would lie between two batches
+            batches[-1] = entry
+        elif len(batches) < _CATCH_UP_BATCHES:
+            batches.append(entry)
         self._add_event(entry.index, entry.term, effect)
 
     def _add_event(self, index: int, term: int, effect: EntryEffect) -> None:
@@ -334,27 +341,26 @@ class Log:
             return None, self.times[segment]
         return self.times[segment - 1], self.times[segment]
 
+    def may_have_come_late(self, index: int) -> bool:
+        """Whether the cluster may have committed an entry before its `bounds`, which are about this node.
+
+        A node that joins or returns begins a segment, and first gets the entries that it has missed.
+        """
+        batches = self._first_batches.get(self.segments[self.segment_of(index)])
+        return batches is not None and index <= batches[-1].index and not isinstance(self.files, PackedFolder)
+
     @cached_property
     def has_times(self) -> bool:
         """Whether the files' times tell when the node wrote them. Copied files may all have the time of the copying."""
-        return max(self.times) - min(self.times) > _COPY_SECONDS
+        return max(self.times) - min(self.times) > COPY_SECONDS
 
     @property
     def committed(self) -> int:
-        """The last entry that was certainly committed. Nothing on disk tells it for the ones after it.
-
-        A leader writes a transaction only when the one before it, in the same database, is committed. So the
-        last but one transaction of each database is committed, and so are all entries before it.
-        """
-        if sum(member.role == VOTER for member in self.last_members) == 1:  # a single voter is a majority by itself
-            return self.last
-        latest_write: dict[str, int] = {}  # the entry, by database
-        committed = max([snapshot.index for snapshot in self.snapshots], default=0)
-        for event in self.events:
-            if event.frames:
-                committed = max(committed, latest_write.get(event.frames.database, 0))
-                latest_write[event.frames.database] = event.index
-        return committed
+        """The last entry that was certainly committed."""
+        transactions = ((event.index, event.frames.database) for event in self.events if event.frames)
+        covered = max([snapshot.index for snapshot in self.snapshots], default=0)
+        voters = sum(member.role == VOTER for member in self.last_members)
+        return last_committed(transactions, covered, voters, self.last)
 
     def databases(self) -> Iterator[str]:
         """Yield the name of each database.
@@ -452,13 +458,18 @@ def _last_entry(place: DataPlace) -> tuple[int, int]:
         return log.term, log.last
 
 
-def elections(files: Folder) -> dict[int, float]:
-    """The times of the last elections in which this node voted, by term."""
+def elections(files: Folder, *, only_votes: bool = False) -> dict[int, float]:
+    """The times at which this node has learned of the last elections, by term.
+
+    That may be long afterwards, as when it joins or returns. With `only_votes`, it has voted in each.
+    """
     times = {}
     # A node writes these two files in turn, so they tell of two elections at most.
     for name in ("metadata1", "metadata2"):
         with suppress(OSError, Damaged), files.open(name) as file:
-            times[decode_metadata(file.read(64)).term] = files.modified(name)
+            metadata = decode_metadata(file.read(64))
+            if metadata.vote or not only_votes:
+                times[metadata.term] = files.modified(name)
     return times
 
 

@@ -23,13 +23,16 @@ class LogReach:
 
     first: int  # the entry with which the log begins
     certain: int  # the entry from which on all old values are known
-    begun: float  # about when `first` was written
-    since: float  # about when `certain` was written
+    begun: float  # `first` was written by then
+    since: float  # the entries from `certain` on have all changes since then
     until: float  # about when the last entry was written
 
     def __str__(self) -> str:
-        span = f"~{shown_time(self.since)}, {duration(self.until - self.since)} before the last entry"
-        return f"the history is complete from entry {self.certain} on. Entry {self.certain} was written at {span}"
+        text = f"the history is complete from entry {self.certain} on"
+        if self.until - self.since < 1:  # a single file does not tell how old its first entry is
+            return text
+        span = f"{shown_time(self.since)}, {duration(self.until - self.since)} before the last entry"
+        return f"{text}, and so at least since {span}"
 
 
 def reach_of(files: Folder) -> LogReach | None:

@@ -200,9 +200,9 @@ class Selection:
             log, first, last, self.database, self.table, self.key, text=self.grep, progress=self.progress
         ):
             # Only an exact time proves that all later entries, or all earlier ones, are outside the span.
-            if step.is_exact and step.time > end:
+            if step.when.is_exact and step.time > end:
                 break
-            if step.is_exact and step.time < begin:
+            if step.when.is_exact and step.time < begin:
                 hidden.near.clear()
                 continue
             if not step.changes:

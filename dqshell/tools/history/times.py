@@ -73,7 +73,7 @@ def _span(text: str, now: float) -> tuple[float, float]:
 
 def read_time(text: str, now: float) -> tuple[float, float]:
     """Return the beginning and the end of the time that `text` means, in seconds since 1970. Raises ValueError."""
-    text = text.strip().lstrip("~")  # `history` puts this sign before an estimated time
+    text = text.strip().lstrip("~<")  # `history` puts these signs before an estimate and a bound
     if match := _MINUTES_OR_MONTHS.fullmatch(text):
         raise ValueError(f"{text!r} may mean minutes or months; write {match[1]}m, or {int(match[1]) * 30}d")
     if re.fullmatch(r"@\d+(\.\d+)?", text):
