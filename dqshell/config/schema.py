@@ -206,6 +206,13 @@ CLUSTER = _table(
     ),
     SettingKey("database", TEXT, "use this database if a command names none", variable="DQSHELL_DATABASE"),
     SettingKey(
+        "directory",
+        PATH,
+        "use this data directory of this machine's node. history, inspect, report, archive and health then need no "
+        "other path, and a handover locks every database in it. On a machine without a node, the directory need not "
+        "exist. Only the configuration file can set it",
+    ),
+    SettingKey(
         "via",
         ROUTES,
         "connect to a member at another address than its own. Use this for members that you can reach only "
@@ -340,8 +347,8 @@ CLUSTER = _table(
         "startup commands of the section [shell]",
     ),
 )
-# These can run programs, so only a configuration file may set them, and no DSN.
-ONLY_IN_FILE = ("startup",)
+# Only a configuration file may set these, and no DSN: `startup` can run programs, and `directory` is about one machine.
+ONLY_IN_FILE = ("startup", "directory")
 
 # [shell]: the prompt, and what people see on a terminal. Nothing here changes the output of scripts.
 SHELL = _table(

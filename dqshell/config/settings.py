@@ -143,7 +143,7 @@ def locate(variables: Mapping[str, str]) -> str | None:
 def locate_system(variables: Mapping[str, str]) -> str | None:
     """The path of the machine's config.toml. None if there is none, or if DQSHELL_CONFIG replaces it."""
     path = _system_path(variables)
-    if CONFIG in variables or not os.path.isdir(os.path.dirname(path)) or _is_absent(path):
+    if CONFIG in variables or not os.path.isdir(os.path.dirname(path)) or is_absent(path):
         return None
     return path
 
@@ -161,12 +161,12 @@ def paths(variables: Mapping[str, str]) -> list[str]:
 def _own_path(variables: Mapping[str, str]) -> str | None:
     """Like `locate`, but None if the file at the default path does not exist."""
     path = locate(variables)
-    if path is None or (CONFIG not in variables and _is_absent(path)):
+    if path is None or (CONFIG not in variables and is_absent(path)):
         return None
     return path
 
 
-def _is_absent(path: str) -> bool:
+def is_absent(path: str) -> bool:
     try:
         os.stat(path)
     except OSError as error:
@@ -260,10 +260,20 @@ def cluster(
     return chosen
 
 
+def directory_of(name: str, variables: Mapping[str, str]) -> str | None:
+    """The setting `directory` of a cluster, which needs none of its other settings. Raises ConfigurationError."""
+    configuration = load(variables)
+    if configuration is None:
+        return None
+    configuration.check(name)
+    sections = [file.clusters[name] for file in configuration.files_of(name)]
+    return next((str(section["directory"]) for section in sections if "directory" in section), None)
+
+
 def _from_options(options: Mapping[str, object]) -> dict[str, Setting]:
     given: dict[str, Setting] = {}
     for key in CLUSTER.values():
-        value = options.get(key.option)
+        value = None if key.name == "directory" else options.get(key.option)  # --directory may name any copy
         if isinstance(value, tuple):  # of a repeatable option
             value = ",".join(value) or None
         if value is not None and value is not False:  # 0 is a valid value

@@ -34,7 +34,6 @@ def run(node, tmp_path, monkeypatch):
     "line",
     [
         "-e .databases",
-        "databases",
         "tables",
         "'SELECT 1'",
         "size",

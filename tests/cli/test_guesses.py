@@ -35,9 +35,7 @@ def test_help_shows_no_empty_default():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("word", "meant"), [("tables", ".tables"), ("version", "--version"), ("databases", "known here"), ("xDB", "test")]
-)
+@pytest.mark.parametrize(("word", "meant"), [("tables", ".tables"), ("version", "--version"), ("xDB", "test")])
 def test_a_word_that_is_no_database_is_an_error_without_any_input(word, meant, run):
     assert run("DB 'SELECT * FROM books'", DQSHELL_CREATE="").code == 0  # from now on, its name is known here
     done = run(word)

@@ -45,6 +45,7 @@ EXAMPLES = [
     Example("nodes", promised="no[des]"),
     Example("leader", promised="le[ader]"),
     Example("describe", "{node}", promised="de[scribe]"),
+    Example("databases"),
     Example("report"),
     Example("profiles"),
     Example("weight", "{node} 7", promised="we[ight]", changes=True),

@@ -38,6 +38,7 @@ from tests.limits import LIMIT
 LINES = {
     "health": "health",
     "health --write": "health --write d",
+    "databases": "databases",
     "size": "size d",
     "compare": "compare k8s",
     "export": "export d t",
@@ -324,7 +325,7 @@ CHECKS: dict[str, Callable[[Site, str], None]] = {
     "preferred_leaders": check_leaders,
 }
 OF_THE_NETWORK = {"servers", "via", "transport", "cert", "key", "ca", "pin", "server_name", "insecure", "http_host"}
-FORBID_NOTHING = {"database", "exactly_once", "begin", "prompt_color", "startup"}
+FORBID_NOTHING = {"database", "exactly_once", "begin", "prompt_color", "startup", "directory"}
 
 
 def test_no_command_and_no_setting_is_left_out() -> None:

@@ -29,7 +29,7 @@ from ...errors.facts import Partial
 from ...shell_command import shell_command
 from ...wording import listed
 from ..planning.choice import best_leader
-from ..planning.known_databases import databases_to_lock, known_databases
+from ..planning.known_databases import databases_to_lock, listed_or_known
 from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again
@@ -213,7 +213,7 @@ class _Move:
 
     def run(self) -> tuple[str, float | None]:
         network = self.target.network
-        databases = known_databases(self.first.view, network, self.policy)
+        databases = listed_or_known(self.first.view, network, self.policy)
         leader = self._try_until_moved()
         if is_stuck(leader, databases, network, self.listener, min(self.target.wait, _MAX_LOCKED_SECONDS)):
             return self._move_on_from(leader), None

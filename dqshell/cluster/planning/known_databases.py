@@ -3,6 +3,7 @@
 Some changes need a database: a transfer of the leadership takes its write lock, and a test write goes into it. But no
 request lists the databases of a cluster, and opening a name that does not exist creates it. So a name is used only if:
 
+    a current data directory on this machine has it  see `policy.list_databases`
     an earlier command has found it in this cluster      the names are cached in `policy.databases`
     it is the application's own, such as LXD's           and we are connected through that application
     a node confirms that it exists                       see `has_database`
@@ -29,10 +30,14 @@ from ...driver.routing.databases import found_by
 from ...driver.routing.kept_connections import borrow
 from ...driver.routing.member_releases import members_that_may
 from ...errors.classes import DatabaseError, EndangersServer, Interrupted, OperationalError, ProgrammingError
+from ...shell_command import shell_command
+from ...wording import listed
 from ..status.node import View
 from .policy import Policy
 lazy from ... import applications
 lazy from ..status.application_members import tables_of, tables_sql
+
+_MAX_NAMED_DATABASES = 10
 
 
 def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
@@ -50,16 +55,54 @@ def known_databases(view: View, network: Network, policy: Policy) -> list[str]:
 def databases_to_lock(view: View, network: Network, policy: Policy) -> list[str] | None:
     """The databases that may get writes during a handover, the configured one first. Never fails.
 
-    Returns None if the configured database is not found, or if no database is known although the cluster may have
-    some. Other databases that were found earlier count, too, and so do the models of Juju.
+    Without a complete list, these are the known databases, others that were found earlier, and the models of Juju. The
+    result is then None if the configured database is not found, or if no database is known.
     """
-    assert view.leader is not None
-    if (everything := policy.all_databases(view.leader)) is not None:
-        return sorted(everything, key=lambda database: database != policy.database)
-    known = known_databases(view, network, policy)
-    if not known:
+    everything = every_database(view, policy)
+    return _without_complete_list(view, network, policy) if everything is None else everything
+
+
+def every_database(view: View, policy: Policy) -> list[str] | None:
+    """All databases of the cluster, the configured one first; None if there is no complete list. Never fails.
+
+    The list is read anew for each view, because databases may be created and deleted while a question waits.
+    """
+    found = policy.list_databases(view)
+    if not found.is_complete:
         return None
-    databases = [*known, *_surely_existing(view, network, policy)]
+    policy.listed = found.names
+    return sorted(found.names, key=lambda database: database != policy.database)
+
+
+def listed_or_known(view: View, network: Network, policy: Policy) -> list[str]:
+    """`every_database`, or else `known_databases`."""
+    everything = every_database(view, policy)
+    return known_databases(view, network, policy) if everything is None else everything
+
+
+def about_unprotected(view: View, network: Network, policy: Policy) -> str:
+    """The line that names the databases which a handover locks, if there may be others; "" if it was told already."""
+    if every_database(view, policy) is not None or not (locked := _without_complete_list(view, network, policy)):
+        return ""
+    if set(locked) == policy.told_locks:
+        return ""
+    policy.told_locks = set(locked)
+    return (
+        f"the handover locks only {listed([repr(name) for name in locked], _MAX_NAMED_DATABASES)}; any other databases "
+        f"are not protected. `{shell_command('dqshell', 'databases')}` says why"
+    )
+
+
+def _without_complete_list(view: View, network: Network, policy: Policy) -> list[str] | None:
+    """The list may have been complete earlier in this command, before this machine's node was drained or stopped."""
+    known = [*known_databases(view, network, policy), *policy.listed]
+    return found_earlier(view, network, policy, known) if known else None
+
+
+def found_earlier(view: View, network: Network, policy: Policy, first: Sequence[str] = ()) -> list[str]:
+    """The databases `first`, those that exist for certain, and the models that Juju lists in any of them."""
+    assert view.leader is not None
+    databases = [*first, *_surely_existing(view, network, policy)]
     if not view.leader.restart_reason:
         databases += _models(databases, view.leader.address, network)
     return list(dict.fromkeys(databases))

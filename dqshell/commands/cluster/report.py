@@ -35,8 +35,8 @@ def report(call: Call, *, directory: str | None, anonymous: bool) -> CommandResu
     You can make a report while nodes are down. If dqshell cannot get the facts for a section, that section gives the
     reason.
 
-    The sections on damage and elections need a node's data directory. Name one with --directory, or select an
-    application on this machine with -C.
+    The sections on damage and elections need a node's data directory. Name one with --directory, or select with -C an
+    application on this machine, or a cluster that has the setting `directory`.
 
     With `-f json`, each section of the report is an object that holds the section's title and its lines of Markdown.
     """

@@ -65,8 +65,9 @@ def transfer(
     leader. If the chosen voter cannot take over, dqshell tries the next one.
 
     From dqlite 1.18.2 on, a handover during a write can damage the leader's data. So dqshell holds the write lock while
-    the leadership moves, and exits with 7 if it does not get the lock within --wait seconds. It locks each database
-    that it knows. If it knows none, name your application's database with --database.
+    the leadership moves, and exits with 7 if it does not get the lock within --wait seconds. It locks every
+    database that `dqshell databases` lists from a current data directory. Without such a directory, it locks the
+    databases that you have used, and says so. If it knows none, name your application's database with --database.
 
     The command waits until the new leader and a majority of the voters have confirmed the transfer, but for at most
     --wait seconds.

@@ -39,7 +39,7 @@ from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 from .result import CommandResult, conclude_dry_run
-lazy from ...applications import data_directories, find_installed
+lazy from ...applications import PROFILES, data_directories, find_installed
 lazy from ...cluster.planning.policy import Policy
 lazy from ...cluster.status.target import reusing_connections
 lazy from ...config.merged import Configuration
@@ -47,11 +47,11 @@ lazy from ...driver import Session
 lazy from ...driver.routing.database_names import names_at, which_databases
 lazy from ...driver.sessions.exactly_once.journal import Journal
 lazy from ...driver.sessions.transaction import Lock
+lazy from ...tools.recovery.all_databases import DatabaseLister
 lazy from . import juju_models
 lazy from .dot_command import Shell
 lazy from .interactive_admin import InteractiveAdmin, policy_of
 lazy from .journal_location import journal, way
-lazy from .sandbox_databases import databases_of_sandbox
 lazy from .security import ask_passphrase, warnings
 
 _READONLY = KEYS["read_only"].variable
@@ -316,7 +316,7 @@ class Call:
         """Which nodes should lead, and which database is the application's, according to the settings."""
         policy = policy_of(self.chosen, self.known_databases())
         policy.database = self.database or ""
-        policy.all_databases = databases_of_sandbox
+        policy.list_databases = DatabaseLister(self.local_directory, self.chosen.text("servers") or "")
         return policy
 
     @property
@@ -325,8 +325,34 @@ class Call:
         return self.values["cluster"] or self.environment.variables.get(settings.NAME) or None
 
     def data_directories(self) -> list[str]:
-        """The data directories on this machine of the application that -C names."""
-        return data_directories(self.environment.variables, self.application)
+        """The data directories on this machine of the cluster or application that -C names. Raises Error."""
+        if self._configured_directory is None:
+            return data_directories(self.environment.variables, self.application)
+        if self.local_directory is None:
+            raise Error(
+                f"this machine has no node of the cluster: its directory {self._configured_directory} does not exist",
+                advice="This command reads a node's files, so run it on the machine of a node.",
+            )
+        return [self.local_directory]
+
+    @cached_property
+    def local_directory(self) -> str | None:
+        """The cluster's setting `directory`; None if it has none, or if this machine has no such directory."""
+        directory = self._configured_directory
+        return None if directory is None or settings.is_absent(directory) else directory
+
+    @cached_property
+    def _configured_directory(self) -> str | None:
+        if "chosen" in vars(self):
+            return self.chosen.text("directory")
+        # A command that reads only files must work even if the servers or the certificates cannot be found.
+        name = settings.named(self.values, self.environment.variables)
+        try:
+            return None if name is None else settings.directory_of(name, self.environment.variables)
+        except ConfigurationError:
+            if all(profile.name != name for profile in PROFILES):  # an application needs no configuration
+                raise
+            return None
 
     def database_named(self, word: str, is_guess: bool = False) -> str:
         """The database that an argument stands for: itself, unless it names a model of Juju. Raises Error.

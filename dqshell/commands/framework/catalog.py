@@ -89,6 +89,7 @@ _ENTRIES = (
     ),
     CommandEntry("Look", "nodes", "cluster.nodes", "list the nodes, including those that are down", short="no"),
     CommandEntry("Look", "leader", "cluster.nodes", "print the leader's address", short="le"),
+    CommandEntry("Look", "databases", "cluster.databases", "list the databases"),
     CommandEntry("Look", "size", "data.size", "show what fills a database: tables, indexes and free pages"),
     CommandEntry("Look", "history", "history.history", "show which rows changed and when, and how to undo that"),
     CommandEntry(

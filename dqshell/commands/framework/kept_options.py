@@ -71,8 +71,8 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
     `wanted` collects the options that are worth repeating, with their values. Each is added if the command accepts it
     (`takes`), and the suggestion does not have it yet (`own`).
 
-    A command of _DIRECTORY_WORDS needs a data directory: either the user's --directory, or that of the application that
-    -C names. If there is neither, the command gets only the placeholder DATA_DIR, for the user to fill in.
+    A command of _DIRECTORY_WORDS needs a data directory: either the user's --directory, or that of the cluster that -C
+    names. If there is neither, the command gets only the placeholder DATA_DIR, for the user to fill in.
     """
     name, takes, own, arguments, repairs = _parse(tuple(words))
     if "--help" in words or name.startswith("config"):
@@ -84,7 +84,8 @@ def missing_options(choices: UserChoices, words: Sequence[str]) -> list[str]:
         return []
     wanted |= _way_to_files(choices, name, own)
     if chosen := choices.settings:
-        if name in _DIRECTORY_WORDS and not (wanted.get("directory") or _is_profile(own.get("cluster", chosen.name))):
+        has_directory = wanted.get("directory") or chosen["directory"] or _is_profile(own.get("cluster", chosen.name))
+        if name in _DIRECTORY_WORDS and not has_directory:
             return list(_DIRECTORY_WORDS[name])
         wanted["no_readonly"] = repairs and chosen.is_configured("read_only") and not choices.options.get("readonly")
     if name in ("transfer", "drain"):  # they take its write lock

@@ -27,7 +27,7 @@ FOREIGN_COMMANDS = {
     **dict.fromkeys(("snapshot status", "verify"), "backup --verify"),
     **dict.fromkeys(("shell", "connect", "open", "query", "exec", "use"), "sql DATABASE"),
     **dict.fromkeys(("context", "show-config"), "config"),
-    **{name: f"DATABASE .{name}" for name in ("databases", "schema", "tables")},
+    **{name: f"DATABASE .{name}" for name in ("schema", "tables")},
     **dict.fromkeys(("pause", "resume", "reinit", "reload", "alarm disarm", "member update", "snapshot list"), ""),
     "delete node": "remove",
     "demote": "assign NODE standby",
@@ -117,7 +117,7 @@ SQL_OPTION_HINTS = by_word(
         "answer.",
         "-L --log-file": "`--log FILE` appends all messages to a file. For the results, redirect the output with >.",
         "-b --echo-errors": "Leave it out. An error in a script always names the line of its statement.",
-        "-l --list": "Give the dot-command `.databases` in place of the SQL, after the name of any database.",
+        "-l --list": "The command `databases` lists them.",
         "-u -U --user --username -w -W --no-password --password": "Leave it out, because dqlite has no users and no "
         "passwords. TLS needs `--cert` and `--key`.",
         "-n --no-readline": "For a prompt without line editing, begin the command with `TERM=dumb`.",

@@ -19,7 +19,6 @@ from collections.abc import Collection, Iterable, Sequence
 
 import click
 
-from ...driver.routing.database_names import which_databases
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...shell_command import shell_command
@@ -126,9 +125,8 @@ def mistaken_database(word: str, known: Sequence[str] = ()) -> ConfigurationErro
     if word == "completion":
         advice = how_to_complete(os.path.basename(os.environ.get("SHELL", "bash")))
     elif (meant := probable_command(word)).startswith("DATABASE ."):
-        listing = f"To list the {word.lower()}, run:\n  {shell_command('dqshell', *meant.split())}"
         advice = (
-            f"{which_databases(known) if word.lower() == 'databases' else listing}\n"
+            f"To list the {word.lower()}, run:\n  {shell_command('dqshell', *meant.split())}\n"
             f"To open a new database named {word!r}, run:\n  {shell_command('dqshell', 'sql', '--', word)}"
         )
     elif meant := meant or _probable_database(word, known):

@@ -80,7 +80,8 @@ def _findings_of_cluster(call: Call, file: ConfigFile, alone: Configuration, nam
     has_all_files = True
     for key, value in values.items():
         try:
-            if CLUSTER[key].kind.is_path and not fingerprint_in(str(value)):
+            # The `directory` is no file, and is missing on a machine without a node.
+            if CLUSTER[key].kind.is_path and key != "directory" and not fingerprint_in(str(value)):
                 text_of(str(value))
         except ConfigurationError as error:
             has_all_files = False

@@ -6,6 +6,7 @@ after a majority is lost. Both read the files through the package data_directory
     Finding directories
     data_places                            at a path, or in a tar file
     local_directories, running_directory   those of this machine's nodes
+    all_databases                          the databases of a running cluster, from one of those
     data_owner, spares                     whose directory it is, whether that node runs, and whether it gets entries
 
     Inspecting
