@@ -116,7 +116,7 @@ def data_directories(variables: Mapping[str, str], name: str | None) -> list[str
     if profile is None:
         raise ConfigurationError(
             f"dqshell does not know the data directory of the cluster {name!r}",
-            advice=_NAME_IT,
+            advice=f"{_NAME_IT} Or put that path into the cluster's setting `directory`.",
         )
     try:
         return profile.data_directories(variables)

@@ -31,7 +31,7 @@ from ...errors.classes import DatabaseError, NotLeader, Refused, Unavailable
 from ...shell_command import shell_command, writer
 from ...wire import messages
 from ...wording import listed
-from ..planning.known_databases import databases_to_lock, known_databases
+from ..planning.known_databases import about_unprotected, databases_to_lock, listed_or_known
 from ..planning.policy import Policy
 from ..status.node import View
 from ..status.target import Target
@@ -153,6 +153,8 @@ def protecting(
         return
 
     is_unsafe = policy.unsafe and not is_optional
+    if line := about_unprotected(view, network, policy):  # unless the plan has said so
+        listener.notice(line)
     databases = databases_to_lock(view, network, policy)
     with closing(WriteLocks(leader.address, databases or (), network)) as locks:
         hindrance: Hindrance | None
@@ -226,7 +228,7 @@ def _between_writes(view: View, network: Network, listener: Listener, policy: Po
     """On the older releases, give running writes some seconds to end, so that they are not rolled back. Never fails."""
     assert view.leader is not None
     leader = view.leader.address
-    databases = [] if leader == policy.own_writer else known_databases(view, network, policy)
+    databases = [] if leader == policy.own_writer else listed_or_known(view, network, policy)
     with closing(WriteLocks(leader, databases, network)) as locks:
         with suppress(DatabaseError):
             if lacking := locks.take(_BRIEF_WAIT_SECONDS):

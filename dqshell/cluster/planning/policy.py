@@ -22,6 +22,18 @@ from .approval import Approval
 FORMER_LEADER = "has led since its restart, and must not lead again, because it runs dqlite 1.18.2"
 
 
+@dataclass(frozen=True)
+class DatabaseList:
+    """The databases in a data directory. `doubt` says why the cluster may have others, or no longer these."""
+
+    names: Sequence[str]
+    doubt: str = ""
+
+    @property
+    def is_complete(self) -> bool:
+        return not self.doubt
+
+
 @dataclass(eq=False)
 class Policy:
     """The rules for the changes of one command. Nodes are named as in the settings: by address, host, name or id.
@@ -31,7 +43,9 @@ class Policy:
     databases       the databases that earlier commands have found
     database        the application's database according to the settings, which need not exist; or ""
     existing        the databases that may be opened (see known_databases.py); None until they are looked up
-    all_databases   lists every database of the cluster that a node leads; returns None if it cannot, as is usual
+    list_databases  reads the names of the cluster's databases from the data directory of a node on this machine
+    listed          the last complete list that it has returned
+    told_locks      the databases of which the user was told that a handover locks only these
     own_writer      the address of the node on which our own open transaction holds a write lock; or ""
     unsafe          hand over even without the write lock (--unsafe)
     former_leaders  the addresses of nodes on dqlite 1.18.2 that this command has taken the leadership from
@@ -45,7 +59,9 @@ class Policy:
     databases: Databases | None = None
     database: str = ""
     existing: list[str] | None = None
-    all_databases: Callable[[Node], list[str] | None] = lambda _leader: None
+    list_databases: Callable[[View], DatabaseList] = lambda _view: DatabaseList((), "no data directory is known")
+    listed: Sequence[str] = ()
+    told_locks: set[str] = field(default_factory=set)
     own_writer: str = ""
     unsafe: bool = False
     former_leaders: set[str] = field(default_factory=set)

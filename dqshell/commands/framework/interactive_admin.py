@@ -38,7 +38,7 @@ from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
 from ...cluster.membership.quorum_check import with_roll_calls
 from ...cluster.planning.approval import Approval, Assumptions
 from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
-from ...cluster.planning.known_databases import is_there
+from ...cluster.planning.known_databases import about_unprotected, every_database, is_there
 from ...cluster.planning.plan import AssignStep, Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy, repair_of_voters, voters_in_the_way
@@ -49,6 +49,7 @@ from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
 from ...driver.routing.advice.absent import Presence
 from ...driver.routing.cluster_cache import Databases
+from ...driver.routing.database_names import which_databases
 from ...errors import Error
 from ...errors.classes import NoLeader, Refused, Unavailable
 from ...output.console import Console
@@ -112,8 +113,17 @@ class InteractiveAdmin(ClusterAdmin):
         if database is None:
             return
         self.policy.database, self.policy.existing = database, None
-        if not (self.view.leader.restart_reason or is_there(database, self.view, self.target.network, self.policy)):
-            raise Error(f"the cluster has no database {database!r}, or nothing in it", advice=advice(database))
+        if self.view.leader.restart_reason:
+            return
+        everything = every_database(self.view, self.policy)
+        problem = f"the cluster has no database {database!r}, or nothing in it"
+        if everything is None:
+            if not is_there(database, self.view, self.target.network, self.policy):
+                raise Error(problem, advice=advice(database))
+        elif database in everything:
+            self.policy.existing = [database]
+        else:
+            raise Error(problem, advice=which_databases(everything, database))
 
     def with_quorum_check(self, plan: Plan, node: Member, no_proof: bool) -> Plan:
         """Add the check that the other voters can commit without `node`, if the plan needs one.
@@ -151,6 +161,9 @@ class InteractiveAdmin(ClusterAdmin):
                 f"dqshell cannot hold back running writes, because {hindrance.reason}, so the handover may damage the "
                 f"data on {listed(lacking)}, which you must then restart. {hindrance.remedy}"
             )
+        view, network = self.view, self.target.network
+        if needing_lock(leaders, view, network) and (line := about_unprotected(view, network, self.policy)):
+            self.tell(line)
 
     def _explain_plan(self, plan: Plan) -> None:
         for line in plan.lines():
