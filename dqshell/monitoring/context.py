@@ -22,7 +22,8 @@ class CommandContext(Protocol):
     database          the configured database, or that of the prompt's session
     readonly          whether the settings forbid writes
     application       the name that -C or its environment variable gives
-    data_directories  those of that application on this machine
+    local_directory   the cluster's setting `directory`, if this machine has that directory
+    data_directories  that directory, or else those of the application on this machine
     known_databases   the names of the databases that were found earlier, and of the configured one
     policy            which nodes should lead, and which database is the application's
     leadership_moved  is called after a transfer, so that the prompt's session reconnects
@@ -49,6 +50,9 @@ class CommandContext(Protocol):
     @property
     def application(self) -> str | None: ...
 
+    @property
+    def local_directory(self) -> str | None: ...
+
     def data_directories(self) -> list[str]: ...
 
     def known_databases(self) -> Databases: ...
@@ -64,7 +68,7 @@ class CheckScope:
 
     database            the database that the user has named; if None, the application's or the configured one is read
     write_to            the database in which the caller makes a test write
-    directory           the data directory of this machine's node; if None, the application's is used
+    directory           the data directory of this machine's node; if None, the configured one, or the application's
     reads_stopped_node  read all of that data if the node does not answer. This adds causes, and changes no verdict
     timeout             the seconds for each step with the leader; without it, --timeout
     """

@@ -10,7 +10,7 @@ how much time it has, but not what is checked:
 """
 
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from .. import temporary_spare
@@ -47,6 +47,7 @@ def gather(context: CommandContext, view: View, scope: CheckScope, network: Netw
     Interrupted, and ConfigurationError if the user has named a database that does not exist.
     """
     network = network or context.target.network
+    scope = replace(scope, directory=scope.directory or context.local_directory)
     application = network.application
     membership, content = Membership(application), HealthFindings()
     # Read the database that the user has named, or else the application's. Without an application, read the configured

@@ -190,7 +190,8 @@ def _database_sizes(context: CommandContext, view: View) -> Samples:
 
 def _last_election(context: CommandContext, directory: str | None) -> Samples:
     """When the node with this data directory, or else that of the selected application, voted last."""
-    if directory is None and context.application is None:
+    has_no_node = context.chosen["directory"] and not context.local_directory
+    if directory is None and (context.application is None or has_no_node):
         return []
     try:
         directories = context.data_directories() if directory is None else [directory]

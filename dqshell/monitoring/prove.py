@@ -6,9 +6,10 @@ Only a voter that a majority follows can become the leader, so passing the leade
 
 from ..cluster.leadership import elections
 from ..cluster.leadership.old_leader import no_database
-from ..cluster.leadership.transfer import consequences, without_database
+from ..cluster.leadership.transfer import consequences, needing_lock, without_database
 from ..cluster.planning import drain_records
 from ..cluster.planning.approval import Approval
+from ..cluster.planning.known_databases import about_unprotected
 from ..cluster.planning.plan import Plan, TransferStep
 from ..cluster.planning.recheck import under_approval
 from ..cluster.status.elections_result import ElectionsResult
@@ -34,6 +35,9 @@ def prove_quorum(context: CommandContext, view: View) -> ElectionsResult:
             leader = view.leader.address
             refusal = no_database(policy).refusal(lacking[0], is_optional=True)
             return _reported(ElectionsResult({leader: set()}, leaders=[leader], withheld=refusal), console)
+        needs_locks = needing_lock(approval.plan.former_leaders, view, reusing.network)
+        if needs_locks and (line := about_unprotected(view, reusing.network, policy)):
+            console.notice(line)
         if next_leaders:
             what_then = consequences(approval.plan.former_leaders, reusing.network).removesuffix(".")
             question = f"Move the leadership to {', then to '.join(next_leaders)}. {what_then}"

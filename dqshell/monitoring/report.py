@@ -9,6 +9,7 @@ import os
 import platform
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
 from time import gmtime, strftime
 
@@ -93,6 +94,8 @@ class Report:
 
     def sections(self, anonymous: bool) -> dict[str, list[str]]:
         """The lines of each section, by its title. If `anonymous`, they have no addresses, member names, or paths."""
+        with suppress(Error):  # the sections that need the configuration say what is wrong with it
+            self._directory = self._directory or self._context.local_directory
         if anonymous and self._directory:
             self._directory = os.path.abspath(self._directory)  # a relative path cannot be told from a word
         parts = {
@@ -304,9 +307,9 @@ class Report:
             with open_log(places[0]) as log:
                 steps = list(cluster_history(log))[-_MAX_SHOWN_EVENTS:]
         for step in steps:
-            time = strftime("%Y-%m-%d %H:%M:%S", gmtime(step.time))
+            time = step.when.shown(lambda time: strftime("%Y-%m-%d %H:%M:%S", gmtime(time)))
             for line in lines_of(step.changes):
-                yield f"- about {time} UTC, entry {step.event.index}: {_escaped(line)}"
+                yield f"- {_escaped(time)} UTC, entry {step.event.index}: {_escaped(line)}"
         if not steps:
             yield "The log has no election and no change of members."
 

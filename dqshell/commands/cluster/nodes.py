@@ -287,14 +287,16 @@ def health(
     attempt to join the cluster that cannot succeed, and files that were cloned from another machine. It cannot check
     the disks of other machines, so run it on each machine.
 
-    You can name the local node's data directory with --directory. Otherwise, dqshell uses the application's directory,
-    or the folder of the cluster.yaml from which it has read the servers. If you run dqshell as root, it also finds the
-    directory of any running go-dqlite program that uses dqlite 1.16.5 or later.
+    You can name the local node's data directory with --directory, or in the cluster's setting `directory`. Otherwise,
+    dqshell uses the application's directory, or the folder of the cluster.yaml from which it has read the servers. If
+    you run dqshell as root, it also finds the directory of any running go-dqlite program that uses dqlite 1.16.5 or
+    later.
     """
     if format == _PROMETHEUS:
         call.values["format"] = None  # it is no format for other results
     elif cluster_label is not None:
         raise ConfigurationError("--cluster-label is only for -f prometheus")
+    directory = directory or call.local_directory
     scope = CheckScope(database, directory=directory)
     if write:
         scope = CheckScope(write_to=database or call.database, directory=directory)

@@ -48,7 +48,7 @@ def _databases(shell: Shell) -> None:
     """Show the name of the open database.
 
     On a terminal, a notice also lists the other databases whose names dqshell knows. There may be more, because dqlite
-    does not tell clients which databases exist.
+    does not tell clients which databases exist. `\\l` lists them as `dqshell databases` does.
     """
     session, console = shell.session, shell.console
     access = "r/o" if session.readonly else "r/w"

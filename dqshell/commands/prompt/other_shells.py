@@ -33,7 +33,7 @@ _SAME_ARGUMENTS = {
 _MYSQL_PHRASES = {
     **dict.fromkeys(("show tables", "show full tables"), ".tables"),
     **dict.fromkeys(("show tables like NAME", "show full tables like NAME"), ".tables"),
-    **dict.fromkeys(("show databases", "show schemas"), ".databases"),
+    **dict.fromkeys(("show databases", "show schemas"), r"\l"),
     "show create table NAME": ".schema",
     **dict.fromkeys((f"show {word} from NAME" for word in ("index", "indexes", "indices", "keys")), ".indexes"),
     "use NAME": ".use",

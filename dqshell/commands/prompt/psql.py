@@ -16,6 +16,7 @@ from ...output.recent import RecentStatement
 from ...sql.description import COLUMNS, Description, definition_of, relations
 from ...sql.habits import PSQL_HELP, hint_for_psql
 from ...sqltext.schema import SchemaObject
+from ..framework.call import run_at_prompt
 from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
 from .help_topics import MANUAL
@@ -24,6 +25,7 @@ from .psql_formats import encoding, expanded, field_separator, set_format, toggl
 from .psql_lists import QUERIES, list_objects, list_rows, show, show_view, tell
 from .psql_words import beside, path_of, plain, psql_words, schema_and_name
 from .watching import watch
+lazy from ..cluster.databases import databases
 lazy from .psql_copy import run_copy
 
 # The commands that get their suffix, a + or an S. All others ignore it.
@@ -115,7 +117,14 @@ def _connect(shell: Shell, database: str = "-") -> None:
 # What the database contains.
 
 
-_command("l list", offline=True)(partial(_dot, "databases"))
+@_command("l list", offline=True)
+def _list_databases(shell: Shell) -> None:
+    if shell.is_on_files:
+        _dot("databases", shell)
+    else:
+        run_at_prompt(databases, shell)
+
+
 _command("dt", "[PATTERN]")(partial(list_objects, ["table"]))
 _command("di", "[PATTERN]")(partial(list_objects, ["index"]))
 _command("dv", "[PATTERN]")(partial(list_objects, ["view"]))
