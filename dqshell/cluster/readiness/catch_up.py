@@ -142,7 +142,8 @@ def _make_test_write(database: str, target: Target, listener: Listener, waits_fo
     countdown = Countdown(target.patience, listener)
     while True:
         try:
-            with target.session(database, listener, create=True) as session:  # it exists, so it needs no check
+            with target.session(database, listener, create=True) as session:
+                session.creation.is_settled = True  # the database exists, so its name needs no check
                 session.limits.statement = target.patience + target.network.timeout  # a full disk may never answer
                 return _raise_version(session)
         except Abandoned as error:
