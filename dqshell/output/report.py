@@ -43,11 +43,17 @@ class InputPlace(NamedTuple):
     number: int  # of the statement or command, counted over all input
     is_one_of_many: bool = False  # if so, a message must say which statement it means
     resume: int = 0  # the number from which the input can be resumed; 0 if it cannot
+    committed: int = 0  # the number of the last earlier statement that has committed changes; 0 if none has
+    tells_what_stays: bool = False  # the message must say that these changes stay
 
     def __str__(self) -> str:
         if self.file:
             return f"{self.file}: line {self.line}"
         return f"line {self.line}"
+
+
+NOWHERE = InputPlace(file=None, line=0, number=0)
+WHAT_STAYS = "stay applied. If you run the whole input again, they are applied twice"
 
 
 def explain(
@@ -68,6 +74,8 @@ def explain(
         first_line = place.line if place is not None and place.file is not None else 1
         excerpt = pointed_out(error, first_line, width, _without_secrets)
         lines += [line for line in excerpt if line != lines[-1]]  # a short statement may stand there already
+    if place is not None and place.tells_what_stays:
+        lines.append(f"notice: the changes of earlier statements {WHAT_STAYS}")
     # A mismatch means that our certificate or transport does not fit that of the nodes. It has a shorter advice.
     mismatch = error.mismatch if in_short else None
     advice = f"{mismatch.advice} -v shows the details." if mismatch else error.advice
@@ -198,7 +206,7 @@ def explain_as_json(error: Error, place: InputPlace | None = None) -> str:
     if not (has_no_statement or _is_partly_applied(error)):
         outcome = error.outcome.value
     sql = None if error.statement is None else shortened(error.statement, 1000)
-    place = place or InputPlace(file=None, line=0, number=0)
+    place = place or NOWHERE
     line = None if place.file is None else place.line
     return json_line(
         {
@@ -216,6 +224,7 @@ def explain_as_json(error: Error, place: InputPlace | None = None) -> str:
             "advice": error.advice or None,
             "report": list(getattr(error, "report", ())),
             "may_still_arrive": error.may_still_arrive,
+            "last_committed": place.committed or None,
         }
     )
 

@@ -27,12 +27,10 @@ class InputEnd:
     """The end of the input that `executor` runs. What goes wrong here is added to the `failures`.
 
     held_interrupt  the error and the place of an interrupt that may have come too late to matter
-    has_changed     a dot-command, or an earlier session, may have changed something
     """
 
     def __init__(self, executor: Executor, console: Console, position: InputPosition, failures: Failures) -> None:
         self.held_interrupt: tuple[Error, InputPlace | None] | None = None
-        self.has_changed = False
         self._executor = executor
         self._one_transaction = executor.one_transaction
         self._console = console
@@ -142,9 +140,10 @@ class InputEnd:
         try:
             check_reads(self._executor.session, self._console)
         except Error as error:
-            if self._position.in_script and (self.has_changed or self._executor.session.has_committed):
+            if self._position.in_script and (self._position.committed or self._executor.session.commit_count):
                 advice = "Do not rely on these results. Repeat only the queries: the whole input would write twice."
                 error = partly_done(error, Partial("the changes that the input has made"), advice)
+                self._failures.has_told_what_stays = True
             self._failures.add(error, None)
 
     def _end_one_transaction(self, chosen_exit_code: int | None) -> None:
@@ -175,5 +174,7 @@ class InputEnd:
                 f"{self._failures.count} of {self._position.number} statements failed; the exit code is that of the "
                 "first failure"
             )
+        if self._position.in_script and self._failures.count and self._position.committed:
+            self._failures.tell_what_stays()
         if self._position.number < self._position.first - 1 and self._failures.exit_code is ExitCode.OK:
             self._console.caveat(f"no statement was run: the input ends before statement {self._position.first}")

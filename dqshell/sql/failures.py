@@ -22,7 +22,7 @@ from ..errors.classes import reason_of
 from ..errors.facts import Effect, ExitCode, Partial
 from ..output.asking import Declined
 from ..output.console import Console
-from ..output.report import InputPlace
+from ..output.report import NOWHERE, WHAT_STAYS, InputPlace
 from ..system.environment import OutputFailed
 from ..system.interrupts import forget, note
 from .executor import Executor
@@ -67,6 +67,9 @@ class Failures:
     count        how many there were
     interrupted  one of them was Ctrl-C
     has_stopped  the last one has ended a script before its end
+
+    Whoever corrects a failed input is apt to run all of it again. So if earlier items have committed changes, the user
+    is told that once (`has_told_what_stays`): with the error that stops the input, or else at its end.
     """
 
     def __init__(self, executor: Executor, console: Console, position: InputPosition, resuming: ResumePoints) -> None:
@@ -74,6 +77,7 @@ class Failures:
         self.count = 0
         self.interrupted = False
         self.has_stopped = False
+        self.has_told_what_stays = False
         self._executor = executor
         self._console = console
         self._position = position
@@ -139,6 +143,10 @@ class Failures:
 
     def report(self, error: Error, place: InputPlace | None = None, goes_on: bool = False) -> bool:
         """Report an error as it is. Returns `goes_on`."""
+        if committed := self._position.committed:
+            tells = not (self.has_told_what_stays or (goes_on and self._position.in_script))
+            place = (place or NOWHERE)._replace(committed=committed, tells_what_stays=tells)
+            self.has_told_what_stays |= tells
         self._console.error(error, place)
         self.count += 1
         self._position.place = None  # a later interrupt must not name this item, or resume at it
@@ -146,6 +154,11 @@ class Failures:
             self.exit_code = error.exit_code
         self.has_stopped = self._position.in_script and not goes_on
         return goes_on
+
+    def tell_what_stays(self) -> None:
+        """At the end of a script that has failed, and has committed changes: say so, unless an error has."""
+        if not self.has_told_what_stays:
+            self._console.caveat(f"the changes of the statements that have succeeded {WHAT_STAYS}")
 
     def forgive(self) -> None:
         """Reset the exit code, so that the failures so far do not count for it."""
@@ -208,6 +221,7 @@ class Failures:
         if place is not None and is_known and not is_finished:
             place, how_to_go_on = self._resume_advice(error, place, is_done=False)
         if done := self._done_before():
+            self.has_told_what_stays = True
             error = error.amended(
                 partial=done, advice="Even for the statements that were done, results may be missing from the output."
             )

@@ -23,6 +23,8 @@ class InputPosition:
     in_script       the whole input is a script, and not typed at the prompt
     number          the number of the current item
     began           the number of the item that began the open or lost transaction; without one, of the current item
+    committed       the number of the last item that has made changes permanent; 0 if none has. At the prompt, only the
+                    items of the current input count
     place           where the current item stands in the input, until an error has named it
     if_interrupted  makes the error for an interrupt, if the current item is a dot-command that knows how far it is
     is_done         the current item has ended without an error
@@ -36,6 +38,7 @@ class InputPosition:
         self.in_script = in_script
         self.number = 0
         self.began = 0
+        self.committed = 0
         self.place: InputPlace | None = None
         self.if_interrupted: Callable[[], Interrupted] | None = None
         self.is_done = False

@@ -40,6 +40,7 @@ def script(proxies: dict[str, Proxy], database: str, monkeypatch: pytest.MonkeyP
         shell = Shell(Interpreter(session, output, in_script=True))
         shell.run("CREATE TABLE t (a); INSERT INTO t VALUES (0); SELECT a FROM t;")
         shell.interpreter.ending.check_reads()
+        shell.interpreter.position.committed = 0  # these statements are no part of the script
         yield shell
 
 

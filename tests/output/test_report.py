@@ -98,6 +98,7 @@ def test_a_program_gets_the_same_keys_always() -> None:
         "advice": NotLeader.default_advice,
         "report": [],
         "may_still_arrive": False,
+        "last_committed": None,
     }
     bare = json.loads(explain_as_json(NoLeader("nobody", ["a: refused"])))
     assert bare.keys() == found.keys()

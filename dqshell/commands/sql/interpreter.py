@@ -134,7 +134,6 @@ class Interpreter:
             self.ending.check_reads()  # only their own connection can confirm them
         if times_interrupted() != interrupts and self.failures.count == failures:
             raise Cancelled  # the check has taken the interrupt, and the error must say where to resume
-        self.ending.has_changed |= self.session.has_committed
         self.session.close()
         self._executor.session = session
         if self._one_transaction is not None:
@@ -181,6 +180,8 @@ class Interpreter:
     def _run(self, pieces: Iterable[str] | Iterable[bytes], file: str | None) -> bool:
         """Run all pieces. `file` is None if line numbers have no meaning."""
         source = ScriptPieces(pieces, file or "", None if isinstance(pieces, list) else self.position.file)
+        if not (self.position.in_script or self.resuming.is_reading):  # each input at the prompt stands for itself
+            self.position.committed, self.failures.has_told_what_stays = 0, False
         self.resuming.enter(source)
         try:
             for piece, items in source:
@@ -239,7 +240,7 @@ class Interpreter:
         self._executor.ran = None  # the statement that this item has completed
         self._had_unconfirmed_reads = session.reads.is_open  # see `_with_lost_reads`
         session.load.is_running = self.reads_script  # a script may load much data (see large_loads.py)
-        interrupts = times_interrupted()
+        interrupts, commits = times_interrupted(), session.commit_count
         may_be_cut_off = isinstance(item, DotCommand) and not behind and self.ending.may_be_cut_off()
         goes_on = True
         try:
@@ -262,6 +263,8 @@ class Interpreter:
             goes_on = self._fail_or_hold(self._executor.after_bug(error, sql), place, behind)
         finally:
             goes_on = self._end_item(place) and goes_on
+            if session.commit_count != commits:  # the items of a nested script have noted their own numbers
+                self.position.committed = max(self.position.committed, place.number)
         is_interrupted = forget() or self.console.environment.is_ending  # `forget` takes a waiting interrupt
         if is_interrupted and goes_on:
             goes_on = self._after_late_interrupt(place, behind)
@@ -320,9 +323,11 @@ class Interpreter:
             prepare_transaction(self._one_transaction, self, command, words)
         if self.options.echo:
             self.console.line(text)
-        self.ending.has_changed |= command.changes
         if not (words and command.name in _GIVE_A_STATEMENT):
-            return command.run(self, words)
+            goes_on = command.run(self, words)
+            if command.changes and "--dry-run" not in words and not self.session.transaction.in_progress:
+                self.position.committed = self.position.number  # it may have used a session of its own
+            return goes_on
         outcome = Outcome.NOT_APPLIED if command.name == "edit" else Outcome.APPLIED  # an unchanged text is not run
         return self._run_as_statement(text, lambda: command.run(self, words), outcome)
 

@@ -107,6 +107,11 @@ class ResumeTracker:
 
     # The course of the input.
 
+    @property
+    def is_reading(self) -> bool:
+        """Whether some input was entered, and not left yet."""
+        return bool(self._sources)
+
     def enter(self, source: ScriptPieces) -> None:
         """A script begins, perhaps inside another one.
 

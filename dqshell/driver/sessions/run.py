@@ -244,7 +244,7 @@ class Run:
             self._note_end(params, result.rows_affected or 0)
         if statement.reads:
             return
-        state.has_committed |= self._sender.is_committing
+        state.commit_count += self._sender.is_committing
         if state.load.is_running and state.link.connection is not None:
             state.load.count(state.link.connection)
         if not state.transaction.is_open and state.link.connection is not None:

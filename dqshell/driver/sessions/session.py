@@ -175,9 +175,9 @@ class Session:
         return self.node is None and bool(self.members)
 
     @property
-    def has_committed(self) -> bool:
-        """Whether a write of this session was applied."""
-        return self._state.has_committed
+    def commit_count(self) -> int:
+        """How many writes and writing transactions of this session were applied."""
+        return self._state.commit_count
 
     @property
     def found_no_leader(self) -> bool:

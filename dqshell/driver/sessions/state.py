@@ -92,7 +92,7 @@ class State:
         self.load = Load(link)
         self.rows: Rows | None = None
         self.has_written = False  # on this connection
-        self.has_committed = False  # on any connection
+        self.commit_count = 0  # on all connections
         self.settle_earlier: Callable[[Connection], object] | None = None
 
     def check(self) -> None:

@@ -137,7 +137,7 @@ def test_only_a_tunnel_may_deliver_a_request_after_the_connection_has_ended(sim,
     sim.fail(INSERT, CRASH)
     error = failure(session, INSERT)
     assert (error.may_still_arrive, f"--away-from {N1}" in error.advice) == (is_relayed, is_relayed)
-    assert json.loads(explain_as_json(error)).popitem() == ("may_still_arrive", is_relayed)
+    assert json.loads(explain_as_json(error))["may_still_arrive"] == is_relayed
 
 
 @pytest.mark.parametrize("error", [errors.TransactionLost("lost"), interrupted("lost")])
