@@ -114,6 +114,27 @@ def test_looking_into_a_database_that_does_not_exist_is_an_error_and_creates_not
     assert not is_there(cluster, new)
 
 
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["--param", "a=1.5", "-H", "SELECT :a, x'00' IS NULL, count(*) FROM sqlite_schema"],
+        ["PRAGMA user_version; PRAGMA journal_mode; PRAGMA foreign_keys; PRAGMA foreign_keys=OFF; PRAGMA foreign_keys"],
+        ["--transaction", "SELECT 1"],
+        ["--exactly-once", "SELECT * FROM t"],
+        ["DROP TABLE IF EXISTS t; DELETE FROM t WHERE 0"],
+        ["SELCT 1"],
+        [".tables", ".schema"],
+    ],
+    ids=" ".join,
+)
+def test_with_the_setting_a_missing_database_answers_as_an_empty_one(words, cluster, servers, new, database) -> None:
+    within("-s", servers, database, "CREATE TABLE t (a); DROP TABLE t", DQSHELL_CREATE="true")
+    missing, empty = (within("-s", servers, name, *words, DQSHELL_CREATE="true") for name in (new, database))
+    assert (missing.code, missing.stdout) == (empty.code, empty.stdout)
+    assert missing.first == empty.first or not empty.code
+    assert not is_there(cluster, new)
+
+
 def test_a_read_only_script_creates_no_database_for_a_later_create(cluster: Sandbox, servers: str, new: str) -> None:
     done = within("-s", servers, "--readonly", new, stdin="SELECT 1;\nCREATE TABLE t (a);\n")
     assert not is_there(cluster, new)
@@ -243,7 +264,6 @@ def test_a_transaction_that_begins_before_its_database_is_rolled_back(servers: s
 @pytest.mark.slow
 def test_a_table_that_is_missing_in_an_empty_database_is_explained(cluster: Sandbox, servers: str, new: str) -> None:
     with Session(cluster.addresses, new, create=True) as session:
-        session.run("SELECT 1")  # without a look, this opens the database
         session.run("PRAGMA user_version = 1")  # recent servers cannot tell a database without any write from none
     assert is_there(cluster, new)
     done = within("-s", servers, new, "SELECT * FROM books")

@@ -2,14 +2,17 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from threading import Barrier
+from threading import Barrier, Timer
 
+import pandas
 import pytest
 import sqlalchemy
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
 
 from dqshell import driver
 from dqshell.driver.routing import databases
-from dqshell.errors import Outcome, ProgrammingError, Refused
+from dqshell.errors import Outcome, ProgrammingError, Refused, TransactionLost
 from tests import snapshots
 from tests.aftermath.check import cluster_in_memory
 from tests.aftermath.client import DUMP, Client
@@ -100,6 +103,64 @@ def test_the_program_may_insist(node, way):
     with way(node.addresses[0], "second", create=True) as run:
         run("CREATE TABLE t (x)")
     assert has(node, "second")
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_program_that_may_create_reads_a_missing_database_as_an_empty_one(node, way):
+    [address] = node.addresses
+    for sql in "SELECT * FROM t", "INSERT INTO t VALUES (1)":
+        with pytest.raises(ProgrammingError, match="no such table: t"), way(address, "shpo", create=True) as run:
+            run(sql)
+    with way(address, "shpo", create=True) as run:
+        assert run("SELECT count(*), ? FROM sqlite_master", ("a",)).fetchall() == [(0, "a")]
+        assert run("PRAGMA table_info(t)").fetchall() == []
+    assert (has(node, "shpo"), survives(node)) == (False, True)
+
+
+def test_tools_that_look_before_they_create_begin_a_database(node):
+    def new(name):
+        url = f"dqlite://{node.addresses[0]}/{name}?create=true"
+        return sqlalchemy.create_engine(url, poolclass=sqlalchemy.NullPool)
+
+    column = sqlalchemy.Column
+    sqlalchemy.Table("t", tables := sqlalchemy.MetaData(), column("a", sqlalchemy.Integer))
+    tables.create_all(new("orm"))
+    with new("alembic").begin() as link:
+        context = MigrationContext.configure(link)
+        assert context.get_current_revision() is None
+        Operations(context).create_table("t", column("a", sqlalchemy.Integer))
+    pandas.DataFrame({"a": [1]}).to_sql("t", new("pandas"))
+    for name in "orm", "alembic", "pandas":
+        with Client(node, node.addresses[0], name) as client:
+            client.execute("INSERT INTO t (a) VALUES (2)")
+
+
+def test_a_transaction_that_has_seen_no_database_does_not_write_into_that_of_another(node):
+    with driver.Session(node.addresses, "new", create=True) as late:
+        late.run("BEGIN IMMEDIATE")
+        assert late.run("PRAGMA user_version").fetchall() == [(0,)]
+        with session(node.addresses[0], "new", create=True) as run:
+            run("CREATE TABLE t (x)")
+        with pytest.raises(TransactionLost):
+            late.run("CREATE TABLE u (x)")
+        late.run("ROLLBACK")
+        assert late.run("SELECT name FROM sqlite_master").fetchall() == [("t",)]
+
+
+def test_a_transaction_that_began_without_a_database_waits_for_the_lock(node):
+    with (
+        driver.Session(node.addresses, "new", create=True) as late,
+        session(node.addresses[0], "new", create=True) as run,
+    ):
+        late.run("BEGIN IMMEDIATE")
+        for sql in "CREATE TABLE t (x)", "BEGIN IMMEDIATE":
+            run(sql)
+        commit = Timer(0.2, run, ["COMMIT"])
+        commit.start()
+        late.run("INSERT INTO t VALUES (1)")
+        commit.join()
+        late.run("ROLLBACK")
+        assert run("SELECT * FROM t").fetchall() == []
 
 
 def test_the_variable_does_not_vouch_for_a_name(node, monkeypatch):

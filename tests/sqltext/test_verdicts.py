@@ -10,7 +10,7 @@ import pytest
 from dqshell.commands.sql import kubernetes
 from dqshell.driver.quirks.refusals import check_statement, holds_anyway, spills
 from dqshell.driver.quirks.releases import KINDS
-from dqshell.driver.sessions import creation
+from dqshell.driver.sessions import stand_in
 from dqshell.driver.sessions.foreign_keys import ForeignKeys
 from dqshell.errors.classes import EndangersServer, NoValue, Refused
 from dqshell.sql.parameters import Parameters
@@ -142,7 +142,7 @@ def verdicts(sql):
     statement = Statement(sql)
     target = statement.target
     facts = "verb control reads yields_rows changes_rows returning is_local makes_temporary writes takes_write_lock"
-    obstacle = creation._obstacle(statement, ())
+    obstacle = stand_in.obstacle(statement, (), ())
     return {
         **{fact: getattr(statement, fact) for fact in [*facts.split(), "pragma_schema"]},
         "target": target and (target.kind, target.schema.lower(), target.on_conflict, target.is_conditional),

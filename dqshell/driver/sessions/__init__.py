@@ -9,8 +9,8 @@ The other files each solve one problem, and are called from these:
     lost with a connection        temporary.py, counters.py, counter_uses.py
     open reads that harm a node   background.py, idle_timeout.py, other_writers.py
     writes that harm a node       autocommit.py, large_commits.py, schema_changes.py, padding.py
-    surprises for the user        creation.py, foreign_keys.py, cascades.py, dropped_tables.py, further_rows.py,
-                                  ignored_pragmas.py
+    a missing database            creation.py, stand_in.py
+    surprises for the user        foreign_keys.py, cascades.py, dropped_tables.py, further_rows.py, ignored_pragmas.py
     parameters and bulk work      binding.py
     dqshell's own statements      atomic.py, own_queries.py
 """

@@ -12,31 +12,34 @@ statements are handled like this:
     anything else                   open the database if this statement creates something, or one that follows soon;
                                     otherwise refuse: there is no such database
 
+With the setting `create`, nothing is refused. A statement that may leave something behind opens the database. Any
+other, such as a read, is answered by an empty database on this machine (stand_in.py).
+
 On dqlite 1.17.0 to 1.18.1, a second database crashes the nodes (MIXES_DATABASES). If the leader may have such a
 release, every name is looked up, also in the library, and a database is created only if the user agrees.
 """
 
 import logging
 import os
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from threading import Lock
 from typing import Protocol
-lazy import sqlite3
 
 from ...config import settings
 from ...errors import ProgrammingError, Refused
-from ...sqltext.parameters import parameter_names
+from ...errors.classes import NotSent
 from ...sqltext.statement import Statement
 from ...system.deadline import Deadline
 from ...wire.messages import ServerInfo
+from ...wire.values import Value
 from ..node.connection import Connection, Unsent
-from ..quirks.refusals import changes_schema_table
-from ..quirks.releases import MIXES_DATABASES
+from ..quirks.releases import CRASHES_ON_DUMP, MIXES_DATABASES
 from ..routing.cluster_cache import Databases
 from ..routing.databases import look_up
 from ..routing.member_releases import risk_of_another_database, some_member_runs
 from ..routing.reply import Result
+from .stand_in import answer, creates, needs_database, obstacle
 from .state import State
 lazy from ..routing.database_names import which_databases
 
@@ -52,7 +55,6 @@ class Input(Protocol):
 
 _looking = Lock()
 _POLL_SECONDS = 0.01
-_MAX_TRIAL_STEPS = 1_000_000  # of SQLite's virtual machine: some 10 ms. A statement that needs more is accepted
 
 
 class Creation:
@@ -60,14 +62,15 @@ class Creation:
 
     `allowed` says whether a missing database may be created:
 
-        True   Yes, by any statement.
+        True   Yes, without a word, by any statement that an empty database cannot answer.
         None   Yes, by a statement that creates something. The listener is told first, and may raise to refuse.
         False  No, so nothing is run in it. `listener.creates` is called with False, and raises the refusal.
 
     `known` has the names that were found in the cluster. Other names are looked up before they are opened. Without
     `known`, any name is opened where that harms no node. Session calls these arguments `create` and `databases`.
 
-    `is_settled` becomes true when no statement needs a check any more, because the database exists or may be created.
+    `is_settled` becomes true when no statement needs a check any more, because the database is there.
+    `kept` are the statements that began the transaction on a bare connection, and are still to be sent.
     """
 
     def __init__(
@@ -78,9 +81,10 @@ class Creation:
         self._link = state.link
         self._transaction = state.transaction
         self._allowed = allowed
-        self.is_settled = allowed is True
+        self.is_settled = False
         self._known = known
-        self._kept: list[str] = []  # statements that began a transaction on a bare connection
+        self.kept: list[str] = []
+        self._has_seen_it_empty = False  # whether that transaction has seen an empty database
         self._other = ""  # the database that a server before 1.15.0 would open instead of this one
         self.behind: Sequence[Input] = ()  # the next statements of the script, if known
 
@@ -99,6 +103,9 @@ class Creation:
         is_harmful = self._link.kind.may(MIXES_DATABASES) and not self._link.network.is_file
         if self._known is None and is_harmful:
             self._known = Databases(settings.databases())
+        # On the newest releases, the only way to look a name up is to open it.
+        if self._allowed and (self._known is None or self._link.kind.may(CRASHES_ON_DUMP)):
+            self.is_settled = True
         if self.is_settled or self._known is None:
             return True
         self._other = ""
@@ -109,7 +116,7 @@ class Creation:
             if opened != self._database:
                 self._other = opened
                 return False
-        self.is_settled = self._allowed is None
+        self.is_settled = not self.is_forbidden
         return True
 
     def _is_trusted(self, known: Databases, members: Sequence[ServerInfo], is_harmful: bool) -> bool:
@@ -119,7 +126,7 @@ class Creation:
         is_of_application = self._link.network.has_database_of_application(self._database)
         return is_of_application or self._database in known.surely_there(members)
 
-    def check(self, connection: Connection, statement: Statement) -> Result | None:
+    def check(self, connection: Connection, statement: Statement, values: Sequence[Value]) -> Result | None:
         """Check a statement that may create the database.
 
         Returns None if the caller is to send the statement, and a result if it was handled without a database. A
@@ -127,10 +134,14 @@ class Creation:
 
         Raises ProgrammingError (no such database), Refused, and DatabaseError if the connection fails.
         """
+        if not self._transaction.is_open:
+            self.kept.clear()
+            self._has_seen_it_empty = False
         if self._link.is_bare:
             if not self.may_open(connection.address, self._link.members):
-                return self._run_without(connection, statement)
-            self._open(connection)  # somebody else has created it in the meantime
+                return self._run_without(connection, statement, values)
+            self._link.open()  # somebody else has created it in the meantime
+        self._begin(connection)
         if self.is_settled or (self._allowed is None and not creates(statement)):
             return None
         if is_new(connection):
@@ -153,7 +164,7 @@ class Creation:
             link.listener.danger(risk)  # a member does not answer, so its release is unknown
         link.listener.creates(self._database, self._allowed is None)
 
-    def _run_without(self, connection: Connection, statement: Statement) -> Result | None:
+    def _run_without(self, connection: Connection, statement: Statement, values: Sequence[Value]) -> Result | None:
         """Run a statement on a bare connection. Returns None if the database now exists and the statement must be
         sent."""
         link, transaction = self._link, self._transaction
@@ -161,22 +172,32 @@ class Creation:
             raise ProgrammingError("no database was chosen", advice=f"Choose one with `.use DATABASE`. {self._names()}")
         if self.is_forbidden:
             link.listener.creates(self._database, False)
-        if not transaction.is_open:
-            self._kept.clear()
         if statement.control and (transaction.is_open or statement.may_begin):
-            self._kept.append(statement.sql)
+            self.kept.append(statement.sql)
             transaction.sent(statement)
             transaction.succeeded(statement)
         elif statement.is_local and statement.pragma is not None:
             link.keep(statement, statement.pragma[0], transaction.is_open)
+        elif self._allowed:
+            return self._answer_or_create(connection, statement, values)
         elif not _drops_if_exists(statement):
             self._create(connection, statement)
             return None
         return Result(connection.address)
 
+    def _answer_or_create(self, connection: Connection, statement: Statement, values: Sequence[Value]) -> Result | None:
+        """Answer as an empty database would. If that is not possible, create the database, and return None."""
+        if not needs_database(statement):
+            self._has_seen_it_empty = self._transaction.is_open
+            if result := answer(statement, values, self._link.settings.values(), connection.address):
+                return result
+        self._check_name()
+        self._make(connection)
+        return None
+
     def _create(self, connection: Connection, statement: Statement) -> None:
         """Create the database for this statement, or for one behind it. Raises ProgrammingError, Refused."""
-        reason = _obstacle(statement, (item.text for item in self.behind), self._link.settings.values())
+        reason = obstacle(statement, (item.text for item in self.behind), self._link.settings.values())
         if reason is not None:
             advice = f"{self._names()} A new database begins with a CREATE statement."
             if self._link.kind.may(MIXES_DATABASES):
@@ -219,16 +240,21 @@ class Creation:
 
     def _make(self, connection: Connection) -> None:
         _log.info("creating the database on %s", connection.address)
-        self._open(connection)
+        self._link.open()
         self.is_settled = True
         if self._known is not None:
             self._known.add(self._database, self._link.members)
+        self._begin(connection)
 
-    def _open(self, connection: Connection) -> None:
-        """Open the database, and send the statements that began the transaction."""
-        self._link.open()
-        while self._kept:
-            connection.exec(self._kept.pop(0))
+    def _begin(self, connection: Connection) -> None:
+        """Send the statements that began the transaction. It is lost if it has read what is no longer true."""
+        while self.kept and self._transaction.is_open:
+            connection.exec(self.kept[0])
+            del self.kept[0]  # only now, because it is sent again if the database is locked
+        has_seen_it_empty, self._has_seen_it_empty = self._has_seen_it_empty, False
+        if has_seen_it_empty and self._transaction.is_open and not is_new(connection):
+            connection.close()
+            raise NotSent("another client has created the database meanwhile", node=connection.address)
 
     def _names(self) -> str:
         """The names of known databases in words, or how to find them."""
@@ -258,59 +284,3 @@ def _drops_if_exists(statement: Statement) -> bool:
 def is_new(connection: Connection) -> bool:
     """Whether the open database is empty and always was. Raises DatabaseError if the connection fails."""
     return connection.query("PRAGMA schema_version").fetchall() == [(0,)]
-
-
-# Servers say that a statement is wrong only after they have created the database for it. So we try statements on an
-# empty database of SQLite on this machine.
-
-
-def creates(statement: Statement) -> bool:
-    """Whether a statement that succeeds creates something in the database."""
-    if statement.verb == "INSERT" and statement.mentions("sqlite_"):  # that is how a dump creates a virtual table
-        return changes_schema_table(statement)
-    return statement.verb == "CREATE" and not statement.is_local
-
-
-def _obstacle(statement: Statement, behind: Iterable[str], pragmas: Iterable[Statement] = ()) -> str | None:
-    """Why these statements would create nothing in an empty database; None if they would create something.
-
-    The reason is appended to "there is no database X", and is "" if that says it all.
-    `pragmas` are those before them. Dot-commands among those `behind` are skipped.
-    """
-    with closing(sqlite3.connect(":memory:", isolation_level=None)) as trial:
-        trial.set_progress_handler(lambda: 1, _MAX_TRIAL_STEPS)
-        rest = (text for text in behind if not text.startswith((".", "\\")))
-        try:
-            for one in *pragmas, statement:
-                _try(one, trial)
-            while not creates(statement):
-                statement = Statement(next(rest))
-                _try(statement, trial)
-        except StopIteration:
-            return ""
-        except (ProgrammingError, sqlite3.Error, ValueError) as error:
-            if str(error).startswith("no such table"):  # the missing database explains that
-                return ""
-            return f", and dqshell has not created it, because the SQL would fail: {error}"
-    return None
-
-
-def _try(statement: Statement, trial: sqlite3.Connection) -> None:
-    """Check a statement by compiling it. CREATE is run, because the next statements may need the result. Raises the
-    error."""
-    if statement.pragma is not None and statement.pragma[0] == "writable_schema":
-        trial.execute(statement.sql)
-    if statement.control or statement.pragma or not statement.verb:
-        return
-    sql = statement.sql.encode("utf-8", "replace").decode()
-    if statement.verb not in ("CREATE", "EXPLAIN"):
-        sql = f"EXPLAIN {sql}"
-    try:
-        trial.execute(sql)
-    except sqlite3.ProgrammingError:
-        # Python complains of missing parameters only after SQLite has compiled the statement, so the SQL is valid.
-        if not parameter_names(sql):
-            raise
-    except sqlite3.OperationalError as error:
-        if str(error) != "interrupted":  # by our limit on steps, in a long CREATE ... AS
-            raise

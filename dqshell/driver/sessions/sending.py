@@ -54,6 +54,7 @@ from .binding import BulkWork
 from .creation import Creation
 from .further_rows import MeasuredDelete
 from .large_commits import REWRITING
+from .stand_in import NO_VERSION
 from .state import State
 lazy from ..quirks.many_parameters import with_values
 lazy from .exactly_once.writes import ExactlyOnce
@@ -239,9 +240,13 @@ class Sender:
     def _prepare_database(self, connection: Connection, params: Params | BulkWork) -> Result | None:
         """Create the database if that is meant, and set up the work-arounds that depend on its schema."""
         state, statement = self._state, self.statement
-        if state.link.is_bare or not self._creation.is_settled:
-            result = self._creation.check(connection, statement)
+        if state.link.is_bare or not self._creation.is_settled or self._creation.kept:
+            result = self._creation.check(
+                connection, statement, () if isinstance(params, (BulkWork, Encoded)) else params
+            )
             if result is not None:
+                if self.with_version:
+                    result.data_version = DataVersion(connection, [(NO_VERSION,)])
                 return result
         if self._is_checked and spills(statement, state.link.kind):
             _log.debug("setting temp_store=MEMORY, because a temporary file would crash this server")

@@ -79,8 +79,9 @@ class Session:
                        that was not applied is run again, a transaction that was not applied raises an error
     journal            opens the file for tokens that could not be settled in time
     consent            called before the table of tokens is created; raises Refused to prevent it
-    create             True: a missing database is created. None: the same, but the listener is told first, and must
-                       agree if a second database may crash a node. False: nothing is run in a missing database
+    create             True: a missing database reads as an empty one, until a statement creates it. None: only a CREATE
+                       creates it; the listener is told first, and must agree if a second database may crash a node.
+                       False: nothing is run in a missing database
     databases          the cache of known names, with which a name is looked up before it is opened; without it, a name
                        is looked up only if opening a wrong one may crash the leader
     """
@@ -141,8 +142,7 @@ class Session:
         self._state = state = State(link, unsafe=unsafe, readonly=readonly)
         transaction, commits = state.transaction, state.commits
         self.keeper = Keeper(state, IdleTransaction(state))
-        # With `create=True`, even a query would create the database. So a read-only session gets None instead. Then
-        # only a statement such as CREATE TABLE creates the database, and the session refuses those.
+        # A read-only session can never fill a missing database, so it reports that there is none.
         self.creation = creation = Creation(database, state, None if readonly and create else create, databases)
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters, self.declared, self.foreign_keys = state.counters, state.declared, state.foreign_keys
@@ -247,7 +247,8 @@ class Session:
         A second session keeps the user's settings and counters out of this, and waits longer for the write lock.
         """
         limits = replace(self.limits, busy=max(self.limits.busy, self.limits.wait), statement=None)
-        with self._like_this(self.cluster, self.database, limits=limits, create=True) as own:
+        with self._like_this(self.cluster, self.database, limits=limits) as own:
+            own.creation.is_settled = True  # the database exists
             return padding.pad(own)
 
     @property
