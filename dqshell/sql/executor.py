@@ -34,7 +34,7 @@ from ..system.interrupts import note
 from ..wire.values import Value
 from .pipeline import Pipeline
 from .position import InputPosition
-from .script import FAILED_DUMP, Item
+from .script import FAILED_DUMP, FAILED_UNDO, Item
 lazy from ..output.progress import FileProgress
 lazy from .batches import CombinedStatements, Combiner
 lazy from .destructive import ask_about
@@ -419,6 +419,8 @@ def _parse(sql: str) -> Statement:
     """Parse a statement, and refuse one that cannot be sent. Raises Error."""
     if sql.startswith("."):
         raise InterfaceError("a dot-command must be on its own line")
+    if sql == FAILED_UNDO:
+        raise Error("`history --undo` has failed, and has printed no SQL, so nothing was undone")
     return parsed(sql)
 
 

@@ -35,6 +35,8 @@ MAX_STATEMENT_BYTES = 128 << 20  # servers have handled half of it, slowly
 # The last line of a dump that sqlite3 or dqshell could not complete, and the statement that we make of it.
 _ENDS_OF_FAILED_DUMPS = ("ROLLBACK; -- due to errors", "ROLLBACK; -- the dump is incomplete")
 FAILED_DUMP = "ROLLBACK /* the dump is incomplete */"
+# What a failed `history --undo` prints in place of its SQL. It fails in sqlite3, too.
+FAILED_UNDO = 'SELECT * FROM "history --undo has failed, so nothing was undone"'
 
 _COMMAND_PREFIXES = (".", "\\", "#")
 _COMMAND_LINE = re.compile(r"\n[ \t]*[.\\#][^\n]*")

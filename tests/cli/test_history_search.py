@@ -2,6 +2,8 @@
 
 import json
 import os
+import sqlite3
+from contextlib import closing
 from datetime import UTC, datetime
 from io import BytesIO, StringIO
 from itertools import count
@@ -13,11 +15,13 @@ import pytest
 from dqshell.applications import by_name
 from dqshell.cli.main import run
 from dqshell.render.values import cell_width
+from dqshell.sql.script import FAILED_UNDO
 from dqshell.system.environment import Environment
 from tests.cli.program import SETTLED, Finished, within
 from tests.conftest import ClusterFactory
 from tests.data_directory.build import SIZE, command
 from tests.facts import Facts
+from tests.memory import Shell
 from tests.tools.archive.recorded_node import RecordedNode
 from tests.tools.history.recorded import recorded_home
 
@@ -182,7 +186,18 @@ def test_an_entry_that_cannot_be_read_hides_no_later_one(tmp_path: Path) -> None
     done = history(home, "-f", "json", "--since", "2")
     assert [(one["entry"], one["change"]) for one in json.loads(done.stdout)] == [(2, "unreadable"), (3, "insert")]
     assert (done.code, done.stderr) == (1, Facts("entry 2"))
-    assert history(home, "--undo", "2..3").stdout == ""
+    assert history(home, "--undo", "2..3").stdout == f"{FAILED_UNDO};\n"
+
+
+@pytest.mark.parametrize("words", [("77",), ("1", "--table", "t"), ("1", "--directory", "/nowhere")])
+def test_the_reader_of_a_refused_undo_fails_too(tmp_path: Path, shell: Shell, words: tuple[str, ...]) -> None:
+    home, _ = recorded_home(tmp_path, "CREATE TABLE t(a)")
+    sql = history(home, "--undo", *words).stdout
+    shell.run(sql)
+    assert (shell.interpreter.finish(), shell.errors) == (1, Facts("nothing was undone"))
+    with closing(sqlite3.connect(":memory:")) as other, pytest.raises(sqlite3.Error, match="nothing was undone"):
+        other.executescript(sql)
+    assert history(home, "-f", "json", "--undo", *words).stdout == ""
 
 
 def test_a_node_says_how_far_it_reaches_and_counts_what_it_cannot_tell(tmp_path: Path) -> None:

@@ -43,7 +43,7 @@ from ...wording import did_you_mean, plural, similar
 from ..framework.call import Call
 from ..framework.options import data_options, directory_option, one_of, output_options
 from ..framework.parsing import Command, ValueKind
-from .undo import print_undo, read_span
+from .undo import failing_its_reader, print_undo, read_span
 
 _MAX_NAMED_ENTRIES = 10  # entries that cannot be read
 _PROGRESS_AFTER_SECONDS = 1.0  # a shorter run shows no progress
@@ -152,17 +152,21 @@ def history(
 
     On a terminal, a change of many rows is summarized. A file or a pipe gets every row.
     """
-    if directory is None:
-        directory = call.data_directories()[0]
     hides_secrets = not show_secrets
     selection = Selection(
         database, table, key, since, until, last, grep, kinds=tuple(only or ()), without=tuple(without or ())
     )
     if undo:
-        if selection != Selection(database) or summary:
-            raise InterfaceError("--undo undoes whole transactions, so it cannot be combined with filters or --summary")
+        with failing_its_reader(call):
+            if selection != Selection(database) or summary:
+                raise InterfaceError(
+                    "--undo undoes whole transactions, so it cannot be combined with filters or --summary"
+                )
+            directory = call.data_directories()[0] if directory is None else directory
         print_undo(call, directory, database, undo, partial=partial, hides_secrets=hides_secrets)
         return ExitCode.OK
+    if directory is None:
+        directory = call.data_directories()[0]
     if partial:
         raise InterfaceError("--partial needs --undo")
     # Heartbeats are left out only of the plain list. A summary, a format, a table or a row must be complete.

@@ -7,13 +7,15 @@ Nothing is run here. The user reads the script, and then runs it on the cluster.
 
 import os
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 
 from ...applications import by_name
 from ...errors import Refused
 from ...output.console import Console
 from ...shell_command import shell_command
+from ...sql.script import FAILED_UNDO
 from ...tools.history.changes import UPDATE, Change
 from ...tools.history.lines import masked
 from ...tools.history.log import open_newest
@@ -37,17 +39,33 @@ def read_span(text: str) -> Span:
     raise ValueError("an entry such as 5120, or a range such as 5120..5123")
 
 
+@contextmanager
+def failing_its_reader(call: Call) -> Iterator[None]:
+    """If the block fails, print SQL that fails, too. The exit code of a pipeline is that of its last command."""
+    try:
+        yield
+    except BaseException:
+        if not (call.has_format or call.console.on_terminal):
+            with suppress(OSError):
+                call.console.line(f"{FAILED_UNDO};")
+        raise
+
+
 def print_undo(
     call: Call, directory: str, database: str | None, spans: Sequence[Span], *, partial: bool, hides_secrets: bool
 ) -> None:
-    """Print the whole script, or nothing. Raises Error.
+    """Print the whole script, or none of it. Raises Error.
 
     `check_undo` refuses changes of Kubernetes' table.
     """
     console = call.console
     first, last = min(span[0] for span in spans), max(span[1] for span in spans)
     console.progress(f"reading {directory}")
-    with find_data([directory]) as places, open_newest(during(places, str(first), str(last)), is_lazy=True) as log:
+    with (
+        failing_its_reader(call),
+        find_data([directory]) as places,
+        open_newest(during(places, str(first), str(last)), is_lazy=True) as log,
+    ):
         for notice in log.left_out():
             console.caveat(notice)
         undone = read_undone(log, spans, database, is_noise)

@@ -6,6 +6,7 @@ import pytest
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
+from dqshell.sql.script import FAILED_UNDO
 from dqshell.sqltext.statement import Statement
 from dqshell.tools.kube import guards
 from tests.cli.program import Finished, within
@@ -99,7 +100,7 @@ def test_undo_is_refused(fresh_cluster: ClusterFactory) -> None:
     words = ["history", "other", "--directory", node.directory]
     entry = within(*words, "--last", "1", "-f", "list").stdout.partition("|")[0]
     done = within(*words, "--undo", entry)
-    assert (done.code, done.stdout) == (7, "")
+    assert (done.code, done.stdout) == (7, f"{FAILED_UNDO};\n")
     assert "dqshell kube undelete" in done.stderr
 
 

@@ -6,6 +6,7 @@ import pytest
 
 from dqshell.data_directory.configuration import RaftConfiguration, encode_configuration
 from dqshell.data_directory.segments import CONFIGURATION
+from dqshell.sql.script import FAILED_UNDO
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import SNAPSHOT_EVERY, THREE, RecordedNode, rows_at
@@ -93,7 +94,8 @@ def test_no_reader_chooses_a_side(tmp_path, monkeypatch, words, new_term, first)
     new = side(tmp_path / "new", new_term, 12, is_recovered=True, first=first)
     old = side(tmp_path / "old", 2, 12, first=first)
     done = within(*words, "--directory", str(tmp_path))
-    assert (done.code, done.stdout, done.stderr) == (2, "", Facts("diverged at an earlier recovery", new, old))
+    nothing = f"{FAILED_UNDO};\n" if "--undo" in words else ""
+    assert (done.code, done.stdout, done.stderr) == (2, nothing, Facts("diverged at an earlier recovery", new, old))
     assert within(*done.stderr.rpartition("dqshell ")[2].split()).stdout == Facts(
         "12 transactions" if first == 1 else new
     )
