@@ -4,6 +4,7 @@ A server's message says what has failed, but not what the user probably meant. f
 `with_advice`, which adds the first hint that fits:
 
     the cause                                  the hint
+    a no-break space from a web page           the name of that character, and where it stands
     a dump whose child rows come first         put PRAGMA foreign_keys=OFF at its top
     a habit of another database, like now()    Write datetime('now'), which is in UTC.
     a habit of another shell, like \\gset       what to type instead; see habits.py
@@ -22,6 +23,7 @@ from ..errors import DatabaseError, Error, IntegrityError, Interrupted, Programm
 from ..errors.classes import Cancelled, NoValue
 from ..errors.facts import ExitCode
 from ..output.console import Console
+from ..sqltext.invisible import advice_on_invisible
 from ..sqltext.quoting import fold, folded_name
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
@@ -65,14 +67,22 @@ def with_advice(error: Error, session: Session, console: Console, in_script: boo
         # A read-only session refuses SHOW itself, but a writable one would not help.
         return error.amended(reason=UNKNOWN_SHOW, advice=INSTEAD_OF_SHOW)
     # The most specific cause goes first.
-    advice = _foreign_key_advice(error, session, in_script) or _habit_advice(error, session)
-    advice = advice or _name_advice(error, session, console)
+    advice = _character_advice(error) or _foreign_key_advice(error, session, in_script)
+    advice = advice or _habit_advice(error, session)
+    advice = advice or f"{_name_advice(error, session, console)} {advice_on_quotes(error)}".strip()
     if advice:
         error = error.amended(advice=advice)
     # USAGE means a wrong command line, such as a missing --param. Anything else in the input is a failure.
     if error.exit_code is ExitCode.USAGE and not isinstance(error, NoValue):
         return error.amended(exit_code=ExitCode.FAILED)
     return error
+
+
+def _character_advice(error: Error) -> str:
+    """The advice if faulty SQL has an invisible character; otherwise ""."""
+    sql = error.statement or ""
+    is_misread = isinstance(error, Refused) and not next(tokens(sql), "").isascii()  # and so taken for a write
+    return advice_on_invisible(sql, error.reason) if is_misread or isinstance(error, ProgrammingError) else ""
 
 
 def _habit_advice(error: Error, session: Session) -> str:

@@ -17,6 +17,7 @@ from typing import cast
 
 from ..errors import InterfaceError, ProgrammingError
 from .patterns import NO_CODE, QUOTED_RUN
+lazy from .invisible import advice_on_invisible
 
 # The states of sqlite3_complete. They serve only to recognize a trigger, and to find its end.
 #
@@ -293,7 +294,8 @@ class Splitter:
         message = f"the input ends inside {_INSIDE[inside]}"
         if self._closer:
             message += f", which begins in line {self._open_line}"
-        raise IncompleteStatement(message, self.begun or self._open_line)
+        advice = advice_on_invisible("".join(self._parts)) if inside == "trigger" else ""  # it may hide the END
+        raise IncompleteStatement(message, self.begun or self._open_line, advice=advice or None)
 
     def _skip_to_closer(self, text: str, position: int) -> int:
         """Skip the rest of the open string, name or comment. Returns the position after it, or the size of the text."""

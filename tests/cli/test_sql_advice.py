@@ -35,3 +35,32 @@ def test_isolation_level_points_to_autocommit(cluster, database):
     with pytest.raises(ProgrammingError, match="of type object is not an SQL value"):
         connection.execute("SELECT ?", [object()])
     connection.close()
+
+
+@pytest.mark.parametrize(
+    ("sql", "name"),
+    [
+        ("SELECT\xa0count(*)\xa0FROM books", "U+00A0 NO-BREAK SPACE"),
+        ("SELECT * FROM books\u200b", "U+200B ZERO WIDTH SPACE"),
+        ('SELECT * FROM "books\u200e"', "U+200E LEFT-TO-RIGHT MARK"),
+        ("SELECT 1\u202f+ 1", "U+202F NARROW NO-BREAK SPACE"),
+        ("SELECT 1;\u3000", "U+3000 IDEOGRAPHIC SPACE"),
+        ("SELECT ti\xadtle FROM books", "U+00AD SOFT HYPHEN"),
+        ("SELECT * FROM\ufeff books", "U+FEFF ZERO WIDTH NO-BREAK SPACE"),
+        ("CREATE TRIGGER t AFTER DELETE ON books BEGIN SELECT 1;\xa0END;", "U+00A0 NO-BREAK SPACE"),
+    ],
+    ids=ascii,
+)
+@pytest.mark.parametrize("option", ["", "--readonly"])
+def test_an_invisible_character_is_named(run, option, sql, name):
+    done = run(f"{option} '{sql}'")
+    assert (done.code != 0, done.stderr) == (True, Facts(name))
+    if "\xa0" in sql and not option:
+        assert run(f"'{sql.replace('\xa0', ' ')}'").code == 0
+
+
+def test_an_invisible_character_in_a_text_or_a_comment_is_not_blamed(shell):
+    assert shell.run("SELECT 'a\xa0b' AS \"c\xa0d\" /* \xa0 */;") == "a\xa0b\n"
+    shell.run("SELECT 'a\xa0b' AS \"c\xa0d\" /* \xa0 */, zażółć;")
+    said = shell.errors
+    assert (said, "invisible" in said) == (Facts("no such column"), False)
