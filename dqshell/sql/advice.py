@@ -30,6 +30,7 @@ from ..sqltext.tokens import tokens
 from ..system.interrupts import note
 from ..wording import similar
 from .habits import INSTEAD_OF_SHOW, UNKNOWN_SHOW, instead_of_backslash, instead_of_function
+from .mistyped_names import advice_on_quotes
 from .reading import ask_aside
 from .schema import schema_if_readable
 

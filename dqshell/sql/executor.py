@@ -4,7 +4,8 @@ The interpreter (commands/sql/interpreter.py) goes through the items of the inpu
 dot-commands. It hands each statement to `Executor.run_statement`, which takes these steps:
 
 1. Ask the user if the statement is dangerous or may run for long, and look up the values of its parameters.
-2. Send it through the driver's session, or through `OneTransaction` with --transaction.
+2. Send it through the driver's session, or through `OneTransaction` with --transaction. An UPDATE or DELETE with
+   double quotes goes through mistyped_names.py.
 3. Write its rows page by page, with the renderer of the current format.
 4. Record its outcome for `.last`, and print what switches such as `.timer` ask for.
 
@@ -39,6 +40,7 @@ lazy from ..output.progress import FileProgress
 lazy from .batches import CombinedStatements, Combiner
 lazy from .destructive import ask_about
 lazy from .long_statements import ask_if_long
+lazy from .mistyped_names import run_strictly
 lazy from .one_transaction import OneTransaction
 lazy from .parameters import Parameters
 lazy from .query_plan import explained, tree
@@ -168,7 +170,7 @@ class Executor:
 
         done = RecentStatement(statement, self._console.clock)
         try:
-            result = self._send(statement, params, along)
+            result = self._send_strictly(done, params, along)
             self._report(statement, result, done, was_sent_ahead=sent is not None)
         except Error as error:
             done.failed(error)
@@ -241,6 +243,17 @@ class Executor:
             result = self.session.run(statement, params, along)
         self.ran = statement
         return result
+
+    def _send_strictly(self, done: RecentStatement, params: Sequence[Value], along: Sequence[Statement]) -> Result:
+        """Send the statement of `done`, so that no mistyped name in an UPDATE or DELETE counts as a text."""
+
+        def send(statement: Statement) -> Result:
+            done.statement = statement  # the session notes in it what a DELETE has done to other tables
+            return self._send(statement, params, along)
+
+        if done.statement.verb in ("UPDATE", "DELETE") and '"' in done.sql:
+            return run_strictly(done.statement, send)
+        return self._send(done.statement, params, along)
 
     def _report(self, statement: Statement, result: Result, done: RecentStatement, was_sent_ahead: bool) -> None:
         """Show the result, and record in `done` what the statement did."""

@@ -22,6 +22,7 @@ class TreeNode:
     text: str
     is_apart: bool = True  # it is written with a blank before it
     inside: list[TreeNode] = field(default_factory=list)
+    begin: int = field(default=0, compare=False)  # the offset of a token that `read_tree` has read
 
     @property
     def word(self) -> str:
@@ -46,7 +47,7 @@ def read_tree(sql: str) -> list[TreeNode]:
         elif token == ")" and len(levels) > 1:
             levels.pop()
         elif token != ";":
-            levels[-1].append(TreeNode(str(token), token.is_apart or not token.begin))
+            levels[-1].append(TreeNode(str(token), token.is_apart or not token.begin, begin=token.begin))
     return levels[0]
 
 
