@@ -7,19 +7,17 @@ needs: the pager, a queue for messages from background threads, and the *footer*
 """
 
 import os
-import re
 import threading
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Any
 
-from ..commands.framework.unknown_words import INVISIBLE
 from ..config.schema import FLAG
 from ..driver.node.advice import KEEP_THE_LEADER
 from ..driver.node.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..driver.sessions.further_rows import MeasuredDelete
-from ..errors import Abandoned, Error, Interrupted, ProgrammingError
+from ..errors import Abandoned, Error, Interrupted
 from ..errors.facts import Effect
 from ..output.asking import NO
 from ..output.console import MODES_FOR_PEOPLE, Console, SeenEnough
@@ -35,9 +33,6 @@ from .paste import has_end
 from .write_lock import WriteLock
 lazy from ..cluster.status.node import View
 lazy from ..driver import Session
-
-# Blanks and invisible characters beyond ASCII. SQLite takes them for letters of a name.
-_INVISIBLE = re.compile("[\\xa0\\u2000-\\u200f\\u2028\\u2029\\u202f\\u2060\\u3000]")
 
 
 class PromptConsole(Console):
@@ -202,8 +197,6 @@ class PromptConsole(Console):
             # Input from before this message belongs to the paste. Later input is the user's reply to the message. After
             # Ctrl-C there is nothing to collect, because the terminal has dropped the earlier input.
             self.environment.keyboard.collect(patiently=True)
-        if isinstance(error, ProgrammingError) and not error.advice and _INVISIBLE.search(error.reason):
-            error = error.amended(advice=INVISIBLE)
         if isinstance(error, Interrupted) and Effect.MAY_STILL_RUN in error.effects and self._session is not None:
             error = _for_this_release(error, self._session)
         super().error(error, place)

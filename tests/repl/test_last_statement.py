@@ -64,7 +64,7 @@ def test_a_command_that_does_not_get_to_its_statement_takes_its_place(command: s
 
 def test_a_no_break_space_behind_the_first_word_is_named(user: Typist) -> None:
     user.enter("INSERT\xa0INTO t VALUES (4);")
-    assert said(user.environment.stderr) == Facts("invisible character")
+    assert said(user.environment.stderr) == Facts("invisible character", "NO-BREAK SPACE")
 
 
 def test_a_declined_statement_is_not_run(user: Typist) -> None:

@@ -22,6 +22,7 @@ import click
 from ...errors import ConfigurationError, InterfaceError
 from ...output.report import shortened
 from ...shell_command import shell_command
+from ...sqltext.invisible import advice_on_invisible
 from ...wording import similar
 from .catalog import ALIASES, COMMANDS
 from .options import VERBS, is_address, is_to_be_run
@@ -31,8 +32,6 @@ from .parsing import option_words
 _DIGITS = "0123456789"
 _CLAUSES = {"*", "=", "FROM", "INTO", "WHERE"}
 _OTHER_VERBS = {"ATTACH", "DESC", "DESCRIBE", "SHOW", "TRUNCATE", "USE"}
-INVISIBLE = "The input has an invisible character, as text from a web page or a chat often has. Delete it."
-
 NO_GUESS = "Begin with a command, or give a database and then SQL in quotes. `dqshell --help` lists all commands."
 
 # Other words that are typed at a prompt.
@@ -201,9 +200,7 @@ def _letters(name: str) -> list[str]:
 
 def unknown_at_prompt(word: str, commands: Collection[str]) -> InterfaceError:
     """The error for input that begins with this word, and is neither a command nor SQL."""
-    advice = _advice_at_prompt(word, commands)
-    if not word.isprintable():
-        advice = INVISIBLE
+    advice = advice_on_invisible(word) or _advice_at_prompt(word, commands)
     if word[0].isalpha() or word[0] in "/:":
         return InterfaceError(f"unknown command {word!r}", advice=advice)
     return InterfaceError(f"no SQL begins with {word!r}", advice=advice)
