@@ -139,6 +139,8 @@ EVE = """DELETE FROM cards WHERE user = {0}; DELETE FROM users WHERE id = {0};
     INSERT INTO users VALUES ({0}, 'Eve', 'user'); INSERT INTO cards (user, holder) VALUES ({0}, 'Eve');"""
 NEW_CARDS = "INSERT INTO cards (user, holder) SELECT id, 'new' FROM users;"
 
+WELCOME = "INSERT INTO cards VALUES (9, 3, 'every user has this one');"
+
 
 def users(key="INTEGER PRIMARY KEY", unique="UNIQUE", action="ON DELETE CASCADE", holders="'Cy', 'Ann'"):
     return USERS.format(key=key, unique=unique, action=action, holders=holders)
@@ -154,6 +156,8 @@ def users(key="INTEGER PRIMARY KEY", unique="UNIQUE", action="ON DELETE CASCADE"
         (users(key="INT PRIMARY KEY", unique="", action=""), EVE.format(3), "users"),
         (users(unique=""), f"DELETE FROM users; {EVE.format(1)}", "users"),
         (users(), f"{EVE.format(3)} DROP TABLE cards", "cards"),
+        (users() + WELCOME, EVE.format(3) + WELCOME, "cards"),
+        (users() + WELCOME, EVE.format(3) + WELCOME, "users"),
     ],
 )
 def test_no_row_gets_the_rows_of_another_that_has_had_its_id(live, schema, change, table):
@@ -171,6 +175,7 @@ def test_no_row_gets_the_rows_of_another_that_has_had_its_id(live, schema, chang
         (users(), f"UPDATE users SET name = upper(name); {NEW_CARDS}", "users"),
         (users(), f"UPDATE users SET role = 'admin'; DELETE FROM cards; {NEW_CARDS}", "users"),
         (users(), "UPDATE users SET role = 'admin'; DELETE FROM cards", "cards"),
+        (users() + WELCOME, "UPDATE users SET role = 'admin'; DELETE FROM cards WHERE holder = 'Ann'", "cards"),
         (users(unique="", holders=""), f"UPDATE users SET role = 'admin'; {NEW_CARDS}", "users"),
         (users(unique=""), f"UPDATE users SET name = 'x' WHERE id < 3; DELETE FROM cards; {NEW_CARDS}", "users"),
         (users("INTEGER PRIMARY KEY AUTOINCREMENT", holders=""), f"UPDATE users SET name = id; {NEW_CARDS}", "users"),

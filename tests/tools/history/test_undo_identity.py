@@ -57,6 +57,11 @@ def test_a_newcomer_does_not_get_the_role_of_a_deleted_user(tmp_path, schema, ch
     assert (" ".join(end.said), end.changes) == (Facts(*facts), [])
 
 
+def test_a_child_row_that_the_newcomer_has_too_proves_nothing(tmp_path):
+    end = undo_of(tmp_path, (*users(), GUEST), f"{REVOKE} AND role = 'admin'", (BOB, EVE, GUEST))
+    assert (" ".join(end.said), end.changes) == (Facts("users 2", "cannot tell", "entry 3"), [])
+
+
 @pytest.mark.parametrize(
     ("schema", "change", "later"),
     [

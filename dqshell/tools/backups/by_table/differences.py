@@ -31,7 +31,7 @@ _MAX_QUERIES_PER_TABLE = 50  # with OFFSET, each query steps over the rows of al
 class _ComparedIds(NamedTuple):
     saved: set[int]  # the ids in the file
     live: set[int]  # those in the database
-    kept: set[int]  # those of the rows that are the same in both
+    kept: set[int]  # those of the file's ids whose rows are all in the database, unchanged
 
 
 class Differences:
@@ -82,8 +82,10 @@ class Differences:
             its key is no number, or has AUTOINCREMENT       SQLite does not give such a key out again
             it has kept a UNIQUE value, such as its name     that identifies it as well as the id does
             it has kept a text that no other row has         such as an address, in a column whose texts all differ
-            one of the rows that refer to it is unchanged    that row would have gone with it
+            all rows that referred to it are unchanged       they would have gone with it
             a row with a greater id is the same              SQLite gives only the greatest ids out again
+
+        One unchanged row among lost ones proves nothing, because Eve may have got the same role that every user has.
 
         A program may choose ids itself. So the last reason does not count if the row has other UNIQUE values, and the
         rows that referred to it were replaced with others.
@@ -200,7 +202,7 @@ class Differences:
         return map(_hash, _all_rows(query, table, self._select_all(table)))
 
     def _compare_by_id(self, table: str, id: str, columns: Sequence[str] = ()) -> _ComparedIds:
-        """Find the numbers in the column `id` of the file's rows, of the database's, and of rows that both have.
+        """Find the numbers in the column `id` of the file's rows, of the database's, and of rows that are not lost.
 
         With `columns`, only these are compared, and a row that has NULL in one of them is ignored.
         """
@@ -209,15 +211,12 @@ class Differences:
         condition = " AND ".join(f"{quoted(name)} IS NOT NULL" for name in [id, *columns])
         values = self._values(columns or sorted(shared))
         select = f"SELECT CAST({quoted(id)} AS INTEGER), {values} FROM {quoted(table)} WHERE {condition}"
-        ids, saved_rows = _ComparedIds(set(), set(), set()), set()
-        for row in _all_rows(self._saved, table, select) if self._saved in sides else ():
-            ids.saved.add(row[0])
-            saved_rows.add(_hash(row))
-        for row in _all_rows(self._live, table, select) if self._live in sides else ():
-            ids.live.add(row[0])
-            if _hash(row) in saved_rows:
-                ids.kept.add(row[0])
-        return ids
+        saved, live = (
+            Counter((row[0], _hash(row)) for row in _all_rows(query, table, select)) if query in sides else Counter()
+            for query in (self._saved, self._live)
+        )
+        saved_ids = {id for id, _ in saved}
+        return _ComparedIds(saved_ids, {id for id, _ in live}, saved_ids - {id for id, _ in saved - live})
 
     def _select_all(self, table: str) -> str:
         """A query for the columns that the table has on both sides."""
