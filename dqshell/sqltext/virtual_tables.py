@@ -8,13 +8,40 @@ Here, `search` has the words of each row of `pages`, under its rowid. If `pages`
 `restore --table` and `.dump` copy rows, so they must know these dependencies.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
 
 from .quoting import fold, folded_name
 from .schema import ROWID_NAMES, SchemaObject
+from .statement import Statement
 from .target import tables_read
 from .tokens import tokens
 from .triggers import Trigger
+
+# A virtual table keeps its data in ordinary "shadow" tables, whose names are its own and one of its module's suffixes.
+_SHADOW_SUFFIXES = {
+    **dict.fromkeys(("fts3", "fts4"), ("content", "docsize", "segdir", "segments", "stat")),
+    "fts5": ("config", "content", "data", "docsize", "idx"),
+    **dict.fromkeys(("geopoly", "rtree", "rtree_i32"), ("node", "parent", "rowid")),
+}
+
+
+def module_of(table: SchemaObject) -> str:
+    """The folded name after USING."""
+    return next(folded_name(module) for word, module in pairwise(tokens(table.sql)) if word == "USING")
+
+
+def shadow_names(table: SchemaObject) -> set[str]:
+    """The folded names that the shadow tables of a virtual table may have; none if it stores nothing."""
+    names = {f"{fold(table.name)}_{suffix}" for suffix in _SHADOW_SUFFIXES.get(module_of(table), ())}
+    return names if option(table, "content") is None else names - {f"{fold(table.name)}_content"}
+
+
+def feeding_steps(table: SchemaObject, triggers: Iterable[SchemaObject]) -> list[Statement]:
+    """The statements by which these triggers add rows to a virtual table when their own tables get rows."""
+    on_insert = [trigger for trigger in (Trigger(item.sql) for item in triggers) if trigger.event == "INSERT"]
+    steps = [step for trigger in on_insert for step in trigger.steps if step.verb in ("INSERT", "REPLACE")]
+    return [step for step in steps if step.target and fold(step.target.name) == fold(table.name)]
 
 
 def with_content_from(table: str, schema: Sequence[SchemaObject]) -> set[str]:
@@ -23,10 +50,10 @@ def with_content_from(table: str, schema: Sequence[SchemaObject]) -> set[str]:
     sources = [fold(table)]
     for source in sources:  # which grows meanwhile
         sources += [view for view, read in views.items() if source in read and view not in sources]
-    return {item.name for item in schema if item.is_virtual and _option(item, "content") in sources}
+    return {item.name for item in schema if item.is_virtual and option(item, "content") in sources}
 
 
-def _option(table: SchemaObject, name: str) -> str | None:
+def option(table: SchemaObject, name: str) -> str | None:
     """The folded value of an option of a virtual table."""
     for part in table.definition.parts:
         if len(part) > 2 and folded_name(part[0]) == name and part[1] == "=":
@@ -71,8 +98,8 @@ def _sources(schema: Sequence[SchemaObject]) -> Iterator[tuple[str, bool]]:
     """The tables and views from which virtual tables get their rows, and whether they get the rowids, too."""
     virtual = {fold(item.name): item for item in schema if item.is_virtual}
     for table in virtual.values():
-        if content := _option(table, "content"):
-            yield content, (_option(table, "content_rowid") or "rowid") in ROWID_NAMES
+        if content := option(table, "content"):
+            yield content, (option(table, "content_rowid") or "rowid") in ROWID_NAMES
     for trigger in (item for item in schema if item.kind == "trigger"):
         for step in Trigger(trigger.sql).steps:
             if step.target and fold(step.target.name) in virtual:

@@ -35,11 +35,11 @@ from ...render.settings import Settings
 from ...sql.schema import closed
 from ...sqltext.chains import joined
 from ...sqltext.definition import Definition
-from ...sqltext.quoting import fold, quoted, text_literal
-from ...sqltext.schema import SchemaReader, Table
+from ...sqltext.quoting import fold, folded_name, quoted, text_literal
+from ...sqltext.schema import ROWID_NAMES, SchemaObject, SchemaReader, Table
 from ...sqltext.subquery import Subquery
-from ...sqltext.tokens import has_open_comment
-from ...sqltext.virtual_tables import tables_with_indexed_rowids
+from ...sqltext.tokens import has_open_comment, tokens
+from ...sqltext.virtual_tables import feeding_steps, module_of, option, shadow_names, tables_with_indexed_rowids
 from ...wording import counted, listed, plural
 from ..backups.unfinished import is_marker, staged_among
 from .consistent_read import Queryable, read_consistently
@@ -53,6 +53,15 @@ class _Rows(NamedTuple):
     columns: list[str]
     has_rowid: bool  # the first of the columns is the rowid
     sql: str  # the query that reads them
+    replaces: bool = False  # they take the place of rows with the same rowids
+
+
+class _Replace(Insert):
+    """Writes REPLACE in place of INSERT."""
+
+    def _prepare(self) -> None:
+        super()._prepare()
+        self._start = self._start.replace("INSERT", "REPLACE", 1)
 
 
 type _Part = str | _Rows  # a text to write as it is, or rows to read
@@ -196,12 +205,15 @@ class SqlDump:
         staged = set() if self._patterns else set(staged_among([name for name, _ in tables]))
         self._markers = list(filter(is_marker, staged))
         # A virtual table, such as a full-text index, may store the rowids of another table, which must then keep them.
-        if self._schema.objects("table", mentioning=["VIRTUAL"]):
+        virtual = [table for table in self._schema.objects("table", mentioning=["VIRTUAL"]) if table.is_virtual]
+        if virtual:
             self._indexed_by_rowid = tables_with_indexed_rowids(self._schema.objects())
-        for name, sql in tables:
-            if name not in staged:
+        dumped = {name: sql for name, sql in tables if name not in staged}
+        if self._data_only:
+            yield from self._data(list(dumped), [table for table in virtual if table.name in dumped])
+        else:
+            for name, sql in dumped.items():
                 yield from self._table(name, sql)
-        if not self._data_only:
             for table, sql in self._fetch(
                 f"SELECT tbl_name, sql FROM sqlite_schema AS o WHERE ({is_wanted}) AND sql NOT NULL "
                 "AND type IN ('index', 'trigger', 'view') ORDER BY rowid"
@@ -213,15 +225,46 @@ class SqlDump:
         if not self._data_only:
             yield _COMMIT
 
+    def _is_left_out(self, name: str) -> bool:
+        return name.startswith("sqlite_") and (name not in _RESTORED_INTERNALS or "nosys" in self._options)
+
+    def _data(self, tables: Sequence[str], virtual: Sequence[SchemaObject]) -> Iterator[_Part]:
+        """Yield the rows for a database that has the same schema. Those of the `virtual` tables come last."""
+        apart = {name for table in virtual for name in (fold(table.name), *shadow_names(table))}
+        yield from (self._rows(name) for name in tables if fold(name) not in apart and not self._is_left_out(name))
+        for table in filter(shadow_names, virtual):
+            yield from self._virtual_data(table, tables)
+
+    def _virtual_data(self, table: SchemaObject, tables: Sequence[str]) -> Iterator[_Part]:
+        """Yield what fills a virtual table, such as a full-text index, after the other `tables` have their rows.
+
+        The table exists already, and so do its shadow tables, which it fills by itself. The first case applies:
+
+            it indexes another table                  it is rebuilt from that table
+            triggers fill it, under certain rowids    its rows replace those that the triggers have added
+            triggers fill it otherwise                nothing is needed
+            it does not store its texts               its shadow tables get their rows, which fails unless it is empty
+            any other                                 its rows are inserted
+        """
+        name, content = table.name, option(table, "content")
+        self._indexed_by_rowid.add(fold(name))  # its rowids say to which rows of another table it refers
+        triggers = [item for item in self._schema.objects("trigger") if fold(item.table) in map(fold, tables)]
+        steps = feeding_steps(table, triggers)
+        words = {folded_name(word) for step in steps for word in tokens(step.sql)}
+        if content:
+            yield f"INSERT INTO {quoted(name)}({quoted(name)}) VALUES('rebuild');\n"
+        elif content is None and not (steps and words.isdisjoint((*ROWID_NAMES, "docid"))):
+            yield self._rows(name)._replace(replaces=bool(steps))
+        elif not steps:
+            for suffix in ("data", "config") if module_of(table) == "fts5" else ():  # a new index has rows in these
+                is_empty = f"NOT EXISTS (SELECT 1 FROM {quoted(f'{name}_idx')})"
+                yield f"DELETE FROM {quoted(f'{name}_{suffix}')} WHERE {is_empty};\n"
+            yield from (self._rows(shadow) for shadow in tables if fold(shadow) in shadow_names(table))
+
     def _table(self, name: str, sql: str) -> Iterator[_Part]:
-        is_internal = name.startswith("sqlite_")
-        if is_internal and (name not in _RESTORED_INTERNALS or "nosys" in self._options):
+        if self._is_left_out(name):
             return
-        if self._data_only:
-            if Definition(sql).is_virtual:  # its rowids say to which rows of another table it refers
-                self._indexed_by_rowid.add(fold(name))
-            yield self._rows(name)
-        elif Definition(sql).is_virtual:
+        if Definition(sql).is_virtual:
             yield from self._virtual_table(name, sql)
         else:
             yield _RESTORED_INTERNALS.get(name) or f"{closed(sql)};\n"
@@ -272,7 +315,7 @@ class SqlDump:
         settings.lossless = True
         if rows.has_rowid:
             settings.headers = True  # each INSERT names its columns, because it could not set the rowid otherwise
-        renderer = Insert(settings, write)
+        renderer = (_Replace if rows.replaces else Insert)(settings, write)
         renderer.keeps_line_breaks = "newlines" in self._options
         result = whole.run()
         try:

@@ -94,8 +94,51 @@ def test_a_table_keeps_them_if_it_is_dumped_alone_or_without_its_definition(old)
     assert with_rowids(old.dqshell(old.name, ".dump pages").stdout) == {"pages"}
     rows = old.dqshell(old.name, ".dump --data-only pages other").stdout
     assert with_rowids(rows) == {"pages"}
-    assert (
-        "INSERT INTO search(rowid,body) VALUES(2,'a green frog');" in old.dqshell(old.name, ".dump --data-only").stdout
-    )
     old.change(f"DELETE FROM pages; {rows}")
     assert old.dqshell(old.name, "SELECT body FROM search WHERE search MATCH 'frog'").stdout == "a green frog\n"
+
+
+FILL = "INSERT INTO search (rowid, body) SELECT n, body FROM pages"
+FILLED_BY_HAND = {
+    "fts5": f"{SEARCH} fts5 (body); CREATE VIRTUAL TABLE words USING fts5vocab (search, row);",
+    "fts4": f"{SEARCH} fts4 (body); CREATE TABLE search_data (a);",
+    "contentless": CONTENTLESS,
+    "contentless fts4": f"{SEARCH} fts4 (body, content='');",
+    "cleaned by a trigger": f"""{SEARCH} fts5 (body);
+        CREATE TRIGGER gone AFTER DELETE ON pages BEGIN DELETE FROM search WHERE rowid = old.n; END;""",
+}
+FOUND = "SELECT slug FROM pages JOIN search ON search.rowid = pages.{} WHERE search MATCH 'frog OR fox'"
+WITH_THEIR_DATA = {
+    **{kind: (BY_ROWID[kind], FOUND.format("rowid")) for kind in ("fts5", "fts4", "contentless", "own content")},
+    **{f"{kind}, by hand": (f"{PAGES} {sql} {ROWS} {FILL}", FOUND.format("n")) for kind, sql in FILLED_BY_HAND.items()},
+    "rowids of its own": (
+        f"""{PAGES} {SEARCH} fts5 (slug, body); CREATE TRIGGER feed AFTER INSERT ON pages BEGIN
+            INSERT INTO search VALUES (new.slug, new.body); END; {ROWS}""",
+        "SELECT slug FROM search WHERE search MATCH 'frog'",
+    ),
+    "rtree": (
+        f"{PAGES} {SEARCH} rtree (id, low, high); {ROWS} INSERT INTO search SELECT n, n, n FROM pages",
+        "SELECT slug FROM pages JOIN search ON id = n WHERE high < 3",
+    ),
+}
+
+
+@pytest.mark.parametrize("kind", WITH_THEIR_DATA)
+def test_the_data_alone_loads_into_a_database_with_the_same_schema(old, kind):
+    script, query = WITH_THEIR_DATA[kind]
+    old.change(script)
+    Path("data.sql").write_text(old.dqshell(old.name, ".dump --data-only").stdout)
+    new = Database(old.cluster, f"{old.name}-new")
+    new.change(f"{script.partition(ROWS)[0]} CREATE TABLE other (a)")
+    new.change(".read data.sql")
+    assert new.dqshell(new.name, query, "SELECT * FROM other").stdout == "frog\n1\n"
+    if "fts5 (" in script:
+        new.change("INSERT INTO search (search) VALUES ('integrity-check')")
+
+
+def test_the_data_of_an_index_without_texts_does_not_replace_that_of_another(old):
+    old.change(f"{CONTENTLESS} INSERT INTO search (rowid, body) VALUES (1, 'fox')")
+    rows = old.dqshell(old.name, ".dump --data-only").stdout
+    old.change("INSERT INTO search (rowid, body) VALUES (2, 'frog')")
+    assert old.dqshell(old.name, rows).code == 1
+    assert old.dqshell(old.name, "SELECT rowid FROM search WHERE search MATCH 'frog'").stdout == "2\n"

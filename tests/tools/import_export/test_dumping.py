@@ -95,9 +95,10 @@ def bytes_of(text: str) -> bytes:
 @pytest.mark.parametrize("options", OPTIONS)
 def test_it_is_what_sqlite3_writes(options: str, filled: Shell, original: Path) -> None:
     theirs = with_all_digits(dumped_by_sqlite3(original, options))
-    if options == "--data-only":  # sqlite3 drops the rowids of a full-text index
-        for rowid in 1, 2:
-            theirs = theirs.replace(b"INTO words VALUES(", b"INTO words(rowid,word) VALUES(%d," % rowid, 1)
+    if options == "--data-only":  # sqlite3 drops the rowids of a full-text index, and adds its shadow tables
+        others = [line for line in theirs.splitlines(keepends=True) if not line.startswith(b"INSERT INTO words")]
+        words = b"INSERT INTO words(rowid,word) VALUES(%d,'%s');\n"
+        theirs = b"".join([*others, words % (1, b"a word"), words % (2, b"another")])
     assert bytes_of(filled.run(f".dump {options}\n")) == theirs
     assert "error" not in filled.errors
 
