@@ -55,12 +55,14 @@ def imported(*arguments: str, stdin: int | None = None, **variables: str) -> set
     ],
 )
 def test_running_sql_imports_little(arguments: list[str], cluster: Sandbox, database: str) -> None:
+    within("-s", cluster.addresses[0], database, "CREATE TABLE known (a)")  # sqlite3 stands in for a missing database
     modules = imported("-s", ",".join(cluster.addresses), database, *arguments)
     assert not modules & NEVER_IN_A_SCRIPT
     assert not any(name.startswith(("dqshell.repl.app", "dqshell.sandbox")) for name in modules)
 
 
 def test_a_plain_query_imports_nothing_for_mistakes_or_other_formats(cluster: Sandbox, database: str) -> None:
+    imported("-s", cluster.addresses[0], database, "CREATE TABLE known (a)")  # later runs remember the name
     modules = imported("-s", cluster.addresses[0], database, "SELECT 1")
     assert not modules & {"difflib", "json"}
 

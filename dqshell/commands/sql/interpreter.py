@@ -262,9 +262,7 @@ class Interpreter:
             sql = None if batch or isinstance(item, DotCommand) else item.text
             goes_on = self._fail_or_hold(self._executor.after_bug(error, sql), place, behind)
         finally:
-            goes_on = self._end_item(place) and goes_on
-            if session.commit_count != commits:  # the items of a nested script have noted their own numbers
-                self.position.committed = max(self.position.committed, place.number)
+            goes_on = self._end_item(place, has_committed=session.commit_count != commits) and goes_on
         is_interrupted = forget() or self.console.environment.is_ending  # `forget` takes a waiting interrupt
         if is_interrupted and goes_on:
             goes_on = self._after_late_interrupt(place, behind)
@@ -301,8 +299,10 @@ class Interpreter:
             self.execute(item.text, behind=behind)
         return True
 
-    def _end_item(self, place: InputPlace) -> bool:
-        """Finish the item's output. Returns whether to go on."""
+    def _end_item(self, place: InputPlace, has_committed: bool) -> bool:
+        """Note the item's commit, and finish its output. Returns whether to go on."""
+        if has_committed:  # the items of a nested script have noted their own, greater numbers
+            self.position.committed = max(self.position.committed, place.number)
         self.resuming.end(place)
         try:
             self.console.done()

@@ -39,9 +39,9 @@ from ..routing.cluster_cache import Databases
 from ..routing.databases import look_up
 from ..routing.member_releases import risk_of_another_database, some_member_runs
 from ..routing.reply import Result
-from .stand_in import answer, creates, needs_database, obstacle
 from .state import State
 lazy from ..routing.database_names import which_databases
+lazy from .stand_in import answer, creates, needs_database, obstacle
 
 _log = logging.getLogger(__name__)
 

@@ -54,10 +54,10 @@ from .binding import BulkWork
 from .creation import Creation
 from .further_rows import MeasuredDelete
 from .large_commits import REWRITING
-from .stand_in import NO_VERSION
 from .state import State
 lazy from ..quirks.many_parameters import with_values
 lazy from .exactly_once.writes import ExactlyOnce
+lazy from .stand_in import NO_VERSION
 
 _log = logging.getLogger(__name__)
 
