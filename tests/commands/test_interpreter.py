@@ -50,6 +50,7 @@ def test_unreadable_input_ends_a_script_even_with_keep_going(shell: Shell) -> No
 
 
 def test_a_statement_that_fails_after_its_first_rows_shows_them_and_says_that_they_are_not_all(shell: Shell) -> None:
+    shell.run("CREATE TABLE t (a);")
     rows = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 2000) "
     out = shell.run(f"{rows}SELECT CASE WHEN n < 1500 THEN n ELSE abs(-9223372036854775808) END AS n FROM c;")
     assert out.startswith("1\n2\n3\n")

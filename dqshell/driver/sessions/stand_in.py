@@ -57,6 +57,8 @@ def answer(statement: Statement, values: Sequence[Value], pragmas: Iterable[Stat
         try:
             for sql in "PRAGMA foreign_keys=ON", *(pragma.sql for pragma in pragmas):
                 trial.execute(sql)
+            if values:
+                _try(statement, trial)  # so that an error is about the user's own text
             cursor = trial.execute(_as_utf8(with_values(statement.sql, values, None) if values else statement.sql))
             rows = cursor.fetchall()
         except sqlite3.Error as error:
