@@ -205,6 +205,7 @@ def test_the_version_of_the_driver_is_that_of_dqshell() -> None:
 
 
 def test_the_version_is_that_of_sqlite_on_the_server(engine: sa.Engine) -> None:
+    engine = sa.create_engine(engine.url, poolclass=sa.NullPool)  # the first one began before there was a database
     with engine.connect() as connection:
         version = connection.scalar(sa.text("SELECT sqlite_version()"))
     assert ".".join(map(str, engine.dialect.server_version_info or ())) == version

@@ -318,6 +318,8 @@ def test_a_cluster_is_named_as_on_the_command_line(
     config = tmp_path / "config.toml"
     config.write_text(f'[clusters.prod]\nservers = "{addresses}"\ndatabase = "{database}"\nread_only = true\n', "utf-8")
     monkeypatch.setenv("DQSHELL_CONFIG", str(config))
+    with driver.Session(cluster.addresses, database, create=True) as session:
+        session.run("CREATE TABLE t (a)")
     for connection in (
         driver.connect(addresses, database, create=True),
         driver.connect(f"dqlite://{addresses}/{database}?busy_timeout=1"),
