@@ -36,7 +36,8 @@ def table(servers: str, database: str) -> str:
 def test_of_several_statements_the_one_that_failed_is_named(servers: str, table: str) -> None:
     insert = "INSERT INTO t VALUES (1)"
     done = within("-s", servers, table, insert, insert)
-    assert done.stderr == f"error: UNIQUE constraint failed: t.a (code 2067); not applied\n  {insert}\n"
+    error = "error: UNIQUE constraint failed: t.a (code 2067); not applied"
+    assert done.stderr.splitlines() == [error, f"  {insert}", Facts("earlier statements stay applied")]
     assert within("-s", servers, table, insert).stderr == done.first + "\n", "there is only that one"
 
 
