@@ -147,8 +147,8 @@ class SimulatedCluster:
 
     def connect(self, name: str) -> sqlite3.Connection:
         connection = sqlite3.connect(self.directory / name, timeout=0, isolation_level=None, check_same_thread=False)
-        connection.executescript("PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL")
         self._opened.append(connection)
+        connection.executescript("PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL")
         return connection
 
     def session(self, *script: str, **options: Any) -> Session:
