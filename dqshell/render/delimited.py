@@ -14,7 +14,7 @@ so that a reader which guesses the format from the content guesses right.
 
 from collections.abc import Sequence
 
-from .formulas import marked
+from .formulas import marked_for_programs, marked_for_spreadsheets
 from .renderer import Page, Renderer, Write
 from .settings import Settings
 from .values import MIN_ROUNDED_INTEGER, escaped
@@ -77,7 +77,9 @@ class List(Renderer):
         return super()._texts(self._marked(column))
 
     def _marked(self, column: Sequence[str]) -> Sequence[str]:
-        return list(map(marked, column)) if self._settings.formulas == "text" else column
+        if self._settings.formulas == "text":
+            return marked_for_spreadsheets(column)
+        return marked_for_programs(column) if self._settings.formulas == "pipe" else column
 
 
 def _encoded(text: str) -> bytes:

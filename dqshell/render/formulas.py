@@ -5,13 +5,16 @@
     -1.5      -1.5       numbers and telephone numbers need no mark
     'Ada'     'Ada'
 
-tools/import_export/formula_marks.py takes the mark off again.
+An import takes the mark off again, from a file and from a pipe. A pipe is for programs, so there only the second of
+these texts gets a mark.
 """
 
 import re
+from collections.abc import Sequence
 
 # A spreadsheet may drop blanks and double quotes before the sign, and also knows the wide forms of the signs.
 _BEGINS_FORMULA = re.compile(r"""'*["\s]*[=+\-@\uff1d\uff0b\uff0d\uff20]""")
+_MAY_HAVE_FORMULA = re.compile(r"""\n['"\s=+\-@\uff1d\uff0b\uff0d\uff20]""").search
 _NUMBER = r"[+-][0-9., ]+(?:[eE][+-]?[0-9]+|%)?"
 _TELEPHONE_NUMBER = r"\+[0-9 ()./-]*[0-9](?: ?(?:x|ext\.?) ?[0-9]+)?"
 _HARMLESS = re.compile(rf"'* *(?:{_NUMBER}|{_TELEPHONE_NUMBER}|-+|\+)")
@@ -22,3 +25,22 @@ def marked(text: str) -> str:
     if _BEGINS_FORMULA.match(text) and not _HARMLESS.fullmatch(text):
         return f"'{text}"
     return text
+
+
+def unmarked(text: str) -> str:
+    """The text from which `marked` makes this one. Any other text stays as it is."""
+    if text.startswith("'") and marked(text[1:]) == text:
+        return text[1:]
+    return text
+
+
+def marked_for_spreadsheets(texts: Sequence[str]) -> Sequence[str]:
+    """Return `marked` of each text. Few need a mark, so all are searched together first."""
+    return list(map(marked, texts)) if _MAY_HAVE_FORMULA("\n" + "\n".join(texts)) else texts
+
+
+def marked_for_programs(texts: Sequence[str]) -> Sequence[str]:
+    """The texts, of which only those get a mark that an import would take for marked."""
+    if "'" not in "".join(texts):
+        return texts
+    return [marked(text) if text.startswith("'") else text for text in texts]

@@ -75,7 +75,8 @@ class Settings:
         # For values that readers may misunderstand:
         self.blobs = ""  # "hex", "base64", "text", or "" for the mode's own way (see values.blob_text)
         self.big_integers_as_text = False  # quote integers that many readers round; csv and tsv put ' before them
-        self.formulas = ""  # "text": csv and tsv put ' before what a spreadsheet would run; "formula"; "": not chosen
+        # "text": csv and tsv put ' before what a spreadsheet would run. "pipe": only before what looks marked already.
+        self.formulas = ""  # or "formula", for no marks; "" if nothing was chosen
         # The output is meant to be read back, as from `export`. So texts are not cut at a NUL if the mode can write
         # one, blobs can be told from texts, and a result without rows has its headers.
         self.lossless = False
@@ -109,10 +110,10 @@ class Settings:
             return self.numbers == "right"
         return self.mode == "auto" and self.for_terminal
 
-    def mark_formulas(self) -> None:
-        """Keep spreadsheets from running the texts of csv and tsv, unless the user has chosen otherwise."""
+    def mark_formulas(self, is_file: bool = True) -> None:
+        """Mark the texts of csv and tsv as an export does (see formulas.py), unless the user has chosen otherwise."""
         if self.mode in ("csv", "tsv") or (self.mode == "list" and self.separator == "\t"):
-            self.formulas = self.formulas or "text"
+            self.formulas = self.formulas or ("text" if is_file else "pipe")
 
     def set_mode(self, name: str, table: str = "table", options: Mapping[str, Any] = {}) -> None:
         """Change the mode, and the settings that depend on it, as `.mode` does in sqlite3.

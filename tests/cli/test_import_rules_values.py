@@ -134,8 +134,16 @@ def test_10_a_text_column_keeps_each_field_but_for_the_mark_of_a_formula(table, 
     rows = [[field, field] for field in chance.sample(fields, len(fields))]
     text, definition = as_csv([*rows, ["'=1+1", "''@home"]]), f"(a {kind}, b {kind})"
     assert table(definition).load(text) == [*rows, ["=1+1", "'@home"]]
-    assert table(definition).load(text, file="-") == [*rows, ["'=1+1", "''@home"]]
-    assert table().load(f"a,b\r\n{text}", file="-") == [*rows, ["'=1+1", "''@home"]]
+    assert table(definition).load(text, file="-") == [*rows, ["=1+1", "'@home"]]
+    assert table().load(f"a,b\r\n{text}", file="-") == [*rows, ["=1+1", "'@home"]]
+
+
+@pytest.mark.parametrize("format", ["csv", "tsv"])
+def test_10_a_piped_export_marks_only_what_looks_marked(table, format):
+    rows = [["@daily"], ["'@daily"], ["'Heroes'"]]
+    piped = (t := table("(a TEXT)", rows)).dqshell("export", t.name, "-f", format).stdout
+    assert piped.replace('"', "").split() == ["@daily", "''@daily", "'Heroes'"]
+    assert table("(a TEXT)").load(piped, "-f", format, file="-") == rows
 
 
 @pytest.mark.parametrize("format", ["csv", "tsv", "jsonl", "xlsx"])

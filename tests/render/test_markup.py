@@ -8,9 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tabulate import tabulate_formats
 
-from dqshell.render.formulas import marked
+from dqshell.render.formulas import marked, marked_for_programs, marked_for_spreadsheets, unmarked
 from dqshell.render.values import Value
-from dqshell.tools.import_export.formula_marks import unmarked
 from tests.render.oracle import render
 
 TABLES = ("markdown", "github", "pipe")
@@ -121,4 +120,7 @@ def test_numbers_telephone_numbers_and_other_texts_get_no_mark(text: str) -> Non
 @given(text=st.text("'\"=+-@ \t1a"))
 def test_every_text_comes_back_from_its_mark(text: str) -> None:
     assert unmarked(marked(text)) == text
+    assert marked_for_spreadsheets(["a", text]) == ["a", marked(text)]
+    [piped] = marked_for_programs([text])
+    assert (unmarked(piped), piped == text) == (text, unmarked(text) == text)
     assert marked(text).lstrip('" \t')[:1] not in ("=", "@")

@@ -118,7 +118,7 @@ def export(
     Only its owner can read a new file. A replaced file keeps its permissions, unless you give --private.
 
     In a csv or tsv file, a text that a spreadsheet would run as a formula gets an apostrophe before it, which an import
-    takes off again. A pipe gets no such apostrophes.
+    takes off again. In a pipe, a text gets one only if it looks as if it had one already.
     """
     typed_words = words if output is None else ()
     if output is None and _ends_with_file(call, words, has_source=table is not None or query is not None):
@@ -163,10 +163,8 @@ def export(
 def _to_standard_output(console: Console, export: Callable[[Write], None], check: Callable[[], object]) -> None:
     """Export to a terminal or a pipe, or to a file to which the shell has redirected the output. Raises Error."""
     stdout = console.environment.stdout
-    is_whole_file = False
-    if is_regular_file(stdout):
-        console.settings.mark_formulas()
-        is_whole_file = os.path.getsize(stdout.fileno()) == 0
+    console.settings.mark_formulas(is_regular_file(stdout))
+    is_whole_file = is_regular_file(stdout) and os.path.getsize(stdout.fileno()) == 0
     with with_progress(console.write, FileProgress.of_results(console)) as write:
         export(write)
     console.flush()

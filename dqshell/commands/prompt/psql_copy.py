@@ -103,8 +103,7 @@ def _copy_to(shell: Shell, source: str, file: str) -> None:
     path = "" if file.lower() in _STREAMS else _path(file)
     output = OutputFile(path) if path else None
     with nullcontext() if file.lower() in _RESULTS else console.diverted(output):
-        if is_regular_file(console.output_file or console.environment.stdout):
-            console.settings.mark_formulas()
+        console.settings.mark_formulas(is_regular_file(console.output_file or console.environment.stdout))
         shell.execute(sql)
     if path:
         set_mark(path, EXACT)
@@ -169,7 +168,7 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     records.has_nulls = True
     for column in columns:
         column.takes_texts = has_mark(source.path, EXACT)
-    rows = RowMaker(records, columns, FileForm("csv"), has_marks=source.has_marks)
+    rows = RowMaker(records, columns, FileForm("csv"))
     rows.skip(loading.skipped)
     loading.run(rows, source, console, columns=list(map(quoted, rows.names)), is_view=table.is_view)
 

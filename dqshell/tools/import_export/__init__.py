@@ -9,5 +9,4 @@ fetches the texts that a server would cut off.
 
 An import should give back what was exported. `column_kinds` has the rules on column types that both sides follow,
 `lossy_values` warns of values that would change, and `marks` notes on a file what its content does not show.
-`formula_marks` has the apostrophe that keeps a spreadsheet from running a text.
 """

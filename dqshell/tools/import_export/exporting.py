@@ -171,8 +171,7 @@ def export_to_file(
         with explained("write", path):
             with BufferedWriter(OutputStream(path, "a"), 1 << 16) as device:
                 settings.for_terminal = device.isatty()
-                if is_regular_file(device):
-                    settings.mark_formulas()
+                settings.mark_formulas(is_regular_file(device))
                 _fill(console, device, export, path)
             check()
         return None

@@ -20,12 +20,12 @@ from ....errors import DataError, Error, InterfaceError, Interrupted
 from ....errors.classes import Cancelled, interrupted_behind
 from ....output.console import Console
 from ....render.delimited import c_literal
+from ....render.formulas import unmarked
 from ....render.settings import Settings
 from ....sqltext.quoting import quoted
 from ....system.compression import ending_of, is_compressed
 from ....wire.values import Value
 from ....wording import counted
-from ..formula_marks import unmarked
 from .delimited import ASCII, CSV, DelimitedRecords, Field, Separators
 from .loading import FileLoader
 from .plan import FileForm
@@ -111,16 +111,14 @@ class DotImport:
         self._check_format(source.beginning(), columns)
         if columns is None:
             _, header = next(records, (0, None))
-            if header and source.has_marks:
-                header = [unmarked(name or "") for name in header]
-            columns = self._create(header)
+            columns = self._create(header and [unmarked(name or "") for name in header])
         if columns:
             kinds = {column.name: column.kind for column in self._table.ordinary_columns() or ()}
             # sqlite3 inserts texts into every column. So do we, unless the declared type would make servers crash.
             as_texts = [
                 TargetColumn(name, kinds[name] if needs_fitting(kinds.get(name, "")) else "TEXT") for name in columns
             ]
-            self._load(_TextRowMaker(records, as_texts, source.has_marks, self._warn), source)
+            self._load(_TextRowMaker(records, as_texts, self._warn), source)
 
     def _check_format(self, head: bytes, columns: list[str] | None) -> None:
         """Refuse a file whose records would not become rows. `columns` are those of the table, if it exists."""
@@ -228,10 +226,8 @@ class _RecordsWithOtherEnd(DelimitedRecords):
 class _TextRowMaker(RowMaker):
     """Makes rows as sqlite3 does: records are padded to the table's width, and texts end at a NUL."""
 
-    def __init__(
-        self, records: Records, columns: Sequence[TargetColumn], has_marks: bool, warn: Callable[[int, str], object]
-    ) -> None:
-        super().__init__(records, columns, FileForm("csv"), has_marks=has_marks)
+    def __init__(self, records: Records, columns: Sequence[TargetColumn], warn: Callable[[int, str], object]) -> None:
+        super().__init__(records, columns, FileForm("csv"))
         self._warn = warn
         self._line = 0  # of the last record
 

@@ -27,9 +27,9 @@ from ....driver.bulk.pack import Pack
 from ....driver.quirks.typed_values import Fitted, needs_fitting
 from ....errors import DataError
 from ....errors.classes import LocalProtocolError
+from ....render.formulas import unmarked
 from ....wire.values import Value
 from ..column_kinds import is_for_floats, is_for_numbers, names_a_number, takes_blobs
-from ..formula_marks import unmarked
 from .json_records import ObjectConverter
 from .lookalikes import Lookalikes
 from .numbers import COMMA, PLAIN, fits_64_bits, is_integer
@@ -74,7 +74,6 @@ class RowMaker:
 
     null       the text that means NULL
     defaults   the positions of the columns that get DEFAULT if a JSON object has no key for them
-    has_marks  take off the apostrophe that an export puts before a text which looks like a formula
 
     For --on-conflict, the caller sets `lookalikes`.
     """
@@ -87,7 +86,6 @@ class RowMaker:
         null: str | None = None,
         *,
         defaults: Collection[int] = (),
-        has_marks: bool = False,
     ) -> None:
         self.lookalikes: Lookalikes | None = None
         self.names = [column.name for column in columns]
@@ -96,7 +94,6 @@ class RowMaker:
         self._null = null
         self._has_met_bad = False  # whether a chunk has had a bad record
         self._is_typed = not form.has_only_texts
-        self._has_marks = has_marks and not self._is_typed
         self._objects = ObjectConverter(self.names, defaults) if form.is_json else None
         if not self._is_typed and self.width == 1:  # an empty line is an empty field
             records.keeps_empty = True
@@ -157,7 +154,7 @@ class RowMaker:
     def _converted(self, taken: Pack) -> Pack:
         """Convert the fields of a pack to values of the right types. Raises DataError."""
         fields = taken.values
-        if self._has_marks and "\n'" in as_lines(fields):
+        if not self._is_typed and "\n'" in as_lines(fields):
             fields = [field and unmarked(str(field)) for field in fields]
         pack = Pack(self._values(fields), self.width, taken.origin, taken.bytes_in_file)
         if self.lookalikes:

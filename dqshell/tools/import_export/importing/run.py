@@ -135,7 +135,7 @@ class Import:
             declared = self._table.defaults
             defaults = {place: declared[name] for place, name in enumerate(names) if name in declared}
         optional = range(len(columns)) if merge and plan.form.is_json else defaults
-        rows = RowMaker(records, columns, plan.form, plan.null, defaults=optional, has_marks=source.has_marks)
+        rows = RowMaker(records, columns, plan.form, plan.null, defaults=optional)
         if self._conflicts:
             rows.lookalikes = Lookalikes([column.kind for column in columns], plan.form, plan.null)
         # Without -H, the header of an existing table is one of the records to skip. The file may have fewer records.

@@ -65,7 +65,7 @@ class ImportSource:
         self.offset = 0  # the bytes that were read so far
         self.is_ahead = False  # True while the caller reads ahead; `read` then leaves interrupts to the caller
         self.total = size_of(file)  # the bytes of the whole file; 0 if unknown
-        self.has_marks = self.total > 0  # an export marks formulas only in a regular file (see formula_marks.py)
+        self.is_regular = self.total > 0  # it is a regular file, and not a pipe or the copy of one
         self._start = file.tell() if self.total else 0  # not 0 if another program has read a part of stdin
         self._file = file
         self._others = ExitStack()  # the files from `again` and `temporary_file`

@@ -24,9 +24,9 @@ from itertools import islice
 from ....driver import Listener
 from ....errors import DataError, Error, InterfaceError
 from ....output.console import Console
+from ....render.formulas import unmarked
 from ....sqltext.quoting import fold
 from ....wording import counted
-from ..formula_marks import unmarked
 from ..marks import EXACT, HEADERLESS, has_mark
 from . import header
 from .backslashes import ONLY_SEPARATORS, Reader, Signs, choose_reader
@@ -150,7 +150,7 @@ class Survey:
     def _skips_separators(self, signs: Signs) -> bool:
         """Whether a line such as `,,` is blank. In an export, in a pipe, and with --null, it is a row of NULLs."""
         form = self._form
-        skips = ONLY_SEPARATORS in signs and self._source.has_marks and form.has_nulls and not form.is_export
+        skips = ONLY_SEPARATORS in signs and self._source.is_regular and form.has_nulls and not form.is_export
         if skips:
             self._console.caveat("lines that have only separators are left out, like blank lines")
         return skips
@@ -236,7 +236,7 @@ class Survey:
             return self._columns(plan.columns), False
         sample = [Sampled(line, fields[margin:]) for line, fields in sample]
         names = sample[0].names
-        if self._source.has_marks and self._form.has_only_texts:
+        if self._form.has_only_texts:
             names = list(map(unmarked, names))
         if plan.header:
             return self._columns(names), True
