@@ -105,6 +105,9 @@ class Csv(List):
             return [text if text[0] == '"' or not _may_mislead(text) else f'"{text}"' for text in texts]
         return texts
 
+    def _marked_texts(self, column: Sequence[str]) -> Sequence[str]:
+        return [f'"{text}"' for text in column]
+
     def _quoted(self, column: Sequence[str]) -> Sequence[str]:
         separator = self._separator
         together = "\0".join(column)
@@ -199,6 +202,9 @@ class Tsv(List):
                     self._has_escaped_separator = True
                     return [*column[:place], text.translate(_ESCAPED_SEPARATORS), *column[place + 1 :]]
         return column
+
+    def _marked_texts(self, column: Sequence[str]) -> Sequence[str]:
+        return [f"\\{ord(text[0]):03o}{text[1:]}" for text in column]
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
         return super()._blobs(column) if self._settings.blobs else ["\\\\x" + blob.hex() for blob in column]

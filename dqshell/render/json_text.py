@@ -80,6 +80,9 @@ class Json(Renderer):
     def _texts(self, column: Sequence[str]) -> Sequence[str]:
         return list(map(_string, column))
 
+    def _marked_texts(self, column: Sequence[str]) -> Sequence[str]:
+        return [f'"\\u{ord(text[0]):04x}{text[1:]}"' for text in column]
+
 
 class JsonLines(Json):
     r"""jsonl: one object per line. A blob is written as hex digits; with `lossless`, \x comes before them."""

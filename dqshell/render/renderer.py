@@ -14,7 +14,7 @@ from importlib import import_module
 from typing import Any
 
 from .settings import MODES, Settings
-from .values import Value, blob_text, reals, safe_rows, sanitize, without_nul
+from .values import MarkedText, Value, blob_text, reals, safe_rows, sanitize, without_nul
 
 type Page = Sequence[tuple[Value, ...]]
 type Write = Callable[[str], object]
@@ -65,6 +65,7 @@ class Renderer:
             int: self._integers,
             float: self._reals,
             str: self._texts,
+            MarkedText: self._marked_texts,
             bytes: self._blobs,
             type(None): self._nulls,
         }
@@ -158,6 +159,10 @@ class Renderer:
         if self._settings.for_terminal and self._settings.nullvalue == "NULL" and "NULL" in column:
             return ["'NULL'" if text == "NULL" else text for text in column]
         return column
+
+    def _marked_texts(self, column: Sequence[str]) -> Sequence[str]:
+        """Texts that an import must not take for blobs or numbers. None of their characters needs an escape."""
+        return self._texts(column)
 
     def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
         return self._texts(self._blobs_as_texts(column))

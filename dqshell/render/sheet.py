@@ -80,3 +80,7 @@ class Sheet(Renderer):
         if _ESCAPED.search(together):
             column = [_ESCAPED.sub(lambda match: f"_x{ord(match[0]):04X}_", text) for text in column]
         return [_TEXT % text for text in escaped(column, _ENTITIES)]
+
+    def _marked_texts(self, column: Sequence[str]) -> Sequence[str]:
+        self._texts(column)  # refuses one that is too long
+        return [_TEXT % f"_x{ord(text[0]):04X}_{text[1:]}" for text in column]

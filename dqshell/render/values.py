@@ -16,6 +16,12 @@ type Value = int | float | str | bytes | None
 MIN_ROUNDED_INTEGER = 10**15  # integers from here on have more digits than a spreadsheet keeps
 
 
+class MarkedText(str):
+    """A text that looks like a blob or a number, and is written in a way that shows it to be a text."""
+
+    __slots__ = ()
+
+
 def real_text(x: float) -> str:
     """A REAL as text, with as many digits as it takes to read the same number back: `0.1`, `3.0`, `1.0e+300`.
 

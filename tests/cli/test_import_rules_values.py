@@ -1,15 +1,19 @@
 """Rules 7 to 16 of docs/reference/import.md: the types of new columns, and what the fields become."""
 
+import csv
 import io
 import json
 import os
+import re
 from decimal import Decimal
+from pathlib import Path
 
 import pytest
 from openpyxl import Workbook
 
 from tests.cli.import_tables import (
     AWKWARD,
+    FILLER,
     as_copy,
     as_csv,
     as_lines,
@@ -101,6 +105,76 @@ def test_8_fractions_that_may_be_versions_are_refused(table, chance, file):
     numeric, as_text = table().refusal(text, file=file)
     assert table().load(text, *numeric, file=file) == [["007", float(version)] for version in versions]
     assert table().load(text, *as_text, file=file) == [["007", version] for version in versions]
+
+
+@pytest.mark.parametrize(
+    "fields", [["45.06", "5.4", "1263.50"], ["9.5", "12.50"], ["5.4", "5.50", "7.05"], ["1.9", "1.11"], ["0.5", "1e3"]]
+)
+def test_8_other_fractions_need_no_option(table, fields):
+    assert table().load(as_csv(columns(fields))) == [[float(field)] for field in fields]
+
+
+def test_8_a_version_is_found_beside_another_major_one_but_not_among_prices(table):
+    assert table().refusal("python\n2.7\n3.10\n")
+    assert table().load("price\n1.9\n1.10\n") == [[1.9], [1.1]]
+
+
+@file_or_pipe
+def test_7_an_identifier_or_a_list_keeps_its_notation(table, file):
+    kept = {
+        "python_version": ["3.11", "3.10"],
+        "Release": ["24.04", "24.10"],
+        "openPorts": ["22", "80,443,993"],
+        "ports": ["22", "80,443"],
+        "allowed CPUs": ["4", "2,3"],
+        "os.ver": ["2.0", "7"],
+        "anything": ["4711", "12e4"],
+    }
+    numbers = {
+        "port": ["22", "443"],
+        "reports": ["22", "80,443,993"],
+        "conversion": ["3.11", "3.10"],
+        "release_price": ["9.99", "120.50"],
+        "population": ["4711", "1e+05"],
+    }
+    t = table()
+    done = t.run(as_csv([[*kept, *numbers], *zip(*kept.values(), *numbers.values(), strict=True)]), file=file)
+    stored = [[22, 443], [22, 80443993], [3.11, 3.1], [9.99, 120.5], [4711, 100000]]
+    assert (done.code, t) == (0, zip(*kept.values(), *stored, strict=True))
+    summary = done.stderr.splitlines()[-1]
+    assert summary == Facts("2 rows", "notation")
+    assert re.findall(r"'(.+?)'", summary) == list(numbers)[1:]
+
+
+@pytest.mark.parametrize("file", ["t.csv", "t.tsv"])
+def test_7_the_texts_of_an_export_stay_texts(table, file):
+    rows = [["1.29", "4711", 1.5, 7, b"A"], ["1.30", "4712", 2.0, "7", None]]
+    exported = table("(kube TEXT, number TEXT, load REAL, mixed, key BLOB)", rows).export(file, "-H")
+    t = table().load(exported)
+    assert (t, list(t.columns.values())) == (rows, ["TEXT", "TEXT", "REAL", "", "BLOB"])
+
+
+def test_7_a_piped_export_keeps_the_notation_of_its_texts(table):
+    rows = [["alder", "1.29", 1.5], ["birch", "1.30", 2.25]]
+    t = table("(name TEXT, kube TEXT, load REAL)", rows)
+    assert table().load(t.dqshell("export", t.name, "-H").bytes, file="-") == rows
+    assert table().load('"name","kube"\n"alder","1.30"\n') == [["alder", 1.3]]
+
+
+def test_an_export_of_release_2_0_0_goes_back_in(table):
+    """That release quotes no number and no blob, and does not note the types."""
+
+    def exported(text):
+        file = Path("old.csv")
+        file.write_text(text, newline="")
+        os.setxattr(file, "user.dqshell.exact", b"%d %d" % (file.stat().st_size, file.stat().st_mtime_ns))
+        return file
+
+    file = exported('a,b,c,d,e\r\n7,1.30,n/a,\\x41,"\'=1"\r\n2.5,1.29,3,,""\r\n')
+    rows = [[7, "1.30", "n/a", b"A", "=1"], [2.5, "1.29", 3, None, ""]]
+    assert table("(a, b TEXT, c INT, d BLOB, e TEXT)").load(file, "-H") == rows
+    assert table().load(exported("a,b\r\n7,1.30\r\n2.5,1.29\r\n")) == [row[:2] for row in rows]
+    assert table("(rules TEXT)").refusal(exported("rules\r\n\\x41\r\n"), "-H")
 
 
 @pytest.mark.parametrize("format", ["json", "jsonl", "xlsx"])
@@ -245,11 +319,14 @@ def test_12_a_column_without_a_type_gets_numbers_if_it_holds_some(table, chance,
 
 
 @pytest.mark.parametrize("format", ["csv", "tsv"])
-def test_12_an_empty_table_gets_numbers_only_from_an_export(table, format):
-    rows = [[7, "007"], [2.5, "word"]]
-    file = table("(a, b)", rows).export(f"t.{format}", "-H")
-    assert table("(a, b)").load(file, "-H") == rows
-    assert table("(a, b)").load(file.read_bytes(), "-H", file=file.name) == [["7", "007"], ["2.5", "word"]]
+def test_12_an_empty_table_gets_numbers_that_are_written_as_by_export(table, format):
+    rows = [[7, "01067", "2.50"], [2.5, "10115", "3.25"]]
+    file = save([["a", "b", "c"], *rows], format)
+    assert table("(a, b, c)").load(file, "-H") == rows
+    assert table("(a, b, c)").load(file, "-H", "--types", "a=text,c=numeric") == [
+        ["7", "01067", 2.5],
+        ["2.5", "10115", 3.25],
+    ]
 
 
 def test_13_an_empty_field_is_null_or_an_empty_text(table, chance):
@@ -299,8 +376,38 @@ def test_13_an_empty_text_among_digits_survives_our_own_export(table, file):
 def test_14_hex_digits_are_a_blob_where_the_type_says_so(table, chance, format):
     blobs = [b"", *(chance.randbytes(size) for size in (1, 2, 16))]
     fields = [rf"\x{blob.hex()}" for blob in blobs]
-    t = table("(c0 BLOB, c1 BINARY(16), c2 BYTEA, c3, c4 TEXT)").load(save(columns(*[fields] * 5), format), "-H")
-    assert t == zip(blobs, blobs, blobs, blobs if format == "json" else fields, fields, strict=True)
+    t = table("(c0 BLOB, c1 BINARY(16), c2 BYTEA)").load(save(columns(*[fields] * 3), format), "-H")
+    assert t == zip(blobs, blobs, blobs, strict=True)
+    assert table("(a INT, b BLOB)").load('"1","\\x41"\n') == [[1, b"A"]]
+
+
+@pytest.mark.parametrize("format", ["csv", "tsv", "jsonl", "xlsx"])
+def test_14_in_another_column_its_values_decide_or_the_file_is_refused(table, format):
+    file = save([["id", "rules"], [1, r"\x5b5d"], [2, "plain"]], format)
+    definition = "(id INT, rules TEXT)"
+    as_blob, as_text = [[1, b"[]"], [2, "plain"]], [[1, r"\x5b5d"], [2, "plain"]]
+    assert table(definition, [[0, b"{}"]]).load(file, "-H") == [[0, b"{}"], *as_blob]
+    assert table(definition, [[0, "word"]]).load(file, "-H") == [[0, "word"], *as_text]
+    assert table(f"{definition} STRICT").load(file, "-H") == as_text
+    assert table(definition, [[0, b"A"], [0, r"\x41"]]).refusal(file, "-H")
+    blob, text = table(definition, [[0, None]]).refusal(file, "-H")
+    assert (table(definition).load(file, "-H", *blob), table(definition).load(file, "-H", *text)) == (as_blob, as_text)
+
+
+def test_14_a_late_blob_is_refused_in_a_file_and_bad_in_a_pipe(table):
+    for quoting in csv.QUOTE_MINIMAL, csv.QUOTE_ALL:
+        text, t = as_csv([*FILLER, ["1", r"\x41"]], quoting=quoting), table("(a TEXT, b TEXT)")
+        assert t.refusal(text)
+    done = t.run(text, file="-")
+    assert (done.code, t) == (1, FILLER)
+    resume, _, blob, _ = named_options(done)
+    assert t.load(text, *resume, *blob, file="-") == [*FILLER, ["1", b"A"]]
+
+
+def test_14_a_new_column_is_in_doubt_only_if_it_has_nothing_but_hex_digits(table):
+    text, t = "name,key\nann,\\x41\nbob,\n", table()
+    assert (t.load(text, *t.refusal(text)[0]), t.columns["key"]) == ([["ann", b"A"], ["bob", None]], "BLOB")
+    assert table().load("name,escape\nescape,\\x1b\ntab,\\t\n") == [["escape", r"\x1b"], ["tab", r"\t"]]
 
 
 @pytest.mark.parametrize("file", ["t.json", "t.jsonl"])

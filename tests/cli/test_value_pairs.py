@@ -96,8 +96,7 @@ def test_an_update_changes_nothing_and_export_names_what_an_insert_changes(table
     assert inserted.code == 0, inserted
     changed = changed_in("again")
     assert changed - {pairs[name] for name in re.findall(r"\bc\d+", said)} == set()
-    assert said.count(".sql") == said.count("warning") == 1
-    assert changed.isdisjoint([("TEXT", r"'\x41'"), *((kind, blob) for kind in FOR_BLOBS for blob in BLOBS)])
+    assert {kind for kind, _ in changed} <= {"BOOLEAN", "DATETIME"}
 
 
 def test_sql_is_exact_as_the_warning_says(tables):
@@ -173,11 +172,10 @@ def test_only_an_edited_record_fires_triggers(tables):
     assert tables.sql("SELECT version FROM t") == ["2", "1", "1"]
 
 
-def test_only_blobs_are_worth_a_line_under_quiet(tables):
-    fill(tables, [("", "1"), ("TEXT", "''"), ("BLOB", "x'41'"), ("REAL", "1.0"), ("DATE", "NULL"), ("", "'a'")])
-    tables.sql("UPDATE t SET c0 = '1'")
-    assert tables.export("json").count("\n") == 1
-    assert tables.export("csv") == Facts("notice", "column 'c0'", ".sql")
-    assert tables.export("csv", "-q") == ""
-    tables.sql("UPDATE t SET c1 = x'41'")
-    assert tables.export("json", "-q") == Facts("warning", "column 'c1'", ".sql")
+def test_only_blobs_that_cannot_come_back_are_worth_a_line_under_quiet(tables):
+    fill(tables, [("", "'1'"), ("TEXT", "x'41'"), ("BLOB", "x'41'"), ("REAL", "1.0"), ("DATE", "NULL"), ("", "'a'")])
+    assert tables.export("json").count("\n") == tables.export("csv").count("\n") == 1
+    assert tables.export("tsv") == Facts("notice", "column 'c0'", ".sql")
+    assert tables.export("tsv", "-q") == ""
+    tables.sql("UPDATE t SET c4 = x'41'")
+    assert tables.export("json", "-q") == Facts("warning", "column 'c4'", ".sql")

@@ -22,13 +22,13 @@ from ...output.console import Console
 from ...output.output_file import is_regular_file, kind_of
 from ...output.progress import FileProgress, with_progress
 from ...render.literals import identifier
-from ...render.renderer import Write
 from ...render.settings import Settings
 from ...shell_command import shell_command
 from ...sql.executor import check_reads
 from ...tools.import_export import exporting
 from ...tools.import_export.importing.table import TargetTable
-from ...tools.import_export.marks import EXACT, HEADERLESS, set_mark
+from ...tools.import_export.marked_texts import IMPORTED_MODES
+from ...tools.import_export.marks import EXACT, HEADERLESS, set_mark, set_types
 from ..framework.call import Call
 from ..framework.options import (
     SQLITE3_CSV,
@@ -142,35 +142,34 @@ def export(
     if table is not None and settings.table == Settings().table:  # otherwise, -f 'insert NAME' has named one
         settings.table = table
     with call.session(database, is_asked_for=named is not None) as session:
-        export: Callable[[Write], None]
         # A word `is_to_be_run` if it looks like SQL or a dot-command.
         if table in words and is_to_be_run(table) and TargetTable(session, table).ordinary_columns() is None:
             command = shell_command("dqshell", "export", "--query", table, *options, "--", database)
             raise InterfaceError(f"there is no table {table}", advice=f"Type:\n  {command}")
         _check_last_word(call, session, typed_words, table, other_options)
         if table is None:
-            export = partial(exporting.export_query, session, console, str(query), settings)
+            export = exporting.Export(session, console, str(query), settings)
         else:
-            export = exporting.TableExport(session, console, table, settings).run
+            export = exporting.TableExport(session, console, table, settings)
         check = partial(check_reads, session, console)
         if path is None:
             _to_standard_output(console, export, check)
         else:
-            size = exporting.export_to_file(console, export, settings, path, check, private)
-            _report_file(console, path, size, settings)
+            size = exporting.export_to_file(console, export.run, settings, path, check, private)
+            _report_file(console, path, size, settings, export.types)
 
 
-def _to_standard_output(console: Console, export: Callable[[Write], None], check: Callable[[], object]) -> None:
+def _to_standard_output(console: Console, export: exporting.Export, check: Callable[[], object]) -> None:
     """Export to a terminal or a pipe, or to a file to which the shell has redirected the output. Raises Error."""
     stdout = console.environment.stdout
     console.settings.mark_formulas(is_regular_file(stdout))
     is_whole_file = is_regular_file(stdout) and os.path.getsize(stdout.fileno()) == 0
     with with_progress(console.write, FileProgress.of_results(console)) as write:
-        export(write)
+        export.run(write)
     console.flush()
     check()
     if is_whole_file:
-        _set_marks(stdout.fileno(), console.settings)
+        _set_marks(stdout.fileno(), console.settings, export.types)
 
 
 def _ends_with_file(call: Call, words: Sequence[str], has_source: bool) -> bool:
@@ -248,10 +247,10 @@ def _check_output(path: str | None, private: bool, format: str | None) -> None:
         raise InterfaceError(f"--output: {path!r} is a directory")
 
 
-def _report_file(console: Console, path: str, size: int | None, settings: Settings) -> None:
+def _report_file(console: Console, path: str, size: int | None, settings: Settings, types: Sequence[set[type]]) -> None:
     """Mark and report an exported file. A device or a pipe has no size, and gets no report."""
     if size is not None:
-        _set_marks(path, settings)
+        _set_marks(path, settings, types)
         about_header = ", without a header (-H adds one)" if _lacks_header(settings) else ""
         console.conclude(f"{path}: {size:,} bytes{about_header}")
 
@@ -260,8 +259,11 @@ def _lacks_header(settings: Settings) -> bool:
     return not settings.headers and settings.mode in _WITH_HEADER
 
 
-def _set_marks(file: str | int, settings: Settings) -> None:
+def _set_marks(file: str | int, settings: Settings, types: Sequence[set[type]]) -> None:
     """Note in the extended attributes of an exported file what an import cannot tell from its content."""
     if _lacks_header(settings) and os.path.getsize(file):
         set_mark(file, HEADERLESS)
     set_mark(file, EXACT)
+    has_own_notation = not (settings.blobs or settings.big_integers_as_text or settings.nullvalue)
+    if settings.mode in IMPORTED_MODES and has_own_notation:
+        set_types(file, types)

@@ -106,7 +106,7 @@ _OPTIONS_TO_REPEAT = """
 )
 @click.option(
     "--types",
-    type=ValueKind("detected|text|numeric|decimal-point|decimal-comma"),
+    type=ValueKind("detected|text|numeric|decimal-point|decimal-comma|blob"),
     multiple=True,
     help="say what all columns have. decimal-point is for 1,234.5, and decimal-comma for 1.234,5. For single columns, "
     "give a list such as price=numeric,zip=text  [default: to detect the types]",

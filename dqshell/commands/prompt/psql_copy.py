@@ -23,13 +23,15 @@ from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import quoted, unquoted
 from ...system.decoding import WrongEncoding
+from ...tools.import_export.importing.blobs import BlobInDoubt
+from ...tools.import_export.importing.column_types import choose_types
 from ...tools.import_export.importing.delimited import DelimitedRecords, Separators
 from ...tools.import_export.importing.loading import FileLoader
-from ...tools.import_export.importing.plan import FileForm
+from ...tools.import_export.importing.plan import FileForm, ImportPlan
 from ...tools.import_export.importing.rows import RowMaker
 from ...tools.import_export.importing.source import ImportSource, Text, encoding_advice
 from ...tools.import_export.importing.table import TargetTable
-from ...tools.import_export.marks import EXACT, has_mark, set_mark
+from ...tools.import_export.marks import EXACT, has_mark, set_mark, types_of
 from ...tools.import_export.nul_texts import check_query
 from ...wording import counted
 from ..framework.dot_command import Shell, no_standard_input
@@ -163,12 +165,17 @@ def _load(loading: FileLoader, table: TargetTable, source: ImportSource, console
     Unlike `dqshell import`, this does not detect the format. Unlike `.import` in a script, it reads an empty field as
     NULL, and stops at a bad record.
     """
-    columns = table.described(has_mark(source.path, EXACT)) or []
-    records = DelimitedRecords(Text(source, "", console).whole(), Separators(console.settings.separator))
-    records.has_nulls = True
+    text = Text(source, "", console)
+    form = FileForm("csv", is_export=has_mark(source.path, EXACT), stored_types=types_of(source.path))
+    columns = table.described() or []
+    choose_types(columns, ImportPlan(source.name, table.name, form), table, None, (), console)
     for column in columns:
-        column.takes_texts = has_mark(source.path, EXACT)
-    rows = RowMaker(records, columns, FileForm("csv"))
+        if column.reads_blobs is None and b"\\x" in text.head:
+            column.reads_blobs = table.has_blobs(column, if_both=None)
+    records = DelimitedRecords(text.whole(), Separators(console.settings.separator))
+    records.has_nulls = True
+    records.marks_blobs = records.marks_numbers = bool(form.stored_types)
+    rows = RowMaker(records, columns, form)
     rows.skip(loading.skipped)
     loading.run(rows, source, console, columns=list(map(quoted, rows.names)), is_view=table.is_view)
 
@@ -178,6 +185,8 @@ def _failure(cause: Error | Cancelled, loading: FileLoader, path: str, is_atomic
     error = cause if isinstance(cause, Error) else Interrupted("interrupted")
     if isinstance(error, WrongEncoding) and is_atomic:
         error = error.amended(advice=encoding_advice(error))
+    if isinstance(error, BlobInDoubt):
+        error = error.amended(advice="Use the import subcommand, whose option --types says which it is.")
     if loading.bulk is not None and loading.bulk.stopped_at is not None:
         error = error.amended(context=f"\\copy has stopped at line {loading.bulk.stopped_at.line} of {path}")
     if is_atomic:

@@ -8,5 +8,6 @@ An export and a dump get their rows through `consistent_read`, which reads them 
 fetches the texts that a server would cut off.
 
 An import should give back what was exported. `column_kinds` has the rules on column types that both sides follow,
-`lossy_values` warns of values that would change, and `marks` notes on a file what its content does not show.
+`marked_texts` keeps apart values that would look alike, `lossy_values` warns of those that may change all the same, and
+`marks` notes on a file what its content does not show.
 """

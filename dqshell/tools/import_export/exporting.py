@@ -1,15 +1,15 @@
 """Write a table, or the result of a query, to a file for `dqshell export`.
 
 The ending of the file's name tells the format, as in books.csv or books.jsonl, and a renderer of render/ writes it.
-`TableExport` and `export_query` produce the text. `export_to_file` puts it into a file, which gets its name only when
+`TableExport` and `Export` produce the text. `export_to_file` puts it into a file, which gets its name only when
 it is complete.
 
-Not every format can hold every value. A text that would be cut off or changed is an error (see nul_texts.py). Of values
-that a format writes like others, the user is told (see lossy_values.py).
+Not every format can hold every value. A text that would be cut off or changed is an error (see nul_texts.py). Values
+that a format would write alike are marked (see marked_texts.py), or else the user is told (see lossy_values.py).
 """
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from io import BufferedWriter, TextIOWrapper
 from typing import IO
@@ -20,9 +20,8 @@ from ...errors.classes import Cancelled
 from ...output.console import Console
 from ...output.output_file import is_regular_file, kind_of, packer
 from ...output.progress import FileProgress, with_progress
-from ...render.renderer import Page, Write, open_renderer
+from ...render.renderer import Write, open_renderer
 from ...render.settings import Settings
-from ...render.values import is_utf_8
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
@@ -30,10 +29,12 @@ from ...sqltext.tokens import tokens
 from ...system.atomic_file import AtomicFile, explained
 from ...system.environment import OutputStream
 from ...system.interrupts import raise_if_interrupted
+from .column_kinds import converts_nothing
 from .consistent_read import Queryable, read_consistently
 from .importing.table import TargetTable
 from .lossy_values import lossy_values, named_columns, report
-from .nul_texts import WholeTexts, check_query
+from .marked_texts import ExportedColumns
+from .nul_texts import ColumnFindings, WholeTexts, check_query
 
 _BY_ENDING = {
     "csv": "csv",
@@ -63,16 +64,58 @@ def is_file_name(word: str) -> bool:
     return kind_of(word)[0] in _BY_ENDING
 
 
-def export_query(session: Session, console: Console, sql: str, settings: Settings, write: Write) -> None:
-    """Write the result of a query. The search for NULs comes last, so that the first rows do not wait. Raises Error."""
-    statement = Statement(sql)
-    if not (statement.reads and statement.yields_rows):
-        raise InterfaceError("only a query that changes nothing can be exported")
-    _write_rows(WholeTexts(session, statement.sql, []), settings, write, console.caveat)
-    check_query(session, sql)
+class Export:
+    """Writes the result of a query. After `run`, `types` has the types of the values in each column."""
+
+    def __init__(self, session: Session, console: Console, sql: str, settings: Settings) -> None:
+        self._session = session
+        self._console = console
+        self._sql = sql
+        self._settings = settings
+        self.types: Sequence[set[type]] = ()
+
+    def run(self, write: Write) -> None:
+        """Write the rows. The search for NULs comes last, so that the first rows do not wait. Raises Error."""
+        statement = Statement(self._sql)
+        if not (statement.reads and statement.yields_rows):
+            raise InterfaceError("only a query that changes nothing can be exported")
+        self._write_rows(WholeTexts(self._session, statement.sql, []), write)
+        check_query(self._session, self._sql)
+
+    def _write_rows(self, whole: WholeTexts, write: Write, mixed: Collection[int] = ()) -> None:
+        """Run the query, write its rows, and tell the user what the format cannot keep. Raises Error."""
+        settings = self._settings
+        settings.lossless = True
+        renderer = open_renderer(settings, write)
+        if not renderer.keeps_nul:
+            whole.check_no_nul("Export to .sql or .json, which keeps these texts whole.")
+        result = whole.run()
+        names = whole.names or result.columns or []
+        columns = ExportedColumns(settings, len(names), mixed)
+
+        def not_utf_8() -> str:
+            return f"some texts in the {named_columns({names[place] for place in columns.not_utf_8})} are not UTF-8"
+
+        try:
+            renderer.columns(names)
+            for page in map(columns.marked, whole.pages(result)):
+                raise_if_interrupted()
+                if columns.not_utf_8 and settings.mode in ("json", "jsonl"):
+                    raise Error(f"{not_utf_8()}, so JSON cannot hold them", advice="For an exact copy, export to .sql.")
+                renderer.rows(page)
+        except Cancelled:
+            raise Interrupted("interrupted") from None
+        finally:
+            result.close()
+        renderer.finish()
+        self.types = columns.types
+        if columns.not_utf_8 and settings.mode != "insert":
+            self._console.caveat(
+                f"{not_utf_8()}, so this export cannot be imported again exactly. For an exact copy, export to .sql"
+            )
 
 
-class TableExport:
+class TableExport(Export):
     """Writes all rows of a table or a view. Raises InterfaceError if it does not exist."""
 
     def __init__(self, session: Session, console: Console, name: str, settings: Settings) -> None:
@@ -81,15 +124,12 @@ class TableExport:
         if columns is None:
             advice = "A query needs --query before it." if next(tokens(name), "") in ("SELECT", "WITH") else None
             raise InterfaceError(f"there is no table {table.shown}", advice=advice)
-        self._session = session
-        self._console = console
-        self._settings = settings
         self._is_view = table.is_view
         self._names = [column.name for column in columns]
-        self._lossy = [lossy_values(column.kind, settings) for column in columns]
+        self._kinds = [column.kind for column in columns]
         # Without "t.", SQLite would take the quoted name of a column that was dropped meanwhile for a text.
         selected = ", ".join(f"t.{quoted(column)}" for column in self._names)
-        self._query = Subquery(f"SELECT {selected} FROM {quoted(name)} AS t", len(columns))
+        super().__init__(session, console, f"SELECT {selected} FROM {quoted(name)} AS t", settings)
 
     def run(self, write: Write) -> None:
         """Write the rows. Raises Error.
@@ -98,58 +138,26 @@ class TableExport:
         and calls `_write` with that reader. A view is always read through the session.
         """
         if self._is_view:  # its values are computed, and another version of SQLite may compute others
-            whole = WholeTexts(self._session, self._query.sql, self._names)
-            _write_rows(whole, self._settings, write, self._console.caveat)
+            self._write_rows(WholeTexts(self._session, self._sql, self._names), write)
         else:
-            read_consistently(self._session, self._console, lambda _: [self._query], self._write, write)
+            query = Subquery(self._sql, len(self._names))
+            read_consistently(self._session, self._console, lambda _: [query], self._write, write)
 
     def _write(self, reader: Queryable, write: Write) -> None:
-        whole = WholeTexts(reader, self._query.sql, self._names, self._lossy)
-        _write_rows(whole, self._settings, write, self._console.caveat)
+        lossy = [lossy_values(kind, self._settings) for kind in self._kinds]
+        whole = WholeTexts(reader, self._sql, self._names, lossy)
+        self._write_rows(whole, write, self._mixed(reader, whole.found))
         report(whole, self._settings, self._console)
 
-
-def _write_rows(whole: WholeTexts, settings: Settings, write: Write, tell: Callable[[str], object]) -> None:
-    """Run the query, write its rows, and `tell` the user what the format cannot keep. Raises Error."""
-    settings.lossless = True
-    renderer = open_renderer(settings, write)
-    if not renderer.keeps_nul:
-        whole.check_no_nul("Export to .sql or .json, which keeps these texts whole.")
-    result = whole.run()
-    not_utf_8: set[str] = set()  # the names of the columns with such texts
-    columns = whole.names or result.columns or []
-    try:
-        renderer.columns(columns)
-        for page in whole.pages(result):
-            raise_if_interrupted()
-            not_utf_8.update(columns[place] for place in _not_utf_8(page))
-            if not_utf_8 and settings.mode in ("json", "jsonl"):
-                raise Error(
-                    f"some texts in the {named_columns(not_utf_8)} are not UTF-8, so JSON cannot hold them",
-                    advice="For an exact copy, export to .sql.",
-                )
-            renderer.rows(page)
-    except Cancelled:
-        raise Interrupted("interrupted") from None
-    finally:
-        result.close()
-    renderer.finish()
-    if not_utf_8 and settings.mode != "insert":
-        tell(
-            f"some texts in the {named_columns(not_utf_8)} are not UTF-8, so this export cannot be imported again "
-            "exactly. For an exact copy, export to .sql"
-        )
-
-
-def _not_utf_8(page: Page) -> list[int]:
-    """The positions of the columns that have texts which are not UTF-8."""
-    if _has_only_utf_8(page):
-        return []
-    return [place for place, column in enumerate(zip(*page, strict=True)) if not _has_only_utf_8([column])]
-
-
-def _has_only_utf_8(page: Page) -> bool:
-    return is_utf_8("".join([cell for row in page for cell in row if type(cell) is str]))
+    def _mixed(self, reader: Queryable, found: Sequence[set[ColumnFindings]]) -> list[int]:
+        """The positions of the columns without a type that have both numbers and texts which look like numbers."""
+        return [
+            place
+            for place, (name, kind) in enumerate(zip(self._names, self._kinds, strict=True))
+            if converts_nothing(kind)
+            and ColumnFindings.TEXT in found[place]
+            and reader.run(f"SELECT 1 FROM ({self._sql}) WHERE {quoted(name)} < '' LIMIT 1").fetchall()
+        ]
 
 
 def export_to_file(

@@ -8,6 +8,8 @@ An import has two steps, and run.py leads through both. docs/reference/import.md
        backslashes.py  what backslashes and quotes mean
        header.py       where the table begins, and whether its first record names the columns
        numbers.py      which columns have numbers, and how these are written
+       blobs.py        where hex digits are a blob
+       shapes.py       whether each record has the right number of fields
 
 2. loading.py inserts the records in batches, and knows how far it came. A record, such as a line of csv, consists of
    fields, and becomes a row in these stages:

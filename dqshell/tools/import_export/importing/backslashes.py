@@ -21,6 +21,7 @@ from itertools import repeat
 
 from ....driver.bulk.pack import Pack
 from ....errors import DataError, InterfaceError
+from ....render.values import MarkedText
 from .delimited import DelimitedRecords, Separators
 from .plan import FileForm
 from .records import Readable, Record, RecordsInLines, blocks, count_misfits, text_of
@@ -35,12 +36,12 @@ _NEEDLESS = _QUOTE + rb'[^"\t\n,;]+">'  # quotes that no spreadsheet would have 
 _ESCAPED = rb'<"[^"]*\\"(?!["\r\n~]|\Z)'  # a quoted field that has \" inside
 ONLY_SEPARATORS = rb"\n~+\r?$"  # a whole line
 _NULL = rb"\\(?<![^~\n]\\)N>"
-_OF_COPY = rb"\\(?<![^~\n]\\)(?:\\x[0-9a-f]*>|\.\r?$)"  # a blob, or the line behind the last record
+_OF_COPY = rb"\\(?<![^~\n]\\)(?:(?:\\|134)x[0-9a-f]*>|\.\r?$)"  # a blob or its lookalike, or the last line
 _PATH = rb'<"?[A-Za-z]:\\[^\\]'
 # MySQL escapes a separator or line end by a backslash before it, and a zero byte by `\0` before any character.
 _OF_MYSQL = rb"(?<!\\)(?:\\\\)*\\(?:~|\r?$|0[0-7]?(?![0-7]))"
 # The escapes that programs write, outside and inside quotes.
-_ESCAPES = rb'\\(?:[\\0\r\n,;|~bfnrtv]|\Z)|<\\(?:"|\xef\xbb\xbf|[N.]>)'
+_ESCAPES = rb'\\(?:[\\0\r\n,;|~bfnrtv]|\Z)|<\\(?:"|\xef\xbb\xbf|134x|[N.]>)'
 _ESCAPES_IN_QUOTES = rb'\\(?:[\\0\r\n,;|~"\x27]|\Z)|<\\N>'
 # What is replaced in a file with escaped quotes. It is read in pieces, which may begin or end in the middle of a line.
 _REPLACED = rb"""\\[\\0\r\n,;|~"']"""
@@ -54,6 +55,7 @@ _ESCAPE = re.compile(r"\\([0-7]{1,3}|.)", re.DOTALL)
 _MYSQL_ESCAPE = re.compile(r"\\(0|[0-7]{1,3}|.)", re.DOTALL)
 _WITHOUT_ESCAPES = "`--quote '\"'`, which applies the rules of standard CSV, where a backslash is no escape"
 
+_MARKED = ("\\134x", "\\05", "\\06", "\\07")  # how a text begins that `export` has marked (see ../marked_texts.py)
 _CHARACTERS = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
@@ -105,6 +107,8 @@ class Signs:
 def choose_reader(text: Text, form: FileForm, separators: Separators, signs: Signs) -> Reader:
     """The reader for the records of a text. Sets `form.format` to csv or tsv. Raises InterfaceError."""
     is_like_tsv = form.format == "tsv" or separators.column == "\t"
+    if form.is_export and not is_like_tsv:  # any backslash is data, and \N is in quotes
+        return partial(_delimited, separators, form.has_nulls, b"")
     if form.quote is None and not _has_quoted_names(text.head, form, is_like_tsv):
         if _has_escapes(form, signs, is_like_tsv):
             form.format = "tsv"
@@ -241,6 +245,8 @@ class EscapedRecords(RecordsInLines):
                 line += b"\n" + following.removesuffix(b"\r")
             if _ends_with_escape(line):  # the file ends with a backslash, so double it to keep it as data
                 line += b"\\"
+            if not ended:
+                self._unended = number
             if line == _END:
                 continue
             if self.keeps_empty or line.strip(b" "):
@@ -263,7 +269,8 @@ class EscapedRecords(RecordsInLines):
             return field
         if field == "\\N":
             return None
-        return self._escape.sub(_unescape, field)
+        text = self._escape.sub(_unescape, field)
+        return MarkedText(text) if field.startswith(_MARKED) else text
 
     def take(self, most: int, width: int) -> Pack | None:
         """Split up to `most` lines at once, each into `width` fields. A Pack has the rows for one INSERT.

@@ -6,30 +6,40 @@
     numeric         a new column is NUMERIC
     decimal-point   the same, and 1,234.5 is a number
     decimal-comma   the same, and 1.234,5 is a number
+    blob            a new column is BLOB. In any column, hex digits are a blob (see blobs.py)
+
+Without it, a column of an unedited export gets the types that it had.
 """
 
 import reprlib
-from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
-from itertools import islice
+from collections.abc import Sequence
 
+from ....driver.quirks.typed_values import needs_fitting
 from ....errors import InterfaceError
 from ....output.console import Console
-from ....shell_command import shell_command
+from ....render.values import MarkedText
 from ....sqltext.quoting import fold
-from ....system.interrupts import raise_if_interrupted
 from ....wording import listed
+from ..column_kinds import converts_nothing, takes_blobs
 from ..lossy_values import named_columns
-from .numbers import COMMA, PLAIN, POINT, ColumnNumbers, FileNumbers
-from .plan import DETECTED, ImportPlan
-from .records import Records, fields_in_bulk
+from ..marked_texts import is_like_a_blob, is_lookalike
+from .column_names import names_a_quantity, names_an_identifier
+from .column_values import ColumnValues, Surveyed
+from .numbers import COMMA, PLAIN, POINT, ColumnNumbers, FileNumbers, Style, exported_as
+from .plan import DETECTED, FileForm, ImportPlan
 from .table import TargetColumn, TargetTable
 
-type Surveyed = Callable[
-    [], AbstractContextManager[Records]
-]  # opens the records, as far as they can be read in advance
-
 _STYLES = {"decimal-point": POINT, "decimal-comma": COMMA}
+# The type of a new column for the values of an export. Other mixtures get no type, so that each value keeps its own.
+_KINDS: dict[frozenset[type], str] = {
+    frozenset(): "TEXT",
+    frozenset({str}): "TEXT",
+    frozenset({str, bytes}): "TEXT",
+    frozenset({bytes}): "BLOB",
+    frozenset({int}): "INTEGER",
+    frozenset({float}): "REAL",
+    frozenset({int, float}): "NUMERIC",
+}
 _MAX_NAMED_COLUMNS = 5
 
 
@@ -38,43 +48,68 @@ def choose_types(
     plan: ImportPlan,
     table: TargetTable | None,
     surveyed: Surveyed | None,
+    sample: Sequence[Sequence[str]],
     console: Console,
 ) -> None:
     """Complete the columns of a `table`, which is None if it is new. Raises InterfaceError.
 
     Without `surveyed`, no value is looked at. So the columns of a new table for JSON or a spreadsheet get no type, and
-    each value keeps its own.
+    each value keeps its own. `sample` has the fields of the first rows.
     """
-    is_new = table is None
+    is_new, form = table is None, plan.form
     wanted = _wanted_types(columns, plan)
+    has_types = len(form.stored_types) == len(columns) and not form.is_json
     undecided = {}
     for place, (column, kind) in enumerate(zip(columns, wanted, strict=True)):
-        _obey(column, kind, is_new, plan.form.is_export)
+        _obey(column, kind, is_new, form)
+        if kind == DETECTED and has_types:
+            _follow_export(column, form.stored_types[place], is_new, form)
+            continue
+        if kind == DETECTED:
+            _follow_first_fields(column, _first_fields(sample, place), is_new, form)
         if kind in (DETECTED, "numeric") and (is_new or column.reads_numbers):
             undecided[place] = ColumnNumbers()
-    if surveyed is None or not undecided:
-        return
-    detected = [place for place in undecided if is_new and wanted[place] == DETECTED]
-    with surveyed() as records:
-        has_nulls = _look_at_values(records, plan, len(columns), undecided, detected)
-    if table is not None:
-        undecided = {
-            place: found for place, found in undecided.items() if not _has_commas(table, columns[place], found)
-        }
-    numeric = [numbers for place, numbers in undecided.items() if not (place in detected and numbers.is_text)]
-    choice = _Choice(plan, numeric, has_nulls)
-    for place, numbers in undecided.items():
-        choose = choice.new_column if place in detected else choice.numeric_column
-        choose(columns[place], numbers)
-    choice.conclude([columns[place] for place in undecided], console)
+    if surveyed is not None and undecided:
+        detected = [place for place in undecided if is_new and wanted[place] == DETECTED]
+        values = ColumnValues(plan, len(columns), undecided, detected)
+        values.read(surveyed)
+        _Choice(plan, values.has_nulls, detected).choose(columns, undecided, table, console)
 
 
-def _obey(column: TargetColumn, wanted: str, is_new: bool, is_export: bool) -> None:
+def _first_fields(sample: Sequence[Sequence[str]], place: int) -> list[str]:
+    return [row[place] for row in sample if len(row) > place and row[place]]
+
+
+def _obey(column: TargetColumn, wanted: str, is_new: bool, form: FileForm) -> None:
     column.style = _STYLES.get(wanted, PLAIN)
     column.is_as_written = wanted == "text"
-    column.takes_texts = column.is_as_written or is_export
+    column.takes_texts = column.is_as_written or form.is_export
     if is_new and wanted != DETECTED:
-        column.kind = "TEXT" if wanted == "text" else "NUMERIC"
+        column.kind = {"text": "TEXT", "blob": "BLOB"}.get(wanted, "NUMERIC")
+    if wanted == "numeric" or wanted in _STYLES:
+        column.holds_numbers |= column.is_empty
+    if takes_blobs(column.kind, form.is_json):
+        column.reads_blobs = True
+    elif not (column.is_as_written or needs_fitting(column.kind)):
+        column.reads_blobs = True if wanted == "blob" or form.stored_types else None
+
+
+def _follow_export(column: TargetColumn, types: set[type], is_new: bool, form: FileForm) -> None:
+    """Let a column get back the values of an unedited export, which had these `types`."""
+    if is_new and form.has_only_texts:
+        column.kind = _KINDS.get(frozenset(types), "")
+    column.holds_numbers = column.keeps_notation = converts_nothing(column.kind) and bool(types & {int, float})
+
+
+def _follow_first_fields(column: TargetColumn, fields: Sequence[str], is_new: bool, form: FileForm) -> None:
+    """Decide what a column gets if the table has no value that would show it."""
+    if is_new and column.reads_blobs is None and not (fields and all(map(is_like_a_blob, fields))):
+        column.reads_blobs = False  # among other texts, hex digits are a text
+    column.may_be_identifier = is_new and _may_be_identifier(column, fields, form)
+    if column.is_empty and form.has_only_texts and (form.has_marked_texts or form.is_export):
+        numbers = [field for field in fields if not isinstance(field, MarkedText) and is_lookalike(field)]
+        is_like_export = all(exported_as(field) is not None or is_like_a_blob(field) for field in numbers)
+        column.holds_numbers = column.keeps_notation = is_like_export or form.is_export
 
 
 def _has_commas(table: TargetTable, column: TargetColumn, numbers: ColumnNumbers) -> bool:
@@ -95,63 +130,84 @@ def _wanted_types(columns: Sequence[TargetColumn], plan: ImportPlan) -> list[str
     return [named.get(fold(name), usual) for name in names]
 
 
-def _look_at_values(
-    records: Records, plan: ImportPlan, width: int, columns: dict[int, ColumnNumbers], detected: Sequence[int]
-) -> bool:
-    """Show the values to these `columns`. Returns whether a NULL was seen. A column is left once it must be TEXT."""
-    if detected:  # a resumed import must look at all records, to choose the same styles again
-        for _ in islice(records, plan.skip):
-            pass
-    left = dict(columns)
-    has_nulls = False
-    for fields in fields_in_bulk(records, width):
-        raise_if_interrupted()
-        has_nulls = has_nulls or None in fields
-        for place, numbers in list(left.items()):
-            numbers.see([field for field in fields[place::width] if field is not None and field != plan.null])
-            if numbers.is_text and place in detected:
-                del left[place]
-        if not left:
-            break
-    return has_nulls
+def _may_be_identifier(column: TargetColumn, fields: Sequence[str], form: FileForm) -> bool:
+    """Whether something suggests that a new column has identifiers or lists: its name, or how `export` writes texts."""
+    is_quoted = bool(fields) and all(isinstance(field, MarkedText) for field in fields)
+    return form.is_export or names_an_identifier(column.name) or (is_quoted and not names_a_quantity(column.name))
 
 
 class _Choice:
-    """Decides one column after another, and collects what is to be said, so that one message covers all of them."""
+    """Decides one column after another, and collects what is to be said, so that one message covers all of them.
 
-    def __init__(self, plan: ImportPlan, numeric: Sequence[ColumnNumbers], has_nulls: bool) -> None:
+    `detected` has the positions of the new columns that need a type.
+    """
+
+    def __init__(self, plan: ImportPlan, has_nulls: bool, detected: Sequence[int]) -> None:
         self._plan = plan
-        self._file = FileNumbers(numeric, plan.form.delimiter)
+        self._detected = detected
         # An empty text is a missing number, unless the file has another way to write that.
         self._has_gaps = plan.form.has_gaps and plan.null is None and not (has_nulls or plan.form.is_export)
+        self._file = FileNumbers((), None)  # `choose` finds out
         self._obstacles: list[str] = []  # why columns with numbers are TEXT
         self._doubts: list[str] = []
         self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
 
-    def new_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
+    def choose(
+        self,
+        columns: Sequence[TargetColumn],
+        found: dict[int, ColumnNumbers],
+        table: TargetTable | None,
+        console: Console,
+    ) -> None:
+        """Complete the columns in which these numbers were `found`. Raises InterfaceError."""
+        for place, numbers in list(found.items()):
+            is_kept = columns[place].may_be_identifier and (numbers.with_comma or numbers.reading(POINT).rewritten)
+            if is_kept:
+                columns[place].kind = "TEXT"
+            if is_kept or (table is not None and _has_commas(table, columns[place], numbers)):
+                del found[place]  # it shows nothing about the notation of the others
+        numeric = [numbers for place, numbers in found.items() if not (place in self._detected and numbers.is_text)]
+        self._file = FileNumbers(numeric, self._plan.form.delimiter)
+        for place, numbers in found.items():
+            if place in self._detected:
+                self._new_column(columns[place], numbers)
+            else:
+                self._numeric_column(columns[place], numbers)
+        self._conclude([columns[place] for place in found], console)
+
+    def _new_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         styles = numbers.styles(self._file)
         reading = numbers.reading(styles[0] if styles else POINT)
         column.kind = "TEXT"
-        if not numbers.has_numbers:
+        if not numbers.has_numbers or self._has_codes(column, numbers, styles):
             return
         if reading.obstacle or (numbers.has_empty_text and not self._has_gaps):
             if not any(map(str.isdigit, reading.obstacle)) and numbers.begins_with_number:  # as with NA or n/a
                 self._obstacles.append(f"{column.name!r} has {reprlib.repr(reading.obstacle)}")
         elif len(styles) > 1:
             self._doubt_style(column, numbers)
-        elif reading.trailing_zero and len(reading.lengths) > 1:
-            doubt = f"{reading.trailing_zero} in {column.name!r} is a number, or a text such as a version"
+        elif not names_a_quantity(column.name) and (version := numbers.possible_version()):
+            doubt = f"{version} in {column.name!r} is a number, or a text such as a version"
             self._doubt(column, doubt, "numeric", "text")
         elif styles == [COMMA] and self._file.has_decimal_points and reading.lengths != {2}:  # as prices have
             doubt = f"{numbers.with_comma} in {column.name!r} is a number, or a text such as a list"
             self._doubt(column, doubt, "decimal-comma", "text")
         else:
-            column.style = styles[0]
+            column.style, column.lost_notation = styles[0], reading.lost_notation
             column.kind = "REAL" if reading.has_fractions else "INTEGER"
             if reading.has_fractions and reading.has_integers:
                 column.kind = "NUMERIC"
 
-    def numeric_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
+    def _has_codes(self, column: TargetColumn, numbers: ColumnNumbers, styles: Sequence[Style]) -> bool:
+        """Whether a new column must be TEXT although all its values may be numbers."""
+        readings = list(map(numbers.reading, styles))
+        if any(reading.like_a_hash and not reading.has_fractions for reading in readings):
+            return True
+        # An export writes both 2 and 2.0 if the column has both numbers.
+        is_identifier = column.may_be_identifier and not self._plan.form.is_export
+        return is_identifier and any(reading.lost_notation for reading in readings)
+
+    def _numeric_column(self, column: TargetColumn, numbers: ColumnNumbers) -> None:
         """Choose only the style. A column without a type may mix styles, because it also takes texts."""
         styles = numbers.styles(self._file)
         if len(styles) == 1:
@@ -168,11 +224,10 @@ class _Choice:
         for way, kind in zip(self._ways, kinds, strict=True):
             way[column.name] = kind
 
-    def conclude(self, columns: Sequence[TargetColumn], console: Console) -> None:
+    def _conclude(self, columns: Sequence[TargetColumn], console: Console) -> None:
         """Raise InterfaceError if a column is in doubt. Otherwise, say what was decided that may surprise."""
         if self._doubts:
-            ways = [",".join(map("=".join, (self._plan.named_types | way).items())) for way in self._ways]
-            options = "".join(f"\n  {shell_command('--types', way)}" for way in ways)
+            options = "".join(f"\n  {self._plan.types_option(way)}" for way in self._ways)
             others = ", or a mixture of them. The other columns in it are in doubt, too" if self._doubts[1:] else ""
             if "text" not in self._ways[1].values():
                 options += "\nTo keep the fields as they are written, choose the type `text` instead."

@@ -1,7 +1,7 @@
 """Read the records of csv, and of other text with a separator between its fields, for an import.
 
 Python's csv decides what quotes mean. But it does not tell an empty field from a quoted one, which an import needs in
-order to recognise NULL. So this module finds that out by itself:
+order to recognise NULL, and a text that only looks like a number. So this module finds that out by itself:
 
     7,"Doe, Jane",,""    has the fields    '7', 'Doe, Jane', None, ''
 
@@ -23,6 +23,8 @@ from typing import Any
 
 from ....driver.bulk.pack import Pack
 from ....errors import DataError, InterfaceError
+from ....render.values import MarkedText
+from ..marked_texts import is_like_a_blob, is_lookalike
 from . import records
 from .records import Readable, RecordsInLines, text_of
 
@@ -73,7 +75,7 @@ class DelimitedRecords(RecordsInLines):
         self.has_nulls = False  # an empty field is None, unless it is quoted
         self._separators = separators
         self._column = separators.column.encode()
-        self._quote = separators.quote.encode()
+        self.quote = separators.quote.encode()
         self._is_ascii = separators.row != "\n"  # as in the format ASCII; then a carriage return is data
         self._record: list[str] = []  # the lines of the current record
         self._parts = 0  # unread parts of the last line, which carriage returns have divided (see _texts)
@@ -87,6 +89,7 @@ class DelimitedRecords(RecordsInLines):
         self._opening_quotes = re.compile(f"{blanks}(?:({quote}){rest})?[^{column}]*{column}").findall  # of each field
         before = f"{column}\r " if separators.has_blanks else f"{column}\r"
         self._may_have_empty_quotes = re.compile(f"{quote}{quote}(?<![^{before}]..)(?!{quote})").search
+        self._may_have_quoted_number = re.compile(f"{quote}[-+.0-9]").search
         csv.field_size_limit(records.MAX_RECORD_BYTES)
         self._fields = self._split() if self._is_ascii else csv.reader(self._texts(), **separators.options)
 
@@ -105,7 +108,10 @@ class DelimitedRecords(RecordsInLines):
             # A blank line has no field, or a single one of blanks.
             if self._is_over or self.keeps_empty or len(fields) > 1 or (fields and str(fields[0]).strip()):
                 break
-        text = "".join(self._record).rstrip("\r\n")
+        whole = "".join(self._record)
+        text = whole.rstrip("\r\n")
+        if len(text) == len(whole):
+            self._unended = line
         if self._is_over:  # csv reads beyond the last line only if a quote is still open
             opened = line + "".join(map(str, fields[:-1])).count("\n")
             problem = f"the file ends inside quotes that begin in line {opened}"
@@ -113,7 +119,7 @@ class DelimitedRecords(RecordsInLines):
         if self.doubts_backslashes and "\\" in text:
             problem = "the first backslash comes too late in the pipe to tell whether it is an escape"
             return line, Misquoted(fields, text, f"{problem} (if so, give `-f tsv`, and otherwise `--quote none`)")
-        if self._quote and self._separators.quote in text and not self._well_quoted(text):
+        if self.quote and self._separators.quote in text and not self._well_quoted(text):
             return line, self._with_stray_quote(line, fields, text)
         return line, self._with_nulls(fields or [""], text)
 
@@ -155,12 +161,22 @@ class DelimitedRecords(RecordsInLines):
 
     def _with_nulls(self, fields: list[Field], text: str) -> list[Field]:
         """Replace empty fields by None, unless they are quoted. `text` has the fields as they are in the file."""
+        fields = self._with_marks(fields, text) if self.marks_blobs and self.quote else fields
         if not (self.has_nulls and "" in fields):
             return fields
-        if not (self._quote and self._may_have_empty_quotes(text)):
+        if not (self.quote and self._may_have_empty_quotes(text)):
             return [field or None for field in fields]
         quotes = self._opening_quotes(text + self._separators.column)
         return [field or ("" if opening else None) for field, opening in zip(fields, quotes, strict=True)]
+
+    def _with_marks(self, fields: list[Any], text: str) -> list[Field]:
+        """Make a MarkedText of each quoted field that looks like a blob, or like a number if it `marks_numbers`."""
+        has_blob = "\\" in text and f"{self._separators.quote}\\x" in text
+        if not (has_blob or (self.marks_numbers and self._may_have_quoted_number(text))):
+            return fields
+        needs_mark = is_lookalike if self.marks_numbers else is_like_a_blob
+        pairs = zip(fields, self._opening_quotes(text + self._separators.column), strict=True)
+        return [MarkedText(field) if opening and needs_mark(field) else field for field, opening in pairs]
 
     def take(self, most: int, width: int) -> Pack | None:
         """Split up to `most` lines at once. Returns None if one of them is not an ordinary record of `width` fields.
@@ -171,7 +187,7 @@ class DelimitedRecords(RecordsInLines):
         joined = self._column.join(lines)
         if not lines or self._parts or self._separators.has_blanks or self._has_exceptions(lines, joined, width):
             return None
-        if self._quote and self._quote in joined:
+        if self.quote and self.quote in joined:
             return self._take_quoted(most, width)
         if b"\r" in joined and not self._is_ascii:
             lines = [line.rstrip(b"\r") for line in lines]
@@ -216,6 +232,7 @@ class DelimitedRecords(RecordsInLines):
         def read_again() -> list[Record]:
             again = DelimitedRecords(BytesIO(text), self._separators)
             again.has_nulls, again.keeps_empty = self.has_nulls, True
+            again.marks_blobs, again.marks_numbers = self.marks_blobs, self.marks_numbers
             again.skip_lines(1)
             return [(before + line, found) for line, found in again]
 

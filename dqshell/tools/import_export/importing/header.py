@@ -19,6 +19,7 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from ....errors import InterfaceError
+from ....render.values import MarkedText
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold
 from .separators import Widths
@@ -42,7 +43,8 @@ class Sampled(NamedTuple):
 
     @classmethod
     def of(cls, line: int, fields: Sequence[object]) -> Sampled:
-        return cls(line, ["" if field is None else str(field).strip() for field in fields])
+        texts = ["" if field is None else field for field in fields]
+        return cls(line, [text if isinstance(text, MarkedText) else str(text).strip() for text in texts])
 
     @property
     def names(self) -> list[str]:

@@ -16,7 +16,6 @@ import re
 from codecs import getincrementaldecoder
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import suppress
 from functools import cache, reduce
 from itertools import chain
 from json import JSONDecoder, JSONEncoder, loads
@@ -26,6 +25,7 @@ from typing import Any
 from ....driver import Listener
 from ....driver.bulk.batch import DEFAULT
 from ....errors import DataError, InterfaceError
+from ....render.values import MarkedText
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold
 from ....wire.values import Value
@@ -38,6 +38,7 @@ _NEAR_END_CHARACTERS = 12  # characters before the end at which an incomplete va
 _NO_PLACE = -1  # of a key that names no column
 _PLAIN_TYPES = {str, int, float, type(None)}
 _INEXACT = re.compile(r"[0-9][.eE]|-0")  # in numbers that Python may write in another way
+_MARKED = r'"\u005cx'  # how a text begins that only looks like a blob (see ../marked_texts.py)
 _encode = JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
@@ -250,15 +251,23 @@ def _arrays(value: dict[str, object], path: tuple[str, ...]) -> Iterator[tuple[s
             yield (*path, key)
 
 
-def keys_in(records: Iterable[Record]) -> list[str] | None:
-    """The keys of these records, in the order in which they first occur; None if there are no records."""
+def keys_in(
+    records: Iterable[Record], on_bad: Callable[[int, str], object] = lambda line, reason: None
+) -> list[str] | None:
+    """The keys of these records, in the order in which they first occur; None if there are no records.
+
+    `on_bad` is called for a record that cannot be parsed.
+    """
     keys: dict[str, object] | None = None
-    for _, content in records:
+    for line, content in records:
         keys = keys or {}
-        with suppress(ValueError, RecursionError):  # the record is reported when it is loaded
+        try:
             value = loads(content) if isinstance(content, str) else content
-            if isinstance(value, dict):
-                keys.update(value)
+        except (ValueError, RecursionError) as error:
+            on_bad(line, _reason_of(error))
+            continue
+        if isinstance(value, dict):
+            keys.update(value)
     if keys is None:
         return None
     names: dict[str, str] = {}
@@ -329,12 +338,17 @@ def _with_digits(value: Any, text: str) -> Any:
     """Return the record that was parsed from the text, parsed again if that is needed to keep its numbers exact.
 
     Objects and arrays inside a record are stored as text. Python would round some of their numbers, so in such a record
-    all numbers become Digits.
+    all numbers become Digits. A text that `export` has marked by an escape becomes a MarkedText.
     """
     is_flat = text.find("{", 1) < 0 and text.find("[", 1) < 0
-    if is_flat or not _INEXACT.search(text):
-        return value
-    return _decoder(Digits).decode(text)
+    if not is_flat and _INEXACT.search(text):
+        value = _decoder(Digits).decode(text)
+    if _MARKED in text and isinstance(value, dict):
+        others = loads(text.replace(_MARKED, '"x')).values()  # of the texts, only the marked ones differ in these
+        for (key, item), other in zip(value.items(), others, strict=False):
+            if isinstance(item, str) and item != other:
+                value[key] = MarkedText(item)
+    return value
 
 
 @cache

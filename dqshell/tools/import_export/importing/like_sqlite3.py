@@ -231,7 +231,7 @@ class _TextRowMaker(RowMaker):
         self._warn = warn
         self._line = 0  # of the last record
 
-    def _fields(self, record: Record) -> Sequence[str | None]:
+    def fields(self, record: Record) -> Sequence[str | None]:
         line, fields, width = record[0], self.records.fields(record), self.width
         if len(fields) != width:
             problem = f"expected {width} columns but found {len(fields)}"

@@ -1,9 +1,9 @@
 r"""Find the second value that a field may stand for, so that `import --on-conflict` leaves unedited rows as they are.
 
-`export` writes some different values alike: the blob x'41' and the text '\x41', or in csv the number 1 and the text
-'1'. An import must choose one of the two. The other is the field's lookalike. Most fields have none.
+An edited export may not tell the blob x'41' from the text '\x41', or the number 1 from the text '1'. An import must
+choose one of the two. The other is the field's lookalike. Most fields have none.
 
-Suppose that a column without a type holds numbers and the text '1', and its table is exported and imported again. That
+Suppose that a column without a type holds numbers and the text '1', and its export was saved by a spreadsheet. That
 field becomes the number 1, which would overwrite the text, or as a key would find no row. So the lookalike '1' is sent
 beside the value. A row that has the lookalike is found by it, and keeps it. conflicts.py builds that SQL,
 with the functions at the end of this module.
@@ -13,24 +13,20 @@ import re
 from collections.abc import Mapping, Sequence
 
 from ....driver.bulk.pack import Pack
-from ....render.values import MIN_ROUNDED_INTEGER, real_text
+from ....driver.quirks.typed_values import needs_fitting
+from ....render.values import MIN_ROUNDED_INTEGER
 from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
 from ....wire.values import Value
 from ..column_kinds import converts_nothing, is_for_numbers
+from .blobs import blob_of
+from .numbers import exported_as
 from .plan import FileForm
 from .records import as_lines
 
-_HEX_DIGITS = re.compile(r"\\x[0-9a-fA-F]*").fullmatch
-_INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch
 _NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
 _LINES_OF_NUMBERS = re.compile(r"\n(?:-?[0-9]+(?:\.[0-9]+)?\n)*").fullmatch
 _LINE_LIKE_A_NUMBER = re.compile(r"\n[-+ ]*[0-9.]+(?:\n|[eE ][-+]?[0-9]* *\n)").search
-
-
-def _is_hex_blob(value: Value) -> bool:
-    """Whether this is a text in the form in which `export` writes a blob."""
-    return isinstance(value, str) and len(value) % 2 == 0 and _HEX_DIGITS(value) is not None
 
 
 class Lookalikes:
@@ -46,12 +42,14 @@ class Lookalikes:
         self._width = len(kinds)
         self._form = form
         self._null = null
+        # An unedited export tells the type of each value, unless the column takes only some.
+        self._places = [place for place, kind in enumerate(kinds) if needs_fitting(kind) or not form.stored_types]
         self._untyped = {place for place, kind in enumerate(kinds) if converts_nothing(kind)}
         self._numeric = {place for place, kind in enumerate(kinds) if is_for_numbers(kind)} - self._untyped
 
     def add_to(self, pack: Pack, fields: Sequence[Value]) -> None:
         """Give a pack the lookalikes of the fields from which its values were made."""
-        for place in range(self._width):
+        for place in self._places:
             written, values = fields[place :: self._width], pack.values[place :: self._width]
             if not self._may_be_in(written, values, place):
                 continue
@@ -91,26 +89,18 @@ class Lookalikes:
         if not isinstance(value, str):  # the import has converted the field, so the lookalike is its text
             # A numeric column cannot have the text of a number.
             return None if place in self._numeric and _NUMBER(field) else field
-        if _is_hex_blob(field):
-            return bytes.fromhex(field[2:])
+        if (blob := blob_of(field)) is not None:
+            return blob
         if place in self._untyped and not form.is_json:
             return self._number(field)
         return None
 
     def _number(self, text: str) -> int | float | None:
         """The number that a text in a column without a type may stand for; None if there is none."""
-        number = _number_written_as(text)
+        number = exported_as(text)
         if not self._form.has_only_texts:  # a spreadsheet gets a text only for a number that it cannot hold
             return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
         return number
-
-
-def _number_written_as(text: str) -> int | float | None:
-    if _INTEGER(text) and -(1 << 63) <= int(text) < 1 << 63:
-        return int(text)
-    if _NUMBER(text) and real_text(float(text)) == text:
-        return float(text)
-    return None
 
 
 def _bare(column: str) -> str:

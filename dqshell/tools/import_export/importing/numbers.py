@@ -3,10 +3,11 @@
 A column has one `Style`. It gets a numeric type if no value would lose more than its notation:
 
     7, -12            INTEGER
-    9.99, 120.50      REAL, because all fractions have equally many digits
+    9.99, 120.50      REAL
     1, 1.5            NUMERIC
     1,50 and 1.234,5  REAL, with a decimal comma
     01234, 10115      TEXT, because 01234 is a code, which would lose a digit
+    4711, 12e4        TEXT, because 12e4 may be a code, such as the hash of a commit
     1.9, 1.10         ambiguous: 1.10 may be a version, which is not 1.1
     1,234             ambiguous: the comma may separate the fraction or the thousands
 """
@@ -16,11 +17,18 @@ from collections.abc import Sequence
 from decimal import Decimal
 from math import isfinite
 
+from ....render.values import real_text
+
 _EXACT_DIGITS = 15  # a float keeps any number of so many digits
 _EXPONENT = r"(?:[eE][-+]?[0-9]+)?"
 # A leading zero (01234), a plus sign (+4930123), blanks, a point at the end, or letters among digits (12E3).
 _CODE = re.compile(r"-?0[0-9]|\+[0-9]+$|\s|.*[\s.]$|[0-9]+E[0-9]").match
 _SIMPLE_SHAPE = re.compile(r"-?[01]+(?:[.,][01]+)?").fullmatch
+_LIKE_A_HASH = re.compile(r"[0-9]+e[0-9]+").fullmatch
+_VERSION = re.compile(r"[0-9]+(?:[.,](?:0|[1-9][0-9]*))?").fullmatch
+_MAX_VERSIONS = 1000  # a column with more different values has no versions
+_EXPORTED_INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}").fullmatch
+_EXPORTED_REAL = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
 _TO_SHAPE = str.maketrans("023456789Z", "1111111110")
 
 
@@ -59,6 +67,15 @@ def fits_64_bits(integer: str) -> bool:
     return -(1 << 63) <= int(integer.strip()[:40]) < 1 << 63
 
 
+def exported_as(text: str) -> int | float | None:
+    """The number that `export` writes as this text; None if there is none, as for 007 and 2.50."""
+    if _EXPORTED_INTEGER(text) and fits_64_bits(text):
+        return int(text)
+    if _EXPORTED_REAL(text) and real_text(float(text)) == text:
+        return float(text)
+    return None
+
+
 def _is_storable(plain: str) -> bool:
     """Whether SQLite keeps all digits of this number."""
     if is_integer(plain):
@@ -75,13 +92,20 @@ class _Reading:
     misfit         a number that only the other style can read
     obstacle       a value that is no quantity in this style, and so makes a new column TEXT
     trailing_zero  a fraction whose last zero would be lost, as in 1.10
+    rewritten      a number that is written in another way once it is stored, as 1.10 and 1,000 are
+    whole          a fraction such as 2.0, which is written as 2 if the column has integers, too
+    like_a_hash    a number such as 12e4, which is a code unless the column has fractions
     """
 
     def __init__(self, style: Style) -> None:
         self.style = style
-        self.misfit = self.obstacle = self.trailing_zero = ""
+        self.misfit = self.obstacle = self.trailing_zero = self.rewritten = self.whole = self.like_a_hash = ""
         self.has_integers = self.has_fractions = False
         self.lengths: set[int] = set()  # of the fractions
+
+    @property
+    def lost_notation(self) -> str:
+        return self.rewritten or (self.whole if self.has_integers else "")
 
     def see(self, text: str) -> None:
         plain = self.style.quantity(text)
@@ -89,14 +113,21 @@ class _Reading:
             self.obstacle = self.obstacle or text
             if self.style.plain(text) is None and _is_number(text):
                 self.misfit = self.misfit or text
-        elif is_integer(plain):
+            return
+        if not self.rewritten and (text != plain or exported_as(text) is None):
+            self.rewritten = text
+        if is_integer(plain):
             self.has_integers = True
+        elif _LIKE_A_HASH(text):
+            self.like_a_hash = text
         else:
             self.has_fractions = True
             if (fraction := plain.partition(".")[2]).isdecimal():  # it has no exponent
                 self.lengths.add(len(fraction))
                 if len(fraction) > 1 and fraction.endswith("0"):
                     self.trailing_zero = text
+                elif fraction == "0":
+                    self.whole = text
 
 
 def _is_number(text: str) -> bool:
@@ -110,11 +141,14 @@ class ColumnNumbers:
         self.readings = {style: _Reading(style) for style in (POINT, COMMA)}
         self.with_comma = self.with_point = ""
         self.has_numbers = self.has_empty_text = self.begins_with_number = self.has_both_marks = False
+        self._distinct: set[str] = set()  # the values, as long as there are few
         self._known: set[str] = set()  # the shapes of short, simple numbers that were examined
 
     def see(self, texts: Sequence[str]) -> None:
         """Take in more values. Only one of each shape is examined: 12.5 stands for 47.1, but not for 07.1 or 47.0."""
         lines = "\n".join(["", *texts, ""])
+        if len(self._distinct) <= _MAX_VERSIONS:
+            self._distinct.update(texts)
         ends_marked = lines.replace("Z", "z").replace("\n0", "\nZ").replace("\n-0", "\n-Z").replace("0\n", "Z\n")
         shapes = ends_marked.translate(_TO_SHAPE).split("\n")[1:-1]
         examples = texts
@@ -145,6 +179,20 @@ class ColumnNumbers:
     def is_text(self) -> bool:
         """Whether a new column must be TEXT, whatever follows."""
         return all(reading.obstacle for reading in self.readings.values())
+
+    def possible_version(self) -> str:
+        """A value that may be a later version than another, as 1.10 is beside 1.9 or 0.9; "" if there is none."""
+        values = self._distinct - {""}
+        if len(values) > _MAX_VERSIONS or not all(map(_VERSION, values)):  # 45.06 is no version
+            return ""
+        parts = {value: value.replace(",", ".").partition(".")[::2] for value in sorted(values)}
+        lengths = {(major, len(minor)) for major, minor in parts.values()}
+        has_early = any(length == 1 for _, length in lengths)
+        for value, (major, minor) in parts.items():
+            is_next = (major, len(minor) - 1) in lengths or (has_early and minor == "10" and len(major) <= 2)
+            if len(minor) > 1 and minor.endswith("0") and is_next:
+                return value
+        return ""
 
     @property
     def has_decimal_commas(self) -> bool:

@@ -20,7 +20,7 @@ _TYPED = {"\\t": "\t", "tab": "\t", "comma": ",", "semicolon": ";", "pipe": "|",
 
 DETECTED = "detected"
 # A column's name may have commas.
-_TYPE = re.compile(r"(?is) *(?:(.+?) *= *)??(detected|text|numeric|decimal-point|decimal-comma) *(?:,|$)")
+_TYPE = re.compile(r"(?is) *(?:(.+?) *= *)??(detected|text|numeric|decimal-point|decimal-comma|blob) *(?:,|$)")
 
 
 @dataclass
@@ -36,6 +36,8 @@ class FileForm:
     has_gaps: bool = False  # the program that wrote the file may write an empty text like a missing value
     is_like_list: bool = False  # it has vertical bars like `-f list`, which writes '' and NULL alike
     is_export: bool = False  # `export` has marked it as its own, and it has not been edited (see ../marks.py)
+    stored_types: Sequence[set[type]] = ()  # of such an export: the types that each column had, if it has noted them
+    has_marked_texts: bool = False  # quotes around a field that looks like a blob or a number show that it is a text
     skip_lines: int = 0  # lines above the table
     sheet: str = ""  # its name or number; in JSON, the key of the records
 
@@ -95,7 +97,7 @@ def _read_types(options: Sequence[str]) -> dict[str, str]:
     for option in options:
         if not option or _TYPE.sub("", option):
             raise InterfaceError(
-                f"--types: expected detected, text, numeric, decimal-point or decimal-comma, not {option!r}",
+                f"--types: expected detected, text, numeric, decimal-point, decimal-comma or blob, not {option!r}",
                 advice="For single columns, write `--types price=numeric,postcode=text`.",
             )
         types.update((name, kind.lower()) for name, kind in _TYPE.findall(option))
@@ -139,3 +141,7 @@ class ImportPlan:
             )
         if os.path.exists(self.reject) and os.path.exists(self.file) and os.path.samefile(self.reject, self.file):
             raise InterfaceError("--reject would overwrite the imported file", advice="Give --reject another file.")
+
+    def types_option(self, types: dict[str, str]) -> str:
+        """The option --types for a message: what the user has given for single columns, and these types."""
+        return shell_command("--types", ",".join(map("=".join, (self.named_types | types).items())))

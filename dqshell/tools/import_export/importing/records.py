@@ -8,11 +8,11 @@ Text is read in large blocks. Its lines are taken one by one, or many at once as
 which is faster.
 """
 
+import re
 from codecs import BOM_UTF8
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
-from itertools import islice
+from collections.abc import Callable, Iterator, Sequence
+from itertools import chain, islice
 from typing import Any, Protocol
 
 from ....driver.bulk.pack import Pack
@@ -28,7 +28,8 @@ class Readable(Protocol):
 
 
 _READ_BYTES = 1 << 18
-_RECORDS_AT_ONCE = 1000
+_REMARK = re.compile(r"#|\(\d+ .+\)$").match  # as the (2 rows) of psql
+RECORDS_AT_ONCE = 1000
 MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
 
 
@@ -36,7 +37,9 @@ class Records:
     """Iterates over the records of a file. Skips blank lines, unless it `keeps_empty`."""
 
     keeps_empty = False
+    quote = b""  # the character that may enclose a field
     doubts_backslashes = False  # a record with a backslash is bad, because that may be an escape
+    marks_blobs = marks_numbers = False  # a quoted field that looks like a blob, or like a number, is a MarkedText
     skips_separators = False  # a line of nothing but separators is blank, too, as when a spreadsheet has saved it
 
     def __iter__(self) -> Iterator[Record]:
@@ -48,6 +51,10 @@ class Records:
     def fields(self, record: Record) -> Sequence[Any]:
         """The fields of a record, in their order; () in a format that has no such fields. Raises DataError."""
         return ()
+
+    def is_unended(self, line: int) -> bool:
+        """Whether the record that begins in this line is the last one, and has no line end."""
+        return False
 
     def at_hand(self) -> int:
         """The number of lines that are in memory already. Taking fewer than that never waits for the file."""
@@ -67,6 +74,10 @@ class RecordsInLines(Records):
 
     def __init__(self, file: Readable, separator: bytes = b"\n") -> None:
         self._lines = LineReader(file, separator)
+        self._unended = 0  # the line in which a record without a line end begins
+
+    def is_unended(self, line: int) -> bool:
+        return line == self._unended
 
     def skip_lines(self, number: int) -> None:
         for _ in range(number):
@@ -86,6 +97,9 @@ class BehindMargin(Records):
     def __next__(self) -> Record:
         return next(self._records)
 
+    def is_unended(self, line: int) -> bool:
+        return self._records.is_unended(line)
+
     def fields(self, record: Record) -> Sequence[Any]:
         fields = self._records.fields(record)
         if any(field not in (None, "") for field in fields[: self._margin]):
@@ -93,22 +107,29 @@ class BehindMargin(Records):
         return fields[self._margin :]
 
 
-def fields_in_bulk(records: Records, width: int) -> Iterator[Sequence[Any]]:
-    """Yield the fields of many records at a time, in one flat list. Bad records are left out."""
+def why_no_row(records: Records, line: int, fields: Sequence[str | None]) -> str:
+    """What shows that a short record is no row which has left out its last fields; "" if nothing does."""
+    if records.is_unended(line):
+        return "the file ends without a line end, so it may be cut off"
+    if len(fields) == 1 and _REMARK(fields[0] or ""):
+        return "the line looks like a footer or a comment"
+    return ""
+
+
+def fields_in_bulk(
+    records: Records, width: int, fields_of: Callable[[Record], Sequence[Any]]
+) -> Iterator[Sequence[Any]]:
+    """Yield the fields of many records at a time, in one flat list.
+
+    `fields_of` is asked about each record that may be unusual. It returns `width` fields, or none to leave it out.
+    """
     while True:
-        if taken := records.take(_RECORDS_AT_ONCE, width):
+        if taken := records.take(RECORDS_AT_ONCE, width):
             yield taken.values
-            continue
-        batch = list(islice(records, _RECORDS_AT_ONCE))
-        if not batch:
+        elif batch := list(islice(records, RECORDS_AT_ONCE)):
+            yield list(chain.from_iterable(map(fields_of, batch)))
+        else:
             return
-        flat: list[Any] = []
-        for record in batch:
-            with suppress(DataError):
-                fields = records.fields(record)
-                if len(fields) >= width and not any(fields[width:]):
-                    flat += fields[:width]
-        yield flat
 
 
 def as_lines(fields: Sequence[Any]) -> str:

@@ -28,13 +28,15 @@ from ....driver.quirks.typed_values import Fitted, needs_fitting
 from ....errors import DataError
 from ....errors.classes import LocalProtocolError
 from ....render.formulas import unmarked
+from ....render.values import MIN_ROUNDED_INTEGER, MarkedText
 from ....wire.values import Value
-from ..column_kinds import is_for_floats, is_for_numbers, names_a_number, takes_blobs
+from ..column_kinds import is_for_floats, is_for_numbers, names_a_number
+from .blobs import with_blobs
 from .json_records import ObjectConverter
 from .lookalikes import Lookalikes
-from .numbers import COMMA, PLAIN, fits_64_bits, is_integer
+from .numbers import COMMA, PLAIN, exported_as, fits_64_bits, is_integer
 from .plan import FileForm
-from .records import Record, Records, as_lines
+from .records import Record, Records, as_lines, why_no_row
 from .table import TargetColumn
 
 type Convert = Callable[[Value], Value]
@@ -48,6 +50,9 @@ _SIMPLE_NUMBERS = {
     mark: re.compile(rf"\n(?:-?[0-9]{{1,{_SAFE_DIGITS}}}(?:\n|[{mark}][0-9]+(?:\n|[eE][-+]?[0-9]+\n)))*").fullmatch
     for mark in ".,"
 }
+_EXPORTED_NUMBERS = re.compile(
+    r"\n(?:(?:0|-?[1-9][0-9]{0,17}|-?(?:0|[1-9][0-9]{0,7})\.(?:0|[0-9]{0,6}[1-9]))\n)*"
+).fullmatch
 _MAY_HAVE_NUMBER = re.compile(r"\n[^\S\n]*[-+]?[0-9.]+[eE\s]").search
 
 
@@ -74,6 +79,7 @@ class RowMaker:
 
     null       the text that means NULL
     defaults   the positions of the columns that get DEFAULT if a JSON object has no key for them
+    is_new     the table was created for this file, so a record may leave out its last fields
 
     For --on-conflict, the caller sets `lookalikes`.
     """
@@ -86,12 +92,15 @@ class RowMaker:
         null: str | None = None,
         *,
         defaults: Collection[int] = (),
+        is_new: bool = False,
     ) -> None:
         self.lookalikes: Lookalikes | None = None
         self.names = [column.name for column in columns]
         self.records = records
         self.width = len(columns)
         self._null = null
+        self._is_new = is_new
+        self.padded = 0  # how many records of csv or tsv were filled with NULLs
         self._has_met_bad = False  # whether a chunk has had a bad record
         self._is_typed = not form.has_only_texts
         self._objects = ObjectConverter(self.names, defaults) if form.is_json else None
@@ -101,6 +110,12 @@ class RowMaker:
         self._dates: set[int] = set()  # the positions of the columns of csv and tsv for dates and times
         self._required: list[int] = []  # the positions of the columns in which NULL becomes an empty text
         self._converters: dict[int, Convert] = {}  # by position, for the columns that need one
+        self._exported = [place for place, column in enumerate(columns) if column.keeps_notation]
+        # By position, the columns in which a field may be a blob.
+        self._blobs = {place: column for place, column in enumerate(columns) if column.reads_blobs is not False}
+        self._choose_conversions(columns, form, defaults)
+
+    def _choose_conversions(self, columns: Sequence[TargetColumn], form: FileForm, defaults: Collection[int]) -> None:
         for place, column in enumerate(columns):
             if not self._is_typed and is_for_numbers(column.kind) and not needs_fitting(column.kind):
                 self._numbers[place] = column
@@ -109,7 +124,7 @@ class RowMaker:
                 self._dates.add(place)
             if convert := _converter(column, form):
                 self._converters[place] = _unless_default(convert) if place in defaults else convert
-            if column.is_required and form.format == "csv" and null is None and not needs_fitting(column.kind):
+            if column.is_required and form.format == "csv" and self._null is None and not needs_fitting(column.kind):
                 self._required.append(place)
 
     def skip(self, number: int) -> int:
@@ -148,35 +163,61 @@ class RowMaker:
 
     def pack_records(self, records: Sequence[Record]) -> Pack:
         """The rows for these records. Raises DataError."""
-        fields = list(chain.from_iterable(map(self._fields, records)))
+        fields = list(chain.from_iterable(map(self.fields, records)))
         return self._converted(Pack(fields, self.width, records.__getitem__))
 
     def _converted(self, taken: Pack) -> Pack:
         """Convert the fields of a pack to values of the right types. Raises DataError."""
         fields = taken.values
-        if not self._is_typed and "\n'" in as_lines(fields):
-            fields = [field and unmarked(str(field)) for field in fields]
-        pack = Pack(self._values(fields), self.width, taken.origin, taken.bytes_in_file)
+        lines = self._lines(fields)
+        if not self._is_typed and "'" in lines and "\n'" in lines:
+            fields = [unmarked(field) if isinstance(field, str) else field for field in fields]
+        values = self._with_blobs(fields) if "\\" in lines and "\n\\x" in lines else fields
+        pack = Pack(_without_marks(self._values(values)), self.width, taken.origin, taken.bytes_in_file)
         if self.lookalikes:
-            self.lookalikes.add_to(pack, fields)
+            self.lookalikes.add_to(pack, _without_marks(fields))
         return pack
 
-    def _fields(self, record: Record) -> Sequence[Any]:
+    def _lines(self, fields: Sequence[Value]) -> str:
+        return as_lines([field for field in fields if type(field) is str] if self._is_typed else fields)
+
+    def _with_blobs(self, fields: Sequence[Value]) -> list[Value]:
+        """Raises BlobInDoubt."""
+        values = list(fields)
+        for place, column in self._blobs.items():
+            if "\n\\x" in self._lines(fields[place :: self.width]):
+                values[place :: self.width] = with_blobs(fields[place :: self.width], column)
+        return values
+
+    def fields(self, record: Record) -> Sequence[Any]:
         """One field for each column. Raises DataError.
 
-        Empty fields beyond the last column, which spreadsheets add, are removed. A short row of a sheet is filled with
-        NULLs.
+        Empty fields beyond the last column, which spreadsheets add, are removed. A short row of a sheet, or for a new
+        table, is filled with NULLs.
         """
         if self._objects is not None:
             return self._objects.row(record[1])
         fields = self.records.fields(record)
         if len(fields) == self.width:
             return fields
-        if len(fields) < self.width and self._is_typed:
-            return [*fields, *[None] * (self.width - len(fields))]
-        if len(fields) < self.width or any(field not in (None, "") for field in fields[self.width :]):
-            raise DataError(f"expected {self.width} fields but found {len(fields)}")
-        return fields[: self.width]
+        problem = f"expected {self.width} fields but found {len(fields)}"
+        if any(field not in (None, "") for field in fields[self.width :]):
+            raise DataError(problem)
+        if len(fields) < self.width and not self._is_typed:
+            if not self._is_new:
+                raise DataError(problem)
+            if reason := why_no_row(self.records, record[0], fields) or self._text_among_numbers(fields):
+                raise DataError(f"{problem}, and {reason}")
+            self.padded += 1
+        return [*fields, *[None] * self.width][: self.width]
+
+    def _text_among_numbers(self, fields: Sequence[str | None]) -> str:
+        """Why one of these fields would have made its new column TEXT; "" if none would."""
+        for place, field in enumerate(fields):
+            column = self._numbers.get(place)
+            if column and field and field != self._null and column.style.quantity(field) is None:
+                return NoNumber(field, column).reason
+        return ""
 
     def _values(self, fields: Sequence[Value]) -> Sequence[Value]:
         """Convert the fields of one or more rows. Raises DataError."""
@@ -188,6 +229,8 @@ class RowMaker:
                 values[place :: self.width] = ["" if value is None else value for value in values[place :: self.width]]
         for place, column in self._numbers.items():
             values[place :: self.width] = _numbers(values[place :: self.width], column)
+        for place in self._exported:
+            values[place :: self.width] = _exported_numbers(values[place :: self.width], self._is_typed)
         for place, convert in self._converters.items():
             column_values = values[place :: self.width]
             if place in self._dates and not _MAY_HAVE_NUMBER(as_lines(column_values)):  # any other text stays as it is
@@ -195,6 +238,13 @@ class RowMaker:
             else:
                 values[place :: self.width] = map(convert, column_values)
         return values
+
+
+def _without_marks(values: Sequence[Value]) -> Sequence[Value]:
+    """The values, with an ordinary text for each MarkedText, which the driver does not know."""
+    if MarkedText not in set(map(type, values)):
+        return values
+    return [str(value) if type(value) is MarkedText else value for value in values]
 
 
 def _converter(column: TargetColumn, form: FileForm) -> Convert | None:
@@ -206,10 +256,8 @@ def _converter(column: TargetColumn, form: FileForm) -> Convert | None:
         return Fitted(column.name, column.kind, has_nulls=form.format == "csv").__getitem__
     if is_for_numbers(column.kind):
         return partial(_number, column=column)
-    if column.holds_numbers and form.has_only_texts and not column.is_as_written:
+    if column.reads_numbers and form.has_only_texts and not column.is_as_written:
         return partial(_number_or_text, column=column)
-    if takes_blobs(column.kind, form.is_json):
-        return _blob_or_text
     return _storable if form.is_json else None
 
 
@@ -220,15 +268,46 @@ def _unless_default(convert: Convert) -> Convert:
 def _numbers(texts: list[Any], column: TargetColumn) -> list[Value]:
     """What `_number` makes of each of these fields, but much faster if all are simple numbers or NULL."""
     if "" in texts and not column.takes_texts:
-        texts = [text or None for text in texts]
+        texts = [None if text == "" else text for text in texts]
     present = list(filter(None, texts))
-    lines, mark = as_lines(present), column.style.mark
-    if lines.count("\n") == len(present) + 1:  # no text has a line end of its own
+    if lines := _one_in_each_line(present):
+        mark = column.style.mark
         if not is_for_floats(column.kind) and _INTEGERS(lines):
             return texts
         if not _doubts_points(column) and _SIMPLE_NUMBERS[mark](lines):
             return [float(text.replace(mark, ".")) if text and mark in text else text for text in texts]
     return [_number(text, column) for text in texts]
+
+
+def _one_in_each_line(texts: Sequence[str]) -> str:
+    """`as_lines` of these texts; "" if one of them has a line end of its own, or has become a blob."""
+    try:
+        lines = as_lines(texts)
+    except TypeError:
+        return ""
+    return lines if lines.count("\n") == len(texts) + 1 else ""
+
+
+def _exported_numbers(fields: list[Any], is_sheet: bool) -> list[Value]:
+    """The values for a column that converts nothing: a field is a number only if `export` writes that number so."""
+    texts = [field for field in fields if type(field) is str]
+    lines = _one_in_each_line(texts)
+    if lines and not _MAY_HAVE_NUMBER(lines):
+        return fields
+    convert = _int_or_float if _EXPORTED_NUMBERS(lines) else exported_as
+    if is_sheet:
+        convert = _long_number
+    return [field if type(field) is not str or (number := convert(field)) is None else number for field in fields]
+
+
+def _int_or_float(plain: str) -> int | float:
+    return float(plain) if "." in plain else int(plain)
+
+
+def _long_number(text: str) -> int | float | None:
+    """The number for a text of an exported spreadsheet, which has only long integers and infinity as texts."""
+    number = exported_as(text)
+    return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
 
 
 def _number(value: Value, column: TargetColumn) -> Value:
@@ -240,7 +319,7 @@ def _number(value: Value, column: TargetColumn) -> Value:
         return value
     text = str(value)
     plain = column.style.plain(text)
-    if plain is None:
+    if plain is None or ("'" in text and (column.takes_texts or not names_a_number(column.kind))):  # as in 1'000
         return _no_number(text, column)
     if not is_integer(plain):
         if "." in text and _doubts_points(column) and COMMA.plain(text):
@@ -267,8 +346,8 @@ def _no_number(text: str, column: TargetColumn) -> Value:
     """The value of a text that does not look like a number, for a column with numeric affinity. Raises NoNumber."""
     if not text.strip() and not column.takes_texts:  # even if the column is required, because '' is no number
         return None
-    if not names_a_number(column.kind):  # BINARY and BYTEA have numeric affinity, too
-        return _blob_or_text(text) if takes_blobs(column.kind, is_json=False) else text
+    if not names_a_number(column.kind):
+        return text
     if text.lower().lstrip("+-") in _INFINITIES and not column.takes_texts:
         return float(text)
     if column.takes_texts or text in (column.own_texts or ()):
@@ -278,20 +357,14 @@ def _no_number(text: str, column: TargetColumn) -> Value:
 
 def _number_or_text(value: Value, column: TargetColumn) -> Value:
     """The value for a column that converts nothing, and holds numbers. A code such as 007 stays a text."""
+    if not isinstance(value, str) or isinstance(value, MarkedText):
+        return value
     if value in ("1e999", "-1e999"):  # as an export writes infinity
         return float(value)
-    plain = column.style.quantity(value) if isinstance(value, str) else None
+    plain = column.style.quantity(value)
     if plain is None:
-        return _blob_or_text(value) if takes_blobs(column.kind, is_json=False) else value
+        return value
     return int(plain) if is_integer(plain) else float(plain)
-
-
-def _blob_or_text(field: Value) -> Value:
-    r"""The value of a field in a column for blobs: `\x` and hex digits become a blob, anything else stays as it is."""
-    if isinstance(field, str) and field.startswith("\\x"):
-        with suppress(ValueError):
-            return bytes.fromhex(field[2:])
-    return _storable(field)
 
 
 def _storable(value: Value) -> Value:

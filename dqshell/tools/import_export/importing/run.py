@@ -27,7 +27,8 @@ from ....render.literals import identifier
 from ....shell_command import shell_command
 from ....sqltext.quoting import quoted
 from ....system.decoding import WrongEncoding
-from ....wording import counted, plural
+from ....wording import counted, listed, plural
+from .blobs import BlobInDoubt
 from .conflicts import Conflicts
 from .delimited import Misquoted
 from .json_records import json_text
@@ -36,6 +37,7 @@ from .lookalikes import Lookalikes
 from .numbers import COMMA, PLAIN, POINT
 from .plan import ImportPlan
 from .rows import NoNumber, RowMaker
+from .shapes import WrongShape
 from .source import ImportSource, encoding_advice
 from .survey import Layout, Survey
 from .table import TargetTable, create_table, drop_if_empty
@@ -68,7 +70,8 @@ class Import:
         reject = None if plan.stops else self._reject
         self._loader = FileLoader(self._table, plan.skip, reject)
         self._loader.missing_options = missing_options
-        self._has_options = has_options
+        self._how = "add" if has_options else "use the import subcommand with"  # an option, in advice
+        self._lost_notations: dict[str, str] = {}  # an example for each new column whose numbers lose their notation
         self._has_created_table = False
         self._conflicts: Conflicts | None = None
         self._is_in_transaction = session.transaction.in_progress  # that of the user, who commits it
@@ -90,6 +93,10 @@ class Import:
                 if layout.columns:
                     self._load(source, layout)
                 self._conclude(self._console.clock() - begun)
+            except WrongShape as error:
+                line = f"line {error.line}"
+                advice = f"Correct {line} of the file. To leave out bad records, {self._how} `--on-error skip`."
+                raise error.amended(context=line, detail="nothing was imported", advice=advice) from None
             except (Error, Cancelled) as error:
                 # After the last commit, an interrupt is no failure: whoever ran it again would have all rows twice.
                 is_too_late = self._loader.is_complete and isinstance(error, (Cancelled, Interrupted))
@@ -108,10 +115,11 @@ class Import:
         else:
             self._session.run(statement)
         self._has_created_table = True
+        self._lost_notations = {column.name: column.lost_notation for column in layout.columns if column.lost_notation}
         table, columns = self._table.shown, counted(len(names), "column")
         if len(names) <= _MAX_LISTED_COLUMNS:
-            listed = ", ".join(f"{identifier(name)} {kind}".rstrip() for name, kind in zip(names, kinds, strict=True))
-            columns = f"the {plural(len(names), 'column')} {listed}"
+            typed = ", ".join(f"{identifier(name)} {kind}".rstrip() for name, kind in zip(names, kinds, strict=True))
+            columns = f"the {plural(len(names), 'column')} {typed}"
         self._console.notice(f"the table {table} was created, with {columns}")
 
     def _load(self, source: ImportSource, layout: Layout) -> None:
@@ -135,7 +143,7 @@ class Import:
             declared = self._table.defaults
             defaults = {place: declared[name] for place, name in enumerate(names) if name in declared}
         optional = range(len(columns)) if merge and plan.form.is_json else defaults
-        rows = RowMaker(records, columns, plan.form, plan.null, defaults=optional)
+        rows = RowMaker(records, columns, plan.form, plan.null, defaults=optional, is_new=layout.is_new)
         if self._conflicts:
             rows.lookalikes = Lookalikes([column.kind for column in columns], plan.form, plan.null)
         # Without -H, the header of an existing table is one of the records to skip. The file may have fewer records.
@@ -177,6 +185,8 @@ class Import:
             summary += f", {self._rejected:,} rejected"
         if self._rejected > _MAX_SHOWN_RECORDS and not self._plan.reject:
             summary += " (`--reject FILE` saves all of them, with reasons)"
+        if lost := [f"{name!r} ({example})" for name, example in self._lost_notations.items()]:
+            summary += f". The numbers in the {plural(len(lost), 'column')} {listed(lost)} have lost their notation"
         tell = self._console.caveat if self._rejected else self._console.conclude
         tell(summary)
         if self._may_be_out_of_order:
@@ -223,9 +233,12 @@ class Import:
 
     def _option_for(self, cause: Error | Cancelled) -> str:
         """The advice for a bad record that an option would let in; "" if there is none."""
-        how = "add" if self._has_options else "use the import subcommand with"
+        how = self._how
         if isinstance(cause, NoNumber):
             return _way_for(cause, how)
+        if isinstance(cause, BlobInDoubt):
+            blob, text = (self._plan.types_option({cause.column.name: kind}) for kind in ("blob", "text"))
+            return f"To say which it is, {how} `{blob}` or `{text}`."
         is_duplicate = isinstance(cause, Error) and cause.reason.startswith(_DUPLICATE)
         if is_duplicate and not (self._conflicts or self._table.is_view):
             return f"To update or keep rows that exist, {how} `--on-conflict update` or `--on-conflict ignore`."

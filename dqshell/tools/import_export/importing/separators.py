@@ -18,6 +18,7 @@ from contextlib import suppress
 
 from ....driver import Listener
 from ....errors import InterfaceError
+from ..marked_texts import is_lookalike
 from .delimited import Separators
 from .numbers import POINT
 from .plan import FileForm
@@ -26,6 +27,7 @@ _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _SAMPLE_LINES = 200
 _SEPARATING_COMMA = re.compile(r"(?<![0-9]),(?! )|,(?![0-9 ])")  # unlike those in "1,5" and "Doe, Jane"
 _QUOTED_WORDS = re.compile(r'"[^"]*"( +"[^"]*")+')
+_ONE_VALUE = "If each line is one value, give `--delimiter tab`, which splits only at tabs."
 _BORDER = re.compile(r"(?=.*[+|])[+|]?:?--+:?(?:[+|]:?--+:?)*[+|]?")
 
 
@@ -44,14 +46,18 @@ def find_separators(head: bytes, form: FileForm, width: int, is_new: bool, liste
         form.skip_lines += 1
     lines = ([line for line in lines if line and not line.startswith("#")] or lines)[:_SAMPLE_LINES]
     quote = '"' if form.quote is None else form.quote
+    # An existing table shows by its columns whether a whole line is one value.
+    may_split = is_new and width != 1 and not form.is_export
     if form.format == "tsv":
-        if _is_tsv(lines, form, width):
-            delimiter = delimiter or "\t"
-        else:
+        if not _is_tsv(lines, form, width):
             form.format = "csv"
+        elif not delimiter:
+            delimiter = "\t"
+            if form.is_guessed and may_split and not any("\t" in line for line in lines):
+                _refuse_single_column(lines, quote)
     if delimiter:
         return Separators(delimiter[0], quote=quote, has_blanks=len(delimiter) > 1)  # as in --delimiter ', '
-    delimiter = _detect_delimiter(lines, quote, width, is_new, listener)
+    delimiter = _detect_delimiter(lines, quote, width, may_split, listener)
     return Separators(delimiter, quote=quote, has_blanks=_have_blanks(lines, delimiter))
 
 
@@ -75,21 +81,19 @@ def _is_tsv(lines: Sequence[str], form: FileForm, width: int) -> bool:
     return not _likely_delimiters(lines, '"', width) or re.match(r"[^,;|]*\\[,;|]", "".join(lines)) is not None
 
 
-def _detect_delimiter(lines: Sequence[str], quote: str, width: int, is_new: bool, listener: Listener) -> str:
+def _detect_delimiter(lines: Sequence[str], quote: str, width: int, may_split: bool, listener: Listener) -> str:
     """The character that separates the fields; a comma unless there is evidence for another one.
 
     If commas make as good a table as another character, the comma wins. The exception is a file in which all commas
-    look like part of a value, as in "1,5" and "Doe, Jane".
+    look like part of a value, as in "1,5" and "Doe, Jane". `may_split`: nothing shows that each line is one value.
     """
     likely = _likely_delimiters(lines, quote, width)
-    has_quoted_words = bool(lines) and _QUOTED_WORDS.fullmatch(lines[0]) is not None
-    # An existing table shows by its columns whether a whole line is one value.
-    if not likely and (has_quoted_words or (is_new and width != 1 and _look_like_table(lines, quote))):
-        raise InterfaceError(
-            "dqshell cannot tell whether blanks separate the fields, so nothing was imported",
-            advice="If they do, give `--delimiter '  '` with two blanks. One or more blanks then end a field. "
-            "If each line is one value, give `--delimiter tab`, which splits only at tabs.",
-        )
+    if not likely and lines and _QUOTED_WORDS.fullmatch(lines[0]):
+        raise _blanks_in_doubt()
+    if not likely and may_split:
+        likely = _ragged_delimiters(lines, quote)
+        if not likely:
+            _refuse_single_column(lines, quote)
     commas_separate = "," in likely and any(map(_SEPARATING_COMMA.search, lines))
     if not likely or likely == [","] or commas_separate:
         return ","
@@ -103,13 +107,45 @@ def _detect_delimiter(lines: Sequence[str], quote: str, width: int, is_new: bool
     return likely[0]
 
 
-def _look_like_table(lines: Sequence[str], quote: str) -> bool:
-    """Whether blanks divide most records, and either pad most lines, or give a regular table with a numeric column.
+def _refuse_single_column(lines: Sequence[str], quote: str) -> None:
+    """Raise InterfaceError if colons or blanks may separate the fields, in lines without the usual separators."""
+    if _have_equal_widths(_records(lines, Separators(":", quote=quote))):
+        raise InterfaceError(
+            "dqshell cannot tell whether colons separate the fields, so nothing was imported",
+            advice=f"If they do, give `--delimiter :`. {_ONE_VALUE}",
+        )
+    if _look_like_table(lines, quote):
+        raise _blanks_in_doubt()
 
-    Without padding or numbers, lines such as "Ada Lovelace" are more likely the values of one column.
+
+def _blanks_in_doubt() -> InterfaceError:
+    return InterfaceError(
+        "dqshell cannot tell whether blanks separate the fields, so nothing was imported",
+        advice="If they do, give `--delimiter '  '` with two blanks. One or more blanks then end a field. "
+        + _ONE_VALUE,
+    )
+
+
+def _have_equal_widths(rows: Sequence[Sequence[str]]) -> bool:
+    """Whether all have the same number of fields, and at least three."""
+    return len(set(map(len, rows))) == 1 and len(rows[0]) > 2
+
+
+def _ragged_delimiters(lines: Sequence[str], quote: str) -> list[str]:
+    """The characters that divide most lines, and the first into the most fields, as above short rows."""
+    widths = {char: list(map(len, _records(lines, Separators(char, quote=quote)))) or [1] for char in _NAMES}
+    return [char for char, all_ in widths.items() if all_[0] == max(all_) and 2 * all_.count(1) < len(all_)]
+
+
+def _look_like_table(lines: Sequence[str], quote: str) -> bool:
+    """Whether blanks divide most records, and either pad most lines, or give a regular table.
+
+    Of only two columns, one must be numeric, because lines such as "Ada Lovelace" are more likely single values.
     """
     lines = [line.strip() for line in lines]
     rows = _records(lines, Separators(" ", quote=quote, has_blanks=True))
+    if _have_equal_widths(rows):
+        return True
     if sum(len(row) > 1 for row in rows) <= max(len(rows) / 2, 1):
         return False
     if sum("  " in line for line in lines) > len(lines) / 2:
@@ -163,6 +199,19 @@ class Widths:
         is_steady = count >= least_share * below_title
         is_most = count > self.others or (count == self.others and count > 1)
         self.is_table = is_regular or (is_steady and is_most)
+
+
+def quotes_needlessly(head: bytes, column: str) -> bool:
+    """Whether the file has quotes that `export` would not write: around a plain word, or around all fields of its rows.
+
+    Such quotes do not show that a field is a text. Programs that write them also write a missing value as "".
+    """
+    text, separator = head.decode("utf-8", "replace"), re.escape(column)
+    words = re.findall(rf'(?m)"(?<![^{separator}\n]")([A-Za-z0-9_]+)"(?={separator}|\r?$)', text)
+    if not words:
+        return False
+    rows = re.sub(r'"[^"]*"', "", text).partition("\n")[2]  # what is outside of quotes, below a header
+    return not (rows.strip(f"{column}\r\n") and all(map(is_lookalike, words)))
 
 
 def _have_blanks(lines: Sequence[str], delimiter: str) -> bool:

@@ -34,6 +34,7 @@ lazy from openpyxl.xml.functions import iterparse
 from ....driver import Listener
 from ....errors import InterfaceError
 from ....output.output_file import OUR_SHEET
+from ....render.values import MarkedText
 from ....system.atomic_file import MachineError, scratch_space
 from ....system.compression import ZIP
 from ....system.interrupts import raise_if_interrupted
@@ -106,7 +107,7 @@ class SheetRecords(Records):
         sheet.reset_dimensions()  # some programs write wrong ones, and openpyxl would read no further
         first = form.skip_lines + 1
         for number, row in enumerate(sheet.iter_rows(min_row=first, values_only=True), first):
-            values = list(map(_as_value, row))
+            values = [cell if self.is_ours and type(cell) is float else _as_value(cell) for cell in row]
             while values and values[-1] is None:
                 values.pop()
             if values or (self.is_ours and row):  # our export writes a cell for each NULL
@@ -271,7 +272,8 @@ def _as_value(cell: object) -> Value:
             return cell
         case str():
             text = _ESCAPE.sub(lambda match: chr(int(match[1], 16)), cell)
-            return text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")  # joins surrogate pairs
+            text = text.encode("utf-16", "surrogatepass").decode("utf-16", "surrogatepass")  # joins surrogate pairs
+            return MarkedText(text) if cell.startswith("_x") else text
         case float():
             # Beyond 2**53, a float does not hold every integer, so its last digits mean nothing.
             return int(cell) if cell.is_integer() and abs(cell) < 1 << 53 else cell

@@ -254,7 +254,8 @@ class Text:
         if b"\r" in head and b"\n" not in head:
             self._has_only_returns = True
             head = head.replace(b"\r", b"\n")
-        self.head = head if self._first.is_all else head[: head.rfind(b"\n") + 1] or head
+        self.is_all = self._first.is_all  # the file ends with its head
+        self.head = head if self.is_all else head[: head.rfind(b"\n") + 1] or head
 
     def _is_enough(self, head: bytes) -> bool:
         """The records of a slow pipe are imported as they come, so its head ends when it pauses."""
@@ -278,7 +279,7 @@ class Text:
     def surveyed(self, purpose: str) -> Iterator[Readable]:
         """As much of the text as can be read in advance. `purpose` is a word for the progress line."""
         source = self._source
-        if self._first.is_all or not source.total:
+        if self.is_all or not source.total:
             yield BytesIO(self.head)
             return
         progress = ProgressLine(self._console, f"{source.name.rpartition('/')[2]} ({purpose})", "bytes", source.total)

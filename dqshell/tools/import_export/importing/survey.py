@@ -1,8 +1,8 @@
 """Read a file before it is imported, and decide its form and its columns. This writes nothing.
 
 Whatever is ambiguous is refused here, with the option that decides. A regular file is read to its end. So is a pipe for
-a new table, which goes through a temporary file. Of any other pipe, only the beginning is known; a later record that
-does not fit is a bad record.
+a new table, which goes through a temporary file. A record of a wrong shape in them stops the import here (shapes.py).
+Of any other pipe, only the beginning is known; a later record that does not fit is a bad record.
 
     the table   the user gives     the columns are
     exists      -H                 named by the first record
@@ -15,9 +15,10 @@ JSON has no header. The keys of each object name its columns, and a new table ge
 """
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from io import BytesIO
 from itertools import islice
 
@@ -26,16 +27,20 @@ from ....errors import DataError, Error, InterfaceError
 from ....output.console import Console
 from ....render.formulas import unmarked
 from ....sqltext.quoting import fold
-from ....wording import counted
-from ..marks import EXACT, HEADERLESS, has_mark
+from ....wording import counted, plural
+from ..marks import EXACT, HEADERLESS, has_mark, types_of
 from . import header
 from .backslashes import ONLY_SEPARATORS, Reader, Signs, choose_reader
+from .blobs import settle_blobs
 from .column_types import choose_types
+from .delimited import Separators
 from .header import Sampled
 from .json_records import JsonRecords, JsonValues, keys_in
 from .plan import ImportPlan
-from .records import BehindMargin, Readable, Records
-from .separators import find_separators
+from .records import BehindMargin, Readable, Record, Records, fields_in_bulk
+from .rows import RowMaker
+from .separators import find_separators, quotes_needlessly
+from .shapes import WrongShape, columns_with_blobs, is_regular, rehearsed
 from .sheet import SheetRecords, is_sheet
 from .source import ImportSource, Text
 from .table import TargetColumn, TargetTable, column_names
@@ -72,12 +77,14 @@ class Survey:
         self._source = source
         self._console = console
         self._form.is_export = has_mark(source.path, EXACT)
-        self._known = table.described(self._form.is_export)  # its columns; None if it is missing
+        self._form.stored_types = types_of(source.path)
+        self._known = table.described()  # its columns; None if it is missing
         self._is_new = self._known is None
         self._existing = None if self._is_new else table
         self._names = [column.name for column in self._known or ()]
         self._needs_header = plan.header or (self._is_new and not plan.columns)
         self._width = 0 if self._needs_header else len(plan.columns or self._names)  # of a record, if that is known
+        self._stops = plan.stops and (self._is_new or source.is_regular)  # at a bad record, before the first row
         self._is_headerless = has_mark(source.path, HEADERLESS) and not plan.header
 
     def run(self) -> Layout:
@@ -87,27 +94,43 @@ class Survey:
                 f"{source.name} was exported without a header, so line 1 is a row and cannot name the columns",
                 advice="Name the columns with `--columns NAME,...` or export the file again with -H.",
             )
-        if is_sheet(source, form):
-            form.format = "xlsx"
-            return self._of_sheet()
+        layout = self._of_sheet() if is_sheet(source, form) else self._of_json_or_text()
+        if self._is_new and not layout.columns:
+            raise InterfaceError(
+                f"{source.name} has no records, so the table {self._table.shown} was not created",
+                advice="Check the program that has written the file. If you want an empty table, use CREATE TABLE.",
+            )
+        return layout
+
+    # Each kind of file.
+
+    def _of_json_or_text(self) -> Layout:
+        form, source = self._form, self._source
         if self._is_new and not source.total:
             source.keep(self._console)
         text = Text(source, form.encoding, self._console)
         self._detect_json(text.head)
         return self._of_json(text) if form.is_json else self._of_text(text)
 
-    # Each kind of file.
-
     def _of_sheet(self) -> Layout:
-        records = SheetRecords(self._source, self._form, self._console)
-        sample = self._without_title([Sampled.of(*record) for record in records.first if record[1]])
-        margin = 0 if records.is_ours else self._margin(sample)
-        columns, has_header = self._columns_of(sample, margin)
-        if sample and (has_header or not records.is_ours):  # our export may begin with rows of NULLs
-            records.drop_above(sample[0].line + has_header)
-        choose_types(columns, self._plan, self._existing, None, self._console)
-        found_header = has_header and not self._plan.header
-        return Layout(BehindMargin(records, margin) if margin else records, columns, self._is_new, found_header)
+        self._form.format = "xlsx"
+        sheet = SheetRecords(self._source, self._form, self._console)
+        width = max((len(fields) for _, fields in sheet.first), default=0) if self._is_new else 0
+        filled = [(line, [*fields, *[None] * (width - len(fields))]) for line, fields in sheet.first if fields]
+        sample = self._without_title([Sampled.of(*record) for record in filled])
+        margin = 0 if sheet.is_ours else self._margin(sample)
+        named = max((len(record.names) for record in sample), default=0) - margin
+        columns, has_header = self._columns_of(sample, margin, named)
+        first = sheet.first
+        if sample and (has_header or not sheet.is_ours):  # our export may begin with rows of NULLs
+            sheet.drop_above(sample[0].line + has_header)
+            first = [record for record in first if record[0] >= sample[0].line + has_header]
+        rows = [record.fields[margin:] for record in sample[has_header:]]
+        choose_types(columns, self._plan, self._existing, None, rows, self._console)
+        records = BehindMargin(sheet, margin) if margin else sheet
+        layout = Layout(records, columns, self._is_new, has_header and not self._plan.header)
+        self._rehearse(layout, first)
+        return layout
 
     def _of_text(self, text: Text) -> Layout:
         form, plan = self._form, self._plan
@@ -116,11 +139,12 @@ class Survey:
         reader = choose_reader(text, form, separators, signs)
         form.delimiter = separators.column
         form.is_like_list = separators.column == "|"
-        form.has_gaps = form.format == "tsv" or _quotes_needlessly(text.head, separators.column)
+        form.has_marked_texts = bool(form.stored_types) or not quotes_needlessly(text.head, separators.column)
+        form.has_gaps = form.format == "tsv" or not form.has_marked_texts
         whole_sample = self._sample(reader, text.head)
         sample = self._without_title(whole_sample)
         margin = self._margin(sample)
-        columns, has_header = self._columns_of(sample, margin)
+        columns, has_header = self._columns_of(sample, margin, self._filled_width(text, reader, sample) - margin)
         if sample and (has_header or sample[0] is not whole_sample[0]):
             form.skip_lines = sample[0].line - 1
 
@@ -130,6 +154,8 @@ class Survey:
         def open_records(file: Readable) -> Records:
             records = reader(file)
             records.skips_separators, records.doubts_backslashes = skips, doubts
+            records.marks_blobs = form.has_marked_texts
+            records.marks_numbers = any(column.holds_numbers for column in columns)
             records.skip_lines(form.skip_lines)
             if has_header:
                 next(records, None)
@@ -137,15 +163,63 @@ class Survey:
             return BehindMargin(records, margin) if margin else records
 
         @contextmanager
-        def surveyed() -> Iterator[Records]:
-            with text.surveyed("numbers") as file:
+        def surveyed(purpose: str = "numbers") -> Iterator[Records]:
+            with text.surveyed(purpose) as file:
                 yield open_records(file)
 
         may_have_commas = signs.has_comma_number or separators.column == ";"
         looks_ahead = self._is_new or (may_have_commas and not form.is_export)
-        choose_types(columns, plan, self._existing, surveyed if looks_ahead else None, self._console)
+        rows = [record.fields[margin:] for record in sample[has_header:]]
+        choose_types(columns, plan, self._existing, surveyed if looks_ahead else None, rows, self._console)
         found_header = has_header and not plan.header
-        return Layout(open_records(text.whole()), columns, self._is_new, found_header=found_header)
+        separators = replace(separators, quote=reader(BytesIO()).quote.decode())
+        if not self._is_regular(text, separators, columns, sample, margin):
+            with surveyed("shape") as records:
+                self._rehearse(Layout(records, columns, self._is_new, found_header))
+        return Layout(open_records(text.whole()), columns, self._is_new, found_header)
+
+    def _filled_width(self, text: Text, reader: Reader, sample: Sequence[Sampled]) -> int:
+        """How many fields of a new table's header have a name, or a value below them in any record."""
+        if not (self._is_new and sample):
+            return 0
+        most = len(sample[0].fields)
+        width = min(max(len(record.names) for record in sample), most)
+        if width < most:
+            with text.surveyed("columns") as file:
+                records = reader(file)
+                records.skip_lines(sample[0].line)
+                rows = RowMaker(records, [TargetColumn("", "")] * most, self._form, is_new=True)
+                for fields in fields_in_bulk(records, most, partial(rehearsed, rows, False)):
+                    width = max([width, *(place + 1 for place in range(width, most) if any(fields[place::most]))])
+        return width
+
+    def _is_regular(
+        self, text: Text, separators: Separators, columns: list[TargetColumn], sample: Sequence[Sampled], margin: int
+    ) -> bool:
+        """Whether the records need no rehearsal."""
+        if not sample or self._form.stored_types:
+            return True
+        if margin:
+            return False
+        extra = len(sample[-1].fields) - len(columns)
+        with text.surveyed("shape") as file:
+            return is_regular(file, separators, columns, self._form.skip_lines, extra, self._form.has_marked_texts)
+
+    def _rehearse(self, layout: Layout, first: Iterable[Record] | None = None) -> None:
+        """Check the shape of all records, or only of the `first` ones, and decide where they have blobs."""
+        plan = self._plan
+        rows = RowMaker(layout.records, layout.columns, self._form, plan.null, is_new=self._is_new)
+        fields_of = partial(rehearsed, rows, self._stops)
+        skipped = max(plan.skip - (layout.found_header and not self._is_new), 0)  # as in run.py
+        if first is None:
+            rows.skip(skipped)
+            batches = fields_in_bulk(layout.records, rows.width, fields_of)
+        else:
+            batches = map(fields_of, islice(first, skipped, None))
+        settle_blobs(columns_with_blobs(batches, layout.columns), self._existing, plan)
+        if rows.padded:
+            have = plural(rows.padded, "has", "have")
+            self._console.notice(f"{counted(rows.padded, 'row')} {have} too few fields, so the last columns get NULL")
 
     def _skips_separators(self, signs: Signs) -> bool:
         """Whether a line such as `,,` is blank. In an export, in a pipe, and with --null, it is a row of NULLs."""
@@ -161,23 +235,31 @@ class Survey:
                 return JsonRecords(file)
             return JsonValues(file, set(map(fold, self._names)), listener, self._form.sheet)
 
-        keys: list[str] | None = []
-        if self._is_new and not self._plan.columns:
+        def stop(line: int, reason: str) -> None:
+            if self._stops and not self._plan.skip:
+                raise WrongShape(line, reason)
+
+        names: Sequence[str] | None = self._plan.columns
+        if self._is_new and not names:
             with text.surveyed("keys") as file:
-                keys = keys_in(open_records(file, Listener()))
-            if keys == []:
+                names = keys_in(open_records(file, Listener()), stop)
+            if names == []:
                 raise InterfaceError(
                     f"there is no table {self._table.shown}, and the file's records have no keys to name its columns",
                     advice="Create the table first, or name its columns with `--columns NAME,...`.",
                 )
         else:
             text.check()
+        keys: list[str] | None = []
         if self._plan.on_conflict:
             with text.surveyed("keys") as file, suppress(Error):  # the head of a pipe may end inside a record
                 keys = keys_in(islice(open_records(file, Listener()), _SAMPLE_RECORDS))
-        names = keys if self._is_new and not self._plan.columns else self._plan.columns
-        columns = [] if names is None else self._columns(names)
-        choose_types(columns, self._plan, self._existing, None, self._console)
+        first: list[Record] = []
+        with suppress(Error, UnicodeDecodeError):
+            first += open_records(BytesIO(text.head), Listener())
+        columns = [] if names is None or (self._is_new and text.is_all and not first) else self._columns(names)
+        choose_types(columns, self._plan, self._existing, None, (), self._console)
+        self._rehearse(Layout(Records(), columns, self._is_new), first if text.is_all else first[:-1])
         return Layout(open_records(text.whole(), self._console), columns, self._is_new, keys=keys or ())
 
     def _detect_json(self, head: bytes) -> None:
@@ -197,6 +279,7 @@ class Survey:
     def _sample(self, reader: Reader, head: bytes) -> list[Sampled]:
         """The first records that are not blank. Their fields are taken as they come, even if the record is bad."""
         records = reader(BytesIO(head))
+        records.marks_blobs = records.marks_numbers = self._form.has_marked_texts
         records.skip_lines(self._form.skip_lines)
         sample = []
         for line, content in islice(records, _SAMPLE_RECORDS + head.count(b"\n#")):  # comments do not count
@@ -227,15 +310,18 @@ class Survey:
             self._console.notice(f"the data begin in column {margin + 1}, so the empty columns before it are ignored")
         return margin
 
-    def _columns_of(self, sample: Sequence[Sampled], margin: int) -> tuple[list[TargetColumn], bool]:
-        """The columns for the fields, by the table at the top; and whether the file has a header."""
+    def _columns_of(self, sample: Sequence[Sampled], margin: int, width: int) -> tuple[list[TargetColumn], bool]:
+        """The columns for the fields, by the table at the top; and whether the file has a header.
+
+        A new table gets at least `width` columns, even if the last ones have no name.
+        """
         plan = self._plan
-        if not sample and self._needs_header:
+        if not sample and (self._needs_header or (self._is_new and not self._is_headerless)):
             return [], False
         if not sample or plan.columns or self._is_headerless:
             return self._columns(plan.columns), False
         sample = [Sampled(line, fields[margin:]) for line, fields in sample]
-        names = sample[0].names
+        names = sample[0].fields[: max(len(sample[0].names), width if self._is_new else 0)]
         if self._form.has_only_texts:
             names = list(map(unmarked, names))
         if plan.header:
@@ -267,9 +353,3 @@ class Survey:
             raise InterfaceError(f"the column {repeated!r} is named more than once")
         by_name = {column.name: column for column in self._known}
         return [by_name[str(name)] for name in meant]
-
-
-def _quotes_needlessly(head: bytes, column: str) -> bool:
-    """Whether a plain word or number is in quotes. Programs that quote everything write a missing value as "", too."""
-    separator = re.escape(column.encode())
-    return re.search(rb'(?m)(?:^|%b)"[A-Za-z0-9]+"(?:%b|\r?$)' % (separator, separator), head) is not None

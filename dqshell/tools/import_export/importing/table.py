@@ -41,14 +41,19 @@ class TargetColumn:
     kind: str  # the declared type, in capitals
     is_required: bool = False  # NOT NULL
     holds_numbers: bool = False  # its type converts nothing, but the table has numbers in it
+    is_empty: bool = False  # its type converts nothing, and the table has no row that shows what it holds
+    keeps_notation: bool = False  # it holds numbers, but a field is one only if `export` writes that number so
+    reads_blobs: bool | None = False  # `\x` and hex digits are a blob; None if that is in doubt
     style: Style = PLAIN  # how the file writes its numbers
     takes_texts: bool = False  # a text that is no number is stored, even if its type names a number
     is_as_written: bool = False  # the user has said that its fields are texts
+    may_be_identifier: bool = False  # it is new, and becomes TEXT if a number would lose its notation
+    lost_notation: str = ""  # in a new column, a field whose number is written in another way afterwards
     own_texts: Collection[str] | None = None  # see TargetTable.texts_in; None until a field needs them
 
     @property
     def reads_numbers(self) -> bool:
-        return self.holds_numbers or names_a_number(self.kind)
+        return (self.holds_numbers and not self.keeps_notation) or names_a_number(self.kind)
 
 
 def ask(session: Session, sql: str, params: Sequence[Value] = ()) -> list[tuple[Value, ...]]:
@@ -111,14 +116,11 @@ class TargetTable:
         entry = self.schema.find(self.name, "table")
         return entry is not None and any(word.upper() == "STRICT" for word in entry.definition.options)
 
-    def described(self, is_export: bool) -> list[TargetColumn] | None:
-        """As `ordinary_columns`, with what the first rows show. Also None if the database does not exist.
-
-        If the file `is_export`, the columns of an empty table count as holding numbers, or those would become texts.
-        """
+    def described(self) -> list[TargetColumn] | None:
+        """As `ordinary_columns`, with what the first rows show. Also None if the database does not exist."""
         columns = None if self.session.is_missing() else self.ordinary_columns()
         if untyped := [column for column in columns or () if converts_nothing(column.kind)]:
-            self._look_for_numbers(untyped, is_export)
+            self._look_for_numbers(untyped)
         return columns
 
     def rows_in_statement(self, width: int) -> int:
@@ -140,20 +142,34 @@ class TargetTable:
         sql = f"SELECT DISTINCT {text} FROM {self.sql} WHERE typeof({value}) IN ('text', 'blob') LIMIT {_SAMPLE_VALUES}"
         return {str(found) for (found,) in self.query(sql)}
 
-    def _look_for_numbers(self, columns: Sequence[TargetColumn], if_empty: bool) -> None:
+    def has_blobs(self, column: TargetColumn, if_both: bool | None) -> bool | None:
+        """Whether the present values of a column show that hex digits are a blob; None if they leave it in doubt.
+
+        `if_both` is the answer for a column that has both blobs and texts which look like blobs.
+        """
+        value = quoted(column.name)
+        tests = f"max(typeof({value}) = 'blob'), max(typeof({value}) = 'text' AND substr({value}, 1, 2) = '\\x')"
+        [(blobs, lookalikes)] = self.query(f"SELECT {tests} FROM {self.sql} WHERE {value} NOT NULL")
+        if blobs:
+            return if_both if lookalikes else True
+        is_ruled_out = names_a_number(column.kind) or (self._is_strict and column.kind != STRICT_ANY)
+        return None if blobs is None and not is_ruled_out else False
+
+    def _look_for_numbers(self, columns: Sequence[TargetColumn]) -> None:
         """Set `holds_numbers` of those `columns` that have a number in one of the first rows.
 
         The query returns one text with a digit for each column, as in "010", where 1 means that it has a number.
+        In an empty table, all are 2.
         """
         entry = self.schema.find(self.name, "table")
         if entry is None or not entry.is_stored_table:
             return
         names = [quoted(column.name) for column in columns]
-        tests = [f"ifnull(max(typeof({name}) IN ('integer', 'real')), {int(if_empty)})" for name in names]
+        tests = [f"ifnull(max(typeof({name}) IN ('integer', 'real')), 2)" for name in names]
         sample = f"SELECT {', '.join(names)} FROM {self.sql} LIMIT {_SAMPLE_VALUES // len(names)}"
         [(found,)] = self.query(f"SELECT {joined(' || ', tests)} FROM ({sample})")
         for column, digit in zip(columns, str(found), strict=True):
-            column.holds_numbers = digit == "1"
+            column.holds_numbers, column.is_empty = digit == "1", digit == "2"
 
     @cached_property
     def foreign_keys(self) -> list[ForeignKey]:
