@@ -106,7 +106,7 @@ class Csv(List):
         return texts
 
     def _marked_texts(self, column: Sequence[str]) -> Sequence[str]:
-        return [f'"{text}"' for text in column]
+        return ('"' + '"\0"'.join(column) + '"').split("\0")
 
     def _quoted(self, column: Sequence[str]) -> Sequence[str]:
         separator = self._separator

@@ -72,7 +72,8 @@ def test_redirected_output_is_a_file_and_a_pipe_is_not(where, database, words, i
         subprocess.run(command(*words), stdout=file, env=surroundings(), check=True, timeout=LIMIT)
     piped = subprocess.check_output(command(*words), env=surroundings(), timeout=LIMIT, text=True)
     assert texts_in(Path("out").read_text())[1:] == (MARKED if is_marked else TEXTS)
-    assert texts_in(piped) == ["=name", *TEXTS]
+    marked_again = [f"'{text}" if is_marked and text.startswith(("'=", "''=")) else text for text in TEXTS]
+    assert texts_in(piped) == ["=name", *marked_again]
 
 
 @pytest.mark.parametrize("name", ["t.csv", "t.tsv", "t.csv.gz"])

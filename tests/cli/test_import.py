@@ -60,7 +60,7 @@ def test_tab_separated_text_comes_back_as_it_was_written(table):
     t = table("(a INTEGER, b TEXT, c BLOB, d)", rows)
     text = t.dqshell("sql", "-f", "tsv", "SELECT * FROM t0").bytes
     t.sql("DELETE FROM {t}")
-    assert t.load(text, file="t.tsv") == rows
+    assert t.load(text, "--types", "d=text", file="t.tsv") == rows
 
 
 @pytest.mark.parametrize("options", [(), ("--null", "none")])
@@ -74,7 +74,7 @@ def test_json_lines_keep_their_types(table):
     text = '{"a": 1, "b": "x", "c": 0.5}\n\n{"c": null, "A": true}\n[3, {"k": [1]}, "z"]\n{"a": 9007199254740993}'
     t = table().load(text, file="t.jsonl")
     assert t == [[1, "x", 0.5], [1, None, None], [3, '{"k":[1]}', "z"], [9007199254740993, None, None]]
-    assert t.run('{"a": 1, "A": 2}\n', file="t.jsonl").first == Facts("error: line 1", "more than once", "0 rows")
+    assert t.run('{"a": 1, "A": 2}\n', file="t.jsonl").first == Facts("error: line 1", "more than once", "nothing")
     assert table().load('{"a": 1, "b": "2"}\n', "--columns", "a,b", file="t.jsonl") == [[1, "2"]]
 
 
@@ -111,7 +111,9 @@ def test_bad_records_are_rejected_with_line_and_reason(table):
     ],
 )
 def test_it_stops_at_a_bad_record_and_says_where_to_go_on(table, data, name, reason):
-    done = (t := table("(a INTEGER PRIMARY KEY, b)")).run(data, file=name)
+    is_of_shape = reason.startswith(("expected", "there is no", "not JSON"))  # which stops a file before its first row
+    options, name = (["-f", name.removeprefix("f.")], "-") if is_of_shape else ([], name)
+    done = (t := table("(a INTEGER PRIMARY KEY, b)")).run(data, *options, file=name)
     assert (done.code, done.first.startswith("error: line 3: ")) == (1, True)
     assert done.first == Facts(reason, "2 rows", "were imported")
     assert done.stderr == Facts("hint: Correct line 3", "--skip 2")
@@ -122,7 +124,7 @@ def test_it_stops_at_a_bad_record_and_says_where_to_go_on(table, data, name, rea
 
 def test_a_file_that_ends_inside_quotes_has_a_bad_record(table):
     data, t, rows = '1,x\n2,"y"\n3,"open\n4,z\n', table("(a, b)"), [["1", "x"], ["2", "y"]]
-    done = t.run(data)
+    done = t.run(data, file="-")
     assert (done.code, done.first, t) == (1, Facts("error: line 3", "ends inside quotes", "2 rows"), rows)
     assert t.run(data, "--skip", "2", "--reject", "bad").code == 1
     assert [one["record"] for one in rejects()] == ['3,"open\n4,z']

@@ -143,8 +143,8 @@ def test_a_header_may_name_only_some_of_the_columns(table, separator):
 
 
 def test_a_table_that_was_created_for_nothing_is_gone_again(table):
-    done = (t := table()).run("a,b\n1,2,3\n4,5\n7,8\n", "-H")
-    assert done.stderr == Facts("line 2", "expected 2 fields but found 3", "nothing was imported", "t0 was dropped")
+    done = (t := table()).run("a,b\nn/a,2\n4,5\n", "-H", "--types", "numeric")
+    assert done.stderr == Facts("line 2", "not a number", "nothing was imported", "t0 was dropped")
     assert (done.code, t.is_database_empty) == (1, True)
 
 
@@ -330,13 +330,15 @@ def test_a_delimiter_may_have_blanks_behind_it(table):
 
 @pytest.mark.slow
 def test_what_is_to_be_skipped_counts_the_header_once(table):
-    data, t = "a,b\n1,x\n2,y\n3\n4,z\n", table()
-    assert t.run(data).stderr == Facts("hint: Correct line 4", "--skip 3", "line 4 instead, use `--skip 4`")
+    data, t = "a,b\n1,x\n2,y\nn/a,w\n4,z\n", table()
+    assert t.run(data, "--types", "a=numeric").stderr == Facts(
+        "hint: Correct line 4", "--skip 3", "line 4 instead, use `--skip 4`"
+    )
     assert t.load(data, "--skip", "4") == [[1, "x"], [2, "y"], [4, "z"]]
 
 
 def test_an_empty_file_is_called_empty(table):
-    done = table().run("")
+    done = table("(a)").run("", "-H")
     assert (done.code, done.stderr) == (0, Facts("t.csv has no records", "nothing was imported"))
     assert table("(a)").load("").load("a\n", "-H") == []
 

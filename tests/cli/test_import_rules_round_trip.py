@@ -17,9 +17,9 @@ TEXTS = [*AWKWARD, r"\x4", r"\x41 42", r"\N", r"a,\N,b", "a\\", r"a\"b", r"\134x
 TEXTS += ["=1+1", "'=1+1", "''@daily", "-Xmx2g", "'", "1'000", "1,5", "1,234", "# note", "(2 rows)", "{}", "Inf", ""]
 
 
-def random_table(table, chance, values_for):
+def random_table(table, chance, values_for, first=()):
     """A table and its rows, and an empty one of the same form. Some columns have only a few of the values."""
-    kinds = chance.sample(KINDS, len(KINDS))[: chance.choice([1, 2, len(KINDS), len(KINDS)])]
+    kinds = [*first, *chance.sample(KINDS, chance.choice([1, 2, len(KINDS), len(KINDS)]))]
     pools = [values_for(kind) for kind in kinds]
     pools = [chance.choice([pool, pool, chance.sample(pool, 2)]) for pool in pools]
     rows = [list(map(chance.choice, pools)) for _ in range(chance.choice([1, 5, 25]))]
@@ -39,6 +39,8 @@ def test_an_unedited_export_comes_back_exactly(table, chance, format):
 
 def fitting_values(kind):
     """Without its marks, an export may have only numbers for a column whose type names a number."""
+    if kind == "CHAR(5)":  # its quotes show that the numbers in a column without a type are numbers
+        return ["01067", "80331"]
     if kind in ("INTEGER", "REAL", "NUMERIC"):
         return [None, *NUMBERS]
     left_out = {r"a,\N,b", "" if kind in ("BYTEA", "UUID") else None}  # which suggests escapes, and which means NULL
@@ -48,14 +50,12 @@ def fitting_values(kind):
 @pytest.mark.parametrize("format", ["csv", "jsonl"])
 def test_a_pipe_or_a_copy_comes_back_exactly_or_is_refused_with_the_way_on(table, chance, format):
     for _ in range(8):
-        original, rows, again = random_table(table, chance, fitting_values)
+        original, rows, again = random_table(table, chance, fitting_values, ["CHAR(5)"])
         file = chance.choice(["-", f"copy.{format}"])
         data = original.dqshell("export", original.name, "-H", "-f", format).bytes
         if file != "-":
             data = original.export(f"t.{format}", "-H").read_bytes()
-            if format == "csv" and len(rows[0]) > 1:  # a copy does not tell a row of NULLs from a blank line
-                rows = [row for row in rows if set(row) != {None}]
-        done = again.run(data, "-H", file=file)
+        done = again.run(data, "-H", "-q", file=file)
         if done.code:
             assert (done.code, again) == (2, []), (done, data)
             again.load(data, "-H", *named_options(done)[0], file=file)

@@ -319,14 +319,13 @@ def test_12_a_column_without_a_type_gets_numbers_if_it_holds_some(table, chance,
 
 
 @pytest.mark.parametrize("format", ["csv", "tsv"])
-def test_12_an_empty_table_gets_numbers_that_are_written_as_by_export(table, format):
-    rows = [[7, "01067", "2.50"], [2.5, "10115", "3.25"]]
-    file = save([["a", "b", "c"], *rows], format)
-    assert table("(a, b, c)").load(file, "-H") == rows
-    assert table("(a, b, c)").load(file, "-H", "--types", "a=text,c=numeric") == [
-        ["7", "01067", 2.5],
-        ["2.5", "10115", 3.25],
-    ]
+def test_12_an_empty_table_gets_numbers_only_from_an_export(table, format):
+    rows = [[7, "007"], [2.5, "word"]]
+    file = table("(a, b)", rows).export(f"t.{format}", "-H")
+    assert table("(a, b)").load(file, "-H") == rows
+    file = save([["a", "b"], *rows], format)
+    assert table("(a, b)").load(file, "-H") == [["7", "007"], ["2.5", "word"]]
+    assert table("(a, b)").load(file, "-H", "--types", "a=numeric") == rows
 
 
 def test_13_an_empty_field_is_null_or_an_empty_text(table, chance):

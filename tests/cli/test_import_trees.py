@@ -45,7 +45,7 @@ def test_the_bad_record_is_blamed_and_not_one_whose_parent_comes_later(tables, s
     staff({600: bad})
     done = tables.load("csv")
     assert (done.code, done.first) == (1, Facts("line 600"))
-    assert "leave out" not in done.stderr  # --skip would also leave out the good records before it
+    assert "leave out line" not in done.stderr  # --skip would also leave out the good records before it
     skip = rows(tables)
     assert not skip or f"--skip {skip}`" in done.stderr
     staff({})

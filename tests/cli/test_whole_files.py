@@ -79,8 +79,8 @@ def test_the_users_own_table_gets_no_column_for_a_key(run, database, tmp_path) -
     run(database, "CREATE TABLE t (id)")
     (tmp_path / "t.jsonl").write_text('{"id": 1}\n{"id": 2, "a c": 3}\n')
     done = run("import", database, "t.jsonl", "--table", "t")
-    assert (done.code, done.stderr) == (1, Facts("line 2", "'a c'", "--skip 1")), done
-    assert run(database, "SELECT * FROM t").stdout == "1\n"
+    assert (done.code, done.stderr) == (1, Facts("line 2", "'a c'", "nothing was imported")), done
+    assert run(database, "SELECT * FROM t").stdout == ""
 
 
 def test_blank_columns_left_of_a_table_in_a_sheet_are_not_part_of_it(run, database) -> None:

@@ -13,7 +13,7 @@ the rule of tsv applies to these. The types that each column has are noted on th
 """
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
 from ...render.renderer import Page
@@ -58,8 +58,12 @@ class ExportedColumns:
             marks_numbers = place in self._marks_numbers
             if self._marks and (_has_lookalike(lines) if marks_numbers else "\\" in lines and "\n\\x" in lines):
                 needs_mark = is_lookalike if marks_numbers else is_like_a_blob
-                columns[place] = [
-                    MarkedText(cell) if type(cell) is str and needs_mark(cell) else cell for cell in column
-                ]
+                columns[place] = _with_marks(column, needs_mark, len(types) == 1 and marks_numbers)
                 has_marks = True
         return list(zip(*columns, strict=True)) if has_marks else page
+
+
+def _with_marks(column: Sequence[Any], needs_mark: Callable[[str], object], may_be_codes: bool) -> list[Any]:
+    if may_be_codes and all(column) and (digits := "".join(column)).isascii() and digits.isdigit():  # a common case
+        return list(map(MarkedText, column))
+    return [MarkedText(cell) if type(cell) is str and needs_mark(cell) else cell for cell in column]

@@ -22,10 +22,10 @@ from ....sqltext.quoting import fold
 from ....wording import listed
 from ..column_kinds import converts_nothing, takes_blobs
 from ..lossy_values import named_columns
-from ..marked_texts import is_like_a_blob, is_lookalike
+from ..marked_texts import is_like_a_blob
 from .column_names import names_a_quantity, names_an_identifier
 from .column_values import ColumnValues, Surveyed
-from .numbers import COMMA, PLAIN, POINT, ColumnNumbers, FileNumbers, Style, exported_as
+from .numbers import COMMA, PLAIN, POINT, ColumnNumbers, FileNumbers, Style
 from .plan import DETECTED, FileForm, ImportPlan
 from .table import TargetColumn, TargetTable
 
@@ -59,14 +59,18 @@ def choose_types(
     is_new, form = table is None, plan.form
     wanted = _wanted_types(columns, plan)
     has_types = len(form.stored_types) == len(columns) and not form.is_json
+    is_like_export = form.has_only_texts and (form.is_export or _has_marks(sample))
     undecided = {}
     for place, (column, kind) in enumerate(zip(columns, wanted, strict=True)):
         _obey(column, kind, is_new, form)
-        if kind == DETECTED and has_types:
-            _follow_export(column, form.stored_types[place], is_new, form)
-            continue
-        if kind == DETECTED:
-            _follow_first_fields(column, _first_fields(sample, place), is_new, form)
+        if _is_open(kind, is_new):
+            if has_types:
+                _follow_export(column, form.stored_types[place], is_new, form)
+                continue
+            if is_new:
+                _follow_first_fields(column, sample, place, form)
+            elif column.is_empty:
+                column.holds_numbers = column.keeps_notation = is_like_export
         if kind in (DETECTED, "numeric") and (is_new or column.reads_numbers):
             undecided[place] = ColumnNumbers()
     if surveyed is not None and undecided:
@@ -76,8 +80,14 @@ def choose_types(
         _Choice(plan, values.has_nulls, detected).choose(columns, undecided, table, console)
 
 
-def _first_fields(sample: Sequence[Sequence[str]], place: int) -> list[str]:
-    return [row[place] for row in sample if len(row) > place and row[place]]
+def _is_open(wanted: str, is_new: bool) -> bool:
+    """Whether --types leaves it to the file if a column gets numbers."""
+    return wanted == DETECTED or (wanted == "blob" and not is_new)
+
+
+def _has_marks(sample: Sequence[Sequence[str]]) -> bool:
+    """Whether the file marks texts that look like numbers or blobs, so that a number without a mark is a number."""
+    return any(isinstance(field, MarkedText) for row in sample for field in row)
 
 
 def _obey(column: TargetColumn, wanted: str, is_new: bool, form: FileForm) -> None:
@@ -101,15 +111,14 @@ def _follow_export(column: TargetColumn, types: set[type], is_new: bool, form: F
     column.holds_numbers = column.keeps_notation = converts_nothing(column.kind) and bool(types & {int, float})
 
 
-def _follow_first_fields(column: TargetColumn, fields: Sequence[str], is_new: bool, form: FileForm) -> None:
-    """Decide what a column gets if the table has no value that would show it."""
-    if is_new and column.reads_blobs is None and not (fields and all(map(is_like_a_blob, fields))):
+def _follow_first_fields(column: TargetColumn, sample: Sequence[Sequence[str]], place: int, form: FileForm) -> None:
+    """Decide whether a new column may have blobs, and whether something suggests that it has identifiers or lists."""
+    fields = [row[place] for row in sample if len(row) > place and row[place]]
+    if column.reads_blobs is None and not (fields and all(map(is_like_a_blob, fields))):
         column.reads_blobs = False  # among other texts, hex digits are a text
-    column.may_be_identifier = is_new and _may_be_identifier(column, fields, form)
-    if column.is_empty and form.has_only_texts and (form.has_marked_texts or form.is_export):
-        numbers = [field for field in fields if not isinstance(field, MarkedText) and is_lookalike(field)]
-        is_like_export = all(exported_as(field) is not None or is_like_a_blob(field) for field in numbers)
-        column.holds_numbers = column.keeps_notation = is_like_export or form.is_export
+    is_quoted = bool(fields) and all(isinstance(field, MarkedText) for field in fields)
+    is_quoted = is_quoted and not names_a_quantity(column.name)
+    column.may_be_identifier = form.is_export or is_quoted or names_an_identifier(column.name)
 
 
 def _has_commas(table: TargetTable, column: TargetColumn, numbers: ColumnNumbers) -> bool:
@@ -128,12 +137,6 @@ def _wanted_types(columns: Sequence[TargetColumn], plan: ImportPlan) -> list[str
             raise InterfaceError(f"--types: the file has no column {name!r}", advice=advice)
     usual = plan.usual_type if plan.form.has_only_texts else DETECTED
     return [named.get(fold(name), usual) for name in names]
-
-
-def _may_be_identifier(column: TargetColumn, fields: Sequence[str], form: FileForm) -> bool:
-    """Whether something suggests that a new column has identifiers or lists: its name, or how `export` writes texts."""
-    is_quoted = bool(fields) and all(isinstance(field, MarkedText) for field in fields)
-    return form.is_export or names_an_identifier(column.name) or (is_quoted and not names_a_quantity(column.name))
 
 
 class _Choice:

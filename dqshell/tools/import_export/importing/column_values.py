@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from itertools import batched, islice
+from typing import Any
 
 from ....errors import DataError
 from ....system.interrupts import raise_if_interrupted
@@ -42,7 +43,7 @@ class ColumnValues:
         with surveyed() as records:
             deque(islice(records, self._skipped), maxlen=0)
             for fields in fields_in_bulk(records, self._width, partial(self._if_whole, records)):
-                self.has_nulls = self.has_nulls or None in fields
+                self.has_nulls = self.has_nulls or (not all(fields) and None in fields)
                 self._see(fields)
                 if not self._left:
                     return
@@ -56,7 +57,10 @@ class ColumnValues:
         raise_if_interrupted()
         null = self._null
         for place, numbers in list(self._left.items()):
-            numbers.see([field for field in fields[place :: self._width] if field is not None and field != null])
+            texts: Sequence[Any] = fields[place :: self._width]
+            if null is not None or not all(texts):
+                texts = [text for text in texts if text is not None and text != null]
+            numbers.see(texts)
             if numbers.is_text and place in self._detected:
                 del self._left[place]
 

@@ -28,6 +28,8 @@ from ..marked_texts import is_like_a_blob, is_lookalike
 from . import records
 from .records import Readable, RecordsInLines, text_of
 
+_APOSTROPHE_BEFORE_SIGN = re.compile(rb"'[^0-9A-Za-z]").search  # as before a formula, but not as in O'Neil
+
 type Field = str | None
 type Record = tuple[int, list[Field]]  # the line in which it begins, and its fields
 
@@ -162,7 +164,7 @@ class DelimitedRecords(RecordsInLines):
     def _with_nulls(self, fields: list[Field], text: str) -> list[Field]:
         """Replace empty fields by None, unless they are quoted. `text` has the fields as they are in the file."""
         fields = self._with_marks(fields, text) if self.marks_blobs and self.quote else fields
-        if not (self.has_nulls and "" in fields):
+        if not self.has_nulls or all(fields):
             return fields
         if not (self.quote and self._may_have_empty_quotes(text)):
             return [field or None for field in fields]
@@ -190,7 +192,7 @@ class DelimitedRecords(RecordsInLines):
         if self.quote and self.quote in joined:
             return self._take_quoted(most, width)
         if b"\r" in joined and not self._is_ascii:
-            lines = [line.rstrip(b"\r") for line in lines]
+            lines = list(map(bytes.rstrip, lines, repeat(b"\r")))
             joined = self._column.join(lines)
             if b"\r" in joined:
                 return None
@@ -227,6 +229,7 @@ class DelimitedRecords(RecordsInLines):
         # An empty line goes first, or a byte order mark at the beginning of a field would be dropped.
         text = self._separators.row.encode().join([b"", *self._lines.peek(lines), b""])
         before = self._lines.skip(lines) - 2
+        self.took_plain_fields = b"\\" not in text and not _APOSTROPHE_BEFORE_SIGN(text)
 
         @cache
         def read_again() -> list[Record]:

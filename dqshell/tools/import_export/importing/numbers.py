@@ -147,7 +147,7 @@ class ColumnNumbers:
     def see(self, texts: Sequence[str]) -> None:
         """Take in more values. Only one of each shape is examined: 12.5 stands for 47.1, but not for 07.1 or 47.0."""
         lines = "\n".join(["", *texts, ""])
-        if len(self._distinct) <= _MAX_VERSIONS:
+        if len(self._distinct) <= _MAX_VERSIONS and ("." in lines or "," in lines):
             self._distinct.update(texts)
         ends_marked = lines.replace("Z", "z").replace("\n0", "\nZ").replace("\n-0", "\n-Z").replace("0\n", "Z\n")
         shapes = ends_marked.translate(_TO_SHAPE).split("\n")[1:-1]

@@ -40,6 +40,7 @@ class Records:
     quote = b""  # the character that may enclose a field
     doubts_backslashes = False  # a record with a backslash is bad, because that may be an escape
     marks_blobs = marks_numbers = False  # a quoted field that looks like a blob, or like a number, is a MarkedText
+    took_plain_fields = False  # no field of the last Pack from `take` has the mark of a formula, or a backslash
     skips_separators = False  # a line of nothing but separators is blank, too, as when a spreadsheet has saved it
 
     def __iter__(self) -> Iterator[Record]:

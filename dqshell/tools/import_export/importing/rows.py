@@ -45,13 +45,13 @@ _SAFE_DIGITS = 15  # an integer with at most so many digits is stored exactly, e
 _INFINITIES = ("inf", "infinity")  # as sqlite3 and PostgreSQL write it
 
 # For the lines of a column (see `as_lines`). The first two match only numbers that are stored exactly.
-_INTEGERS = re.compile(r"\n(?:-?[0-9]{1,18}\n)*").fullmatch
+_INTEGERS = re.compile(r"\n(?:-?+[0-9]{1,18}+\n)*+").fullmatch
 _SIMPLE_NUMBERS = {
-    mark: re.compile(rf"\n(?:-?[0-9]{{1,{_SAFE_DIGITS}}}(?:\n|[{mark}][0-9]+(?:\n|[eE][-+]?[0-9]+\n)))*").fullmatch
+    mark: re.compile(rf"\n(?:-?+[0-9]{{1,{_SAFE_DIGITS}}}+(?:\n|[{mark}][0-9]++(?:\n|[eE][-+]?[0-9]+\n)))*+").fullmatch
     for mark in ".,"
 }
 _EXPORTED_NUMBERS = re.compile(
-    r"\n(?:(?:0|-?[1-9][0-9]{0,17}|-?(?:0|[1-9][0-9]{0,7})\.(?:0|[0-9]{0,6}[1-9]))\n)*"
+    r"\n(?:(?:0|-?[1-9][0-9]{0,17}|-?(?:0|[1-9][0-9]{0,7})\.(?:0|[0-9]{0,6}[1-9]))\n)*+"
 ).fullmatch
 _MAY_HAVE_NUMBER = re.compile(r"\n[^\S\n]*[-+]?[0-9.]+[eE\s]").search
 
@@ -100,6 +100,8 @@ class RowMaker:
         self.width = len(columns)
         self._null = null
         self._is_new = is_new
+        # Whether a field may be a MarkedText without looking like a blob.
+        self._may_have_marks = form.format in ("tsv", "xlsx") or any(column.holds_numbers for column in columns)
         self.padded = 0  # how many records of csv or tsv were filled with NULLs
         self._has_met_bad = False  # whether a chunk has had a bad record
         self._is_typed = not form.has_only_texts
@@ -146,7 +148,8 @@ class RowMaker:
         if not may_wait and (self._objects is not None or self.records.at_hand() < number):
             return None
         if taken := self.records.take(number, self.width):
-            return self._chunk(taken.count, taken.origin, partial(self._converted, taken))
+            convert = partial(self._converted, taken, self.records.took_plain_fields)
+            return self._chunk(taken.count, taken.origin, convert)
         records = list(islice(self.records, few)) if may_wait else []
         return self._chunk(len(records), records.__getitem__, partial(self.pack_records, records)) if records else None
 
@@ -166,20 +169,23 @@ class RowMaker:
         fields = list(chain.from_iterable(map(self.fields, records)))
         return self._converted(Pack(fields, self.width, records.__getitem__))
 
-    def _converted(self, taken: Pack) -> Pack:
+    def _converted(self, taken: Pack, is_plain: bool = False) -> Pack:
         """Convert the fields of a pack to values of the right types. Raises DataError."""
         fields = taken.values
-        lines = self._lines(fields)
+        lines = "" if is_plain else self._lines(fields)
         if not self._is_typed and "'" in lines and "\n'" in lines:
             fields = [unmarked(field) if isinstance(field, str) else field for field in fields]
-        values = self._with_blobs(fields) if "\\" in lines and "\n\\x" in lines else fields
-        pack = Pack(_without_marks(self._values(values)), self.width, taken.origin, taken.bytes_in_file)
+        has_hex = "\\" in lines and "\n\\x" in lines
+        values = self._values(self._with_blobs(fields) if has_hex else fields)
+        if has_hex or self._may_have_marks:
+            fields, values = _without_marks(fields), _without_marks(values)
+        pack = Pack(values, self.width, taken.origin, taken.bytes_in_file)
         if self.lookalikes:
-            self.lookalikes.add_to(pack, _without_marks(fields))
+            self.lookalikes.add_to(pack, fields)
         return pack
 
     def _lines(self, fields: Sequence[Value]) -> str:
-        return as_lines([field for field in fields if type(field) is str] if self._is_typed else fields)
+        return as_lines([field for field in fields if isinstance(field, str)] if self._is_typed else fields)
 
     def _with_blobs(self, fields: Sequence[Value]) -> list[Value]:
         """Raises BlobInDoubt."""
@@ -233,6 +239,8 @@ class RowMaker:
             values[place :: self.width] = _exported_numbers(values[place :: self.width], self._is_typed)
         for place, convert in self._converters.items():
             column_values = values[place :: self.width]
+            if convert is _storable and int not in set(map(type, column_values)):
+                continue
             if place in self._dates and not _MAY_HAVE_NUMBER(as_lines(column_values)):  # any other text stays as it is
                 values[place :: self.width] = [text or convert(text) for text in column_values]
             else:
@@ -267,14 +275,16 @@ def _unless_default(convert: Convert) -> Convert:
 
 def _numbers(texts: list[Any], column: TargetColumn) -> list[Value]:
     """What `_number` makes of each of these fields, but much faster if all are simple numbers or NULL."""
-    if "" in texts and not column.takes_texts:
-        texts = [None if text == "" else text for text in texts]
     present = list(filter(None, texts))
+    if len(present) < len(texts) and "" in texts and not column.takes_texts:
+        texts = [None if text == "" else text for text in texts]
     if lines := _one_in_each_line(present):
         mark = column.style.mark
         if not is_for_floats(column.kind) and _INTEGERS(lines):
             return texts
         if not _doubts_points(column) and _SIMPLE_NUMBERS[mark](lines):
+            if mark == "." and lines.count(".") == len(texts):  # each has a point
+                return list(map(float, texts))
             return [float(text.replace(mark, ".")) if text and mark in text else text for text in texts]
     return [_number(text, column) for text in texts]
 

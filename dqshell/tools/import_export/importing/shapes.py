@@ -19,7 +19,7 @@ from .records import Readable, Record, blocks
 from .rows import RowMaker
 from .table import TargetColumn
 
-_BLOB, _OTHER = b"\1", b"\2"  # stand for \x, and for any byte that is no separator, quote or line end
+_BLOB = b"\0"  # stands for \x in an outline
 
 
 class WrongShape(DataError):
@@ -39,31 +39,38 @@ def is_regular(
     quotes is no blob.
     """
     separator, quote = separators.column.encode(), separators.quote.encode()
-    table = bytes(byte if byte in separator + quote + b"\n" + _BLOB else ord(_OTHER) for byte in range(256))
-    ignored = b"\r " if separators.has_blanks and separator != b" " else b"\r"
-    outlines = set()
+    others = bytes(set(range(256)).difference(separator + b"\n" + _BLOB))
+    bounds = re.escape(separator + quote) + (b" " if separators.has_blanks else b"")
+    has_stray_quote = re.compile(rb"%b(?:[^%b\r\n]|(?<=[^%b\n].))" % (re.escape(quote), bounds, bounds)).search
+    outlines: set[bytes] = set()
     rest = b""  # the beginning of a record whose quotes are open at the end of a block
     for block, _ in blocks(file, b"\n"):
-        text = block.split(b"\n", skipped)[-1]
+        text = b"".join([b"\n", rest, block.split(b"\n", skipped)[-1], b"\n"])
         skipped = 0
         if b"\\" in text:
             text = text.replace(b"\\x", _BLOB)
             text = text.replace(quote + _BLOB, _BLOB + quote) if quote and not has_marks else text
-        text = b"\n" + rest + text.translate(table, ignored) + b"\n"
         if quote and quote in text:
-            parts = text.split(quote)
-            text, rest = quote.join(parts[::2]), b""  # one quote remains of each quoted part
-            if _OTHER + quote in text or quote + _OTHER in text:
+            text, rest = _outside_of_quotes(text, quote)
+            if has_stray_quote(text):
                 return False
-            if len(parts) % 2 == 0:
-                text, _, rest = text.rpartition(b"\n")
-                text, rest = text + b"\n", rest + quote
         if extra > 0:
-            text = text.replace(separator * extra + b"\n", b"\n")
-        if b"\n\n" in text:
-            text = re.sub(b"\n\n+", b"\n", text)
-        outlines.update(text.translate(None, _OTHER + quote).split(b"\n")[1:-1])
+            text = text.replace(b"\r", b"").replace(separator * extra + b"\n", b"\n")
+        outline = text.translate(None, others)
+        if b"\n\n" in outline:  # a line is blank, or has a single field
+            outline = re.sub(rb"\n[\r\n]+", b"\n", text).translate(None, others)
+        outlines.update(outline.split(b"\n")[1:-1])
     return not rest and all(_is_usual(outline.split(separator), columns) for outline in outlines)
+
+
+def _outside_of_quotes(text: bytes, quote: bytes) -> tuple[bytes, bytes]:
+    """The lines of whole records, with one quote for each quoted part; and the last record, if its quotes are open."""
+    parts = text.split(quote)
+    outside = quote.join(parts[::2])
+    if len(parts) % 2:
+        return outside, b""
+    lines, end, last = outside.rpartition(b"\n")
+    return lines + end, last + quote
 
 
 def _is_usual(fields: Sequence[bytes], columns: Sequence[TargetColumn]) -> bool:
