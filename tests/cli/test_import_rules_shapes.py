@@ -31,6 +31,8 @@ def test_a_column_that_only_short_rows_fill_is_numeric(table):
         ("id,name\n1,Ann\n2,Bob\nEnd of report\n", "not a number"),
         ("name,id,note\nAnn,1,x\nBob,2,y\nTotal,n/a\n", "not a number"),
         ("name,id\nAnn,1\nBob,2\n(2 rows)\n", "footer"),
+        ("name,id\nAnn,1\nBob,2\nSource: the census\n", "footer"),
+        ("name,id\nAnn,1\nBob,2\n=====\n", "footer"),
         ("name,id\nAnn,1\nBob,2\n# the end\n", "comment"),
         ("name,id\nAnn,1\nBob,2\nCy", "cut off"),
         ("name\tid\nAnn\t1\n\\N\t2\nCy", "cut off"),
@@ -42,6 +44,11 @@ def test_a_short_record_that_is_no_row_stays_bad(table, text, reason):
     assert (done.code, done.stderr, t.columns) == (1, Facts("line 4", reason, "nothing was imported"), {})
     assert t.rejected(text, "-H") == [4]
     assert t.sql("SELECT id FROM {t}") == [(1,), (2,)]
+
+
+def test_a_single_field_is_a_row_unless_a_blank_line_sets_it_apart(table):
+    assert table().load("name,id\nAnn,1\nBob\n") == [["Ann", 1], ["Bob", None]]
+    assert table().rejected("name,id\nAnn,1\nBob,2\n\nAll figures are estimates\n") == [5]
 
 
 @pytest.mark.parametrize("before", [0, 1500])

@@ -96,6 +96,7 @@ class DelimitedRecords(RecordsInLines):
         self._fields = self._split() if self._is_ascii else csv.reader(self._texts(), **separators.options)
 
     def __next__(self) -> Record:
+        first = self._lines.number
         while True:
             line = self._lines.number
             if self._parts:  # the record begins in the line that was read last
@@ -114,6 +115,8 @@ class DelimitedRecords(RecordsInLines):
         text = whole.rstrip("\r\n")
         if len(text) == len(whole):
             self._unended = line
+        if line > first and len(fields) == 1:
+            self._set_apart.add(line)
         if self._is_over:  # csv reads beyond the last line only if a quote is still open
             opened = line + "".join(map(str, fields[:-1])).count("\n")
             problem = f"the file ends inside quotes that begin in line {opened}"

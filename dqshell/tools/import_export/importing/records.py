@@ -28,7 +28,8 @@ class Readable(Protocol):
 
 
 _READ_BYTES = 1 << 18
-_REMARK = re.compile(r"#|\(\d+ .+\)$").match  # as the (2 rows) of psql
+_REMARK = re.compile(r"#|\(\d+ .+\)$|\w+: |\W+$").match  # such as "(2 rows)", "Source: UN" and "====="
+_IS_REMARK = "the line looks like a footer or a comment"
 RECORDS_AT_ONCE = 1000
 MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
 
@@ -53,9 +54,9 @@ class Records:
         """The fields of a record, in their order; () in a format that has no such fields. Raises DataError."""
         return ()
 
-    def is_unended(self, line: int) -> bool:
-        """Whether the record that begins in this line is the last one, and has no line end."""
-        return False
+    def oddity(self, line: int) -> str:
+        """What the surroundings of the short record in this line show against its being a row; "" if nothing."""
+        return ""
 
     def at_hand(self) -> int:
         """The number of lines that are in memory already. Taking fewer than that never waits for the file."""
@@ -76,9 +77,12 @@ class RecordsInLines(Records):
     def __init__(self, file: Readable, separator: bytes = b"\n") -> None:
         self._lines = LineReader(file, separator)
         self._unended = 0  # the line in which a record without a line end begins
+        self._set_apart: set[int] = set()  # the lines below a blank one that have a single field
 
-    def is_unended(self, line: int) -> bool:
-        return line == self._unended
+    def oddity(self, line: int) -> str:
+        if line == self._unended:
+            return "the file ends without a line end, so it may be cut off"
+        return _IS_REMARK if line in self._set_apart else ""
 
     def skip_lines(self, number: int) -> None:
         for _ in range(number):
@@ -98,8 +102,8 @@ class BehindMargin(Records):
     def __next__(self) -> Record:
         return next(self._records)
 
-    def is_unended(self, line: int) -> bool:
-        return self._records.is_unended(line)
+    def oddity(self, line: int) -> str:
+        return self._records.oddity(line)
 
     def fields(self, record: Record) -> Sequence[Any]:
         fields = self._records.fields(record)
@@ -110,11 +114,7 @@ class BehindMargin(Records):
 
 def why_no_row(records: Records, line: int, fields: Sequence[str | None]) -> str:
     """What shows that a short record is no row which has left out its last fields; "" if nothing does."""
-    if records.is_unended(line):
-        return "the file ends without a line end, so it may be cut off"
-    if len(fields) == 1 and _REMARK(fields[0] or ""):
-        return "the line looks like a footer or a comment"
-    return ""
+    return _IS_REMARK if len(fields) == 1 and _REMARK(fields[0] or "") else records.oddity(line)
 
 
 def fields_in_bulk(
