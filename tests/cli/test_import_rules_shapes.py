@@ -21,6 +21,15 @@ def test_short_rows_get_nulls_in_a_new_table(table, separator, file):
     assert t == [[*row, None, None, None][:4] for row in rows]
 
 
+def test_an_import_with_short_rows_is_repeated_and_not_resumed(table):
+    text, t = "n,note\n1,x\nn/a,y\n3\n", table()
+    done = t.run(text, "--types", "n=numeric")
+    assert (done.code, done.stderr, t) == (1, Facts("line 3", "drop the table"), [[1, "x"]])
+    assert "--skip" not in done.stderr
+    t.sql("DROP TABLE {t}")
+    assert t.load(text, *named_options(done)[0]) == [["1", "x"], ["n/a", "y"], ["3", None]]
+
+
 def test_a_column_that_only_short_rows_fill_is_numeric(table):
     assert table().load("a,n,note\nx,1\ny,2\n") == [["x", 1, None], ["y", 2, None]]
 

@@ -117,6 +117,10 @@ class DelimitedRecords(RecordsInLines):
             self._unended = line
         if line > first and len(fields) == 1:
             self._set_apart.add(line)
+        return self._checked(line, fields, text)
+
+    def _checked(self, line: int, fields: list[Field], text: str) -> Record:
+        """The record with these fields, which are Misquoted if its `text` shows a problem."""
         if self._is_over:  # csv reads beyond the last line only if a quote is still open
             opened = line + "".join(map(str, fields[:-1])).count("\n")
             problem = f"the file ends inside quotes that begin in line {opened}"

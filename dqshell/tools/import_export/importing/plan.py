@@ -38,6 +38,7 @@ class FileForm:
     is_export: bool = False  # `export` has marked it as its own, and it has not been edited (see ../marks.py)
     stored_types: Sequence[set[type]] = ()  # of such an export: the types that each column had, if it has noted them
     has_marked_texts: bool = False  # quotes around a field that looks like a blob or a number show that it is a text
+    has_short_rows: bool = False  # some leave out their last fields, which only a new table accepts
     skip_lines: int = 0  # lines above the table
     sheet: str = ""  # its name or number; in JSON, the key of the records
 

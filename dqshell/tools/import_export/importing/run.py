@@ -220,7 +220,7 @@ class Import:
         if self._has_created_table and is_empty:
             return self._without_table(error)
         if bulk is not None:
-            error = self._loader.with_progress(error)
+            error = self._with_way_on(error)
         if advice := self._option_for(cause):
             error = error.amended(advice=f"{error.advice} {advice}".lstrip())
         if line := self._rejects.first_missing:
@@ -229,6 +229,14 @@ class Import:
                 detail=f"the rejected records from line {line} on could not be saved in {self._plan.reject}",
                 advice=f"{advice} {error.advice}".rstrip(),
             )
+        return error
+
+    def _with_way_on(self, error: Error) -> Error:
+        """The error of a load, with how far it came, and how to go on."""
+        error = self._loader.with_progress(error)
+        if self._plan.form.has_short_rows:
+            again = f"So drop the table {self._table.shown}, and run the import again from the beginning."
+            return error.amended(advice=f"The file has short rows, which only a new table accepts. {again}")
         return error
 
     def _option_for(self, cause: Error | Cancelled) -> str:

@@ -218,6 +218,7 @@ class Survey:
             batches = map(fields_of, islice(first, skipped, None))
         settle_blobs(columns_with_blobs(batches, layout.columns), self._existing, plan)
         if rows.padded:
+            self._form.has_short_rows = True
             have = plural(rows.padded, "has", "have")
             self._console.notice(f"{counted(rows.padded, 'row')} {have} too few fields, so the last columns get NULL")
 
