@@ -134,7 +134,7 @@ def test_colons_or_blanks_in_each_line_do_not_silently_give_one_column(table, se
 
 @pytest.mark.parametrize(
     "lines",
-    [["time", "12:30:00", "13:00:05"], ["full name", "Ada Lovelace", "Alan Turing"], ["host:port", "a:1", "b:2"]],
+    [["time", "12:30:00", "13:00:05"], ["full name", "Ada Lovelace", "Alan Turing"], ["key:value", "a:x", "b:y"]],
 )
 def test_other_single_columns_need_no_option(table, lines):
     assert table().load("\n".join(lines), "-H") == [[line] for line in lines[1:]]

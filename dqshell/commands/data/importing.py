@@ -109,7 +109,8 @@ _OPTIONS_TO_REPEAT = """
     type=ValueKind("detected|text|numeric|decimal-point|decimal-comma|blob"),
     multiple=True,
     help="say what all columns have. decimal-point is for 1,234.5, decimal-comma for 1.234,5, and blob for hex "
-    "digits as `export` writes them. For single columns, give a list such as price=numeric,zip=text  [default: to detect the types]",
+    "digits as `export` writes them. For single columns, give a list such as price=numeric,zip=text  "
+    "[default: to detect the types]",
 )
 @click.option("--null", type=ValueKind("TEXT"), help="read a field that equals TEXT as NULL")
 @click.option(
