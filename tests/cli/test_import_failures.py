@@ -32,8 +32,8 @@ def has_table(sim: SimulatedCluster, name: str) -> bool:
 def test_a_bad_line_of_json_is_named_and_can_be_left_out(on_sim: Program, sim, line: str, fact: str) -> None:
     Path("t.jsonl").write_text(f'{{"a": 1}}\n{line}\n{{"a": 3}}\n')
     done = on_sim("import", "db", "t.jsonl", "--table", "t")
-    assert (done.code, done.stderr, sim.rows) == (1, Facts("line 2", fact, "1 row", "--skip 2"), [1])
-    assert (on_sim("import", "db", "t.jsonl", "--table", "t", "--skip", "2").code, sim.rows) == (0, [1, 3])
+    assert (done.code, done.stderr, sim.rows) == (1, Facts("line 2", fact, "`--on-error skip`"), [])
+    assert (on_sim("import", "db", "t.jsonl", "--table", "t", "--on-error", "skip").code, sim.rows) == (1, [1, 3])
 
 
 @pytest.mark.parametrize(
@@ -83,13 +83,13 @@ def test_dot_import_reads_rows_that_end_with_another_character(on_sim: Program, 
 
 @pytest.mark.parametrize(("hint", "rows"), [(0, [1, 2, 3]), (1, [1, 3])])
 @pytest.mark.parametrize(
-    ("file", "text"), [("my new.jsonl", '{"a": 1}\nBAD{"a": 2}\n{"a": 3}\n'), ("my new.csv", "a\n1\nBAD2\n3\n")]
+    ("file", "text"), [("my new.jsonl", '{"a": 1}\n{"a": BAD}\n{"a": 3}\n'), ("my new.csv", "a\n1\nBAD\n3\n")]
 )
 def test_the_hint_resumes_an_import_into_a_table_named_after_the_file(on_sim: Program, sim, file, text, hint, rows):
-    Path(file).write_text(text.replace("BAD", "7,"))
-    words = "import", "db", file, *(["--delimiter", ","] if file.endswith("csv") else [])
+    Path(file).write_text(text.replace("BAD", '"two"'))
+    words = "import", "db", file, "--types", "a=numeric"
     options = re.findall("`(.*?)`", on_sim(*words).stderr.partition("hint:")[2])[hint]
-    Path(file).write_text(text.replace("BAD", ""))
+    Path(file).write_text(text.replace("BAD", "2"))
     assert on_sim(*words, *shlex.split(options)).code == 0
     assert [a for (a,) in sim.sqlite.execute('SELECT a FROM "my new"')] == rows
 
