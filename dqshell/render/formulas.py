@@ -41,6 +41,7 @@ def marked_for_spreadsheets(texts: Sequence[str]) -> Sequence[str]:
 
 def marked_for_programs(texts: Sequence[str]) -> Sequence[str]:
     """The texts, of which only those get a mark that an import would take for marked."""
-    if "'" not in "".join(texts):
+    lines = "\n" + "\n".join(texts)
+    if "'" not in lines or "\n'" not in lines:  # the search for a single character is much faster
         return texts
     return [marked(text) if text.startswith("'") else text for text in texts]

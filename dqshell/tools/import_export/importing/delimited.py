@@ -17,7 +17,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
-from io import BytesIO
+from io import BytesIO, StringIO
 from itertools import chain, islice, repeat
 from typing import Any
 
@@ -197,7 +197,7 @@ class DelimitedRecords(RecordsInLines):
         if not lines or self._parts or self._separators.has_blanks or self._has_exceptions(lines, joined, width):
             return None
         if self.quote and self.quote in joined:
-            return self._take_quoted(most, width)
+            return self._take_quoted(lines, most, width)
         if b"\r" in joined and not self._is_ascii:
             lines = list(map(bytes.rstrip, lines, repeat(b"\r")))
             joined = self._column.join(lines)
@@ -217,18 +217,20 @@ class DelimitedRecords(RecordsInLines):
         has_blank_row = self.skips_separators and (blank in lines or blank + b"\r" in lines)
         return has_blank_row or (self.doubts_backslashes and b"\\" in joined)
 
-    def _take_quoted(self, most: int, width: int) -> Pack | None:
-        """Do what `take` does, for lines with quotes, where a record may span several of them."""
-        texts = (line.decode("utf-8", "surrogateescape") + "\n" for line in self._lines.rest())
-        reader = csv.reader(texts, strict=True, **self._separators.options)
+    def _take_quoted(self, lines: list[bytes], most: int, width: int) -> Pack | None:
+        """Do what `take` does, for lines with quotes, where a record may span several, and so need more."""
+        text = text_of(b"\n".join([*lines, b""]))
+        more = (text_of(line) + "\n" for line in islice(self._lines.rest(), len(lines), None))
+        reader = csv.reader(chain(StringIO(text, newline="\n"), more), strict=True, **self._separators.options)
         try:
             rows = list(islice(reader, most))
         except csv.Error:  # malformed, or not complete yet
             return None
         if set(map(len, rows)) != {width} or (self.skips_separators and [""] * width in rows):
             return None
-        joined = self._column.join(self._lines.peek(reader.line_num))
-        fields = self._with_nulls(list(chain.from_iterable(rows)), text_of(joined))
+        fields: list[Field] = list(chain.from_iterable(rows))
+        if self.marks_numbers or "\\" in text or reader.line_num > len(lines) or not all(fields):  # quotes may matter
+            fields = self._with_nulls(fields, text_of(self._column.join(self._lines.peek(reader.line_num))))
         return self._pack(fields, width, reader.line_num)
 
     def _pack(self, fields: list[Field], width: int, lines: int) -> Pack:
