@@ -296,8 +296,7 @@ def test_a_target_that_was_demoted_meanwhile_is_refused_and_somebody_else_does_w
     fresh_cluster: ClusterFactory,
 ) -> None:
     cluster = fresh_cluster(latency_ms=UNHURRIED_MS)
-    # The statements of `keep_busy` outlast the refused transfer, and on a busy machine the default wait for the lock.
-    target = Target(cluster.addresses, Network(), wait=60)
+    target = Target(cluster.addresses, Network())
     planned = plan(probe_nodes(cluster.addresses), None)
     assert planned.next_leader.id is not None
     with Connection.connect(planned.leader.address) as connection:

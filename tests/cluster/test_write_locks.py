@@ -7,14 +7,17 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from threading import Event
+from unittest.mock import patch
 
 import pytest
 
-from dqshell.driver import Connection
+from dqshell.driver import SPARE, Connection
 from dqshell.driver.node.restart_marker import RestartMark, set_mark
-from tests.aftermath.client import BUSY, EXEC_SQL, Failure
+from dqshell.errors import Abandoned
+from tests.aftermath.client import ASSIGN, BUSY, EXEC_SQL, Failure
 from tests.cluster.reboots import term_of
 from tests.cluster.verdicts.scene import Scene
+from tests.driver.nodes import wait_until
 from tests.facts import Facts
 
 pytestmark = pytest.mark.servers(since="1.18.2")
@@ -144,6 +147,69 @@ def test_a_large_write_that_has_queued_up_behind_the_lock_does_not_fork_the_data
         for database in databases:
             with scene.client(database) as client:
                 assert client.query("SELECT max(v) FROM big") == [(0,)]
+
+
+@pytest.fixture
+def endless(monkeypatch):
+    """The statements that keep a lock busy would go on for minutes, as if the machine were very slow."""
+    monkeypatch.setattr("dqshell.cluster.leadership.busy_locks._MAX_SECONDS", 600)
+    monkeypatch.setattr("dqshell.cluster.leadership.busy_locks._STATEMENTS", "SELECT*FROM b;" * 10_000)
+
+
+@since_1_18_3
+def test_a_refused_transfer_frees_all_locks_and_leaves_the_heap_limit_as_it_was(scene, endless):
+    def demote():
+        with scene.client() as client:
+            client.ask(ASSIGN, scene.second.id, SPARE)
+
+    add_a_known_database(scene)
+    with scene.client("app") as app, scene.client("other") as other:
+        app.query(f"PRAGMA soft_heap_limit = {1 << 40}")
+        scene.on("transfer", before=demote)
+        done = scene.run("transfer", "--yes", scene.second)
+        assert (done.code, done.stderr) == (7, Facts("no longer among the voters")), done
+        assert (is_locked(app), is_locked(other)) == (False, False)
+        assert app.query("PRAGMA soft_heap_limit") == [(1 << 40,)]
+
+
+@since_1_18_3
+@pytest.mark.timing
+def test_the_lock_is_busy_for_as_long_as_a_handover_is_pending_and_free_after_it(scene):
+    """The leader gives up after 4.5 s. A node answers a request when it ends, so an idle lock has input."""
+    has_ended = []
+    transfer = Connection.transfer
+
+    @contextmanager
+    def stalled(protection):
+        def ask(*arguments):
+            try:
+                transfer(*arguments)
+            finally:
+                has_ended.append(not protection.locks.held["app"]._stream.is_quiet())
+
+        scene.cluster.pause(scene.second.number)
+        with patch.object(Connection, "transfer", ask):
+            yield
+
+    scene.during_handover(stalled)
+    done = scene.run("transfer", "--yes", "--timeout", "1", scene.second)
+    assert (done.stderr, has_ended) == (Facts("did not transfer"), [False]), done
+    with scene.client("app", scene.first) as client:
+        assert not is_locked(client)
+
+
+@since_1_18_3
+@pytest.mark.timing
+def test_without_an_answer_the_lock_lasts_until_its_time_is_up(scene, endless, monkeypatch):
+    def interrupt():
+        raise Abandoned("interrupted")
+
+    monkeypatch.setattr("dqshell.cluster.leadership.busy_locks._MAX_SECONDS", 2)
+    scene.on("transfer", before=interrupt)
+    with scene.client("app") as client:
+        scene.run("transfer", "--yes", "--wait", "0.2", scene.second)
+        assert is_locked(client)
+        wait_until(lambda: not is_locked(client), "the lock stays")
 
 
 def test_without_the_lock_each_command_exits_with_7_and_changes_nothing(scene):

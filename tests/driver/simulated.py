@@ -78,7 +78,7 @@ def held_up(*events: object, pages: int = 0) -> Fault:
     return Fault(list(events), pages=pages)
 
 
-_KILLS_TIME = "SELECT 1 FROM c WHERE i<0"  # how the statements of `WriteLocks.keep_busy` end
+_KILLS_TIME = "SELECT*FROM b"  # the statement that busy_locks.py repeats
 
 
 class Told(Listener):

@@ -11,7 +11,7 @@ them, the handover is "withheld": it is not requested. With --unsafe, a handover
 the node is marked for a restart first. A leader that is marked already hands over without the locks, because a new
 connection to a database may crash it (releases.DIES_OF_READERS).
 
-From 1.18.3 on, the locks last until the node has stepped down, even if dqshell is killed (see `WriteLocks.keep_busy`).
+From 1.18.3 on, the locks last until the node has stepped down, even if dqshell is killed (see busy_locks.py).
 
 On 1.18.2, our lock is a write transaction that would harm the node, too, so it must end before the next leader commits.
 We make the node end it: the request goes over the connection of the lock, followed by one that makes the node close
@@ -19,7 +19,7 @@ that connection (`_HangUp`). Only one connection can do that, so nothing protect
 """
 
 from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -35,6 +35,7 @@ from ..planning.known_databases import about_unprotected, databases_to_lock, lis
 from ..planning.policy import Policy
 from ..status.node import View
 from ..status.target import Target
+from .busy_locks import kept_busy
 from .write_locks import WriteLocks
 
 _BRIEF_WAIT_SECONDS = 5.0  # for the locks, if the handover goes ahead without them
@@ -89,6 +90,7 @@ class Protection:
     """
 
     release: Releases
+    network: Network
     locks: WriteLocks | None = None
     warning: str = ""
 
@@ -98,12 +100,13 @@ class Protection:
         `foresee` sends two requests together, and `transfer` then only reads the first answer. The 0 beside each
         request is the version of its layout.
         """
-        if self.locks is not None and not is_harmed_by_transfers(self.release):
-            self.locks.keep_busy()
-        elif self.locks is not None and self.locks.held:
-            [connection] = self.locks.held.values()
-            connection.foresee((messages.Transfer(server_id), 0), (_HangUp(""), 0))
-        connection.transfer(server_id, timeout)
+        with ExitStack() as stack:
+            if self.locks is not None and not is_harmed_by_transfers(self.release):
+                stack.enter_context(kept_busy(self.locks, self.network))
+            elif self.locks is not None and self.locks.held:
+                [connection] = self.locks.held.values()
+                connection.foresee((messages.Transfer(server_id), 0), (_HangUp(""), 0))
+            connection.transfer(server_id, timeout)
 
 
 def no_database(policy: Policy) -> Hindrance:
@@ -145,11 +148,11 @@ def protecting(
         if is_optional and is_harmed_by_transfers(release):
             marked = Hindrance(f"{leader.address} is marked for a restart", "Restart that node first.")
             raise marked.refusal(leader.address, is_optional)
-        yield Protection(release)
+        yield Protection(release, network)
         return
     if not needs_lock_for_handover(release):
         with _between_writes(view, network, listener, policy):
-            yield Protection(release)
+            yield Protection(release, network)
         return
 
     is_unsafe = policy.unsafe and not is_optional
@@ -168,7 +171,7 @@ def protecting(
         if hindrance is not None and (is_optional or not (is_unsafe or hindrance.is_lasting)):
             raise hindrance.refusal(leader.address, is_optional)
         warning = "" if hindrance is None else _mark(leader.address, release, hindrance, network)
-        yield Protection(release, locks, warning)
+        yield Protection(release, network, locks, warning)
 
 
 def _take_one(locks: WriteLocks, seconds: float, listener: Listener) -> Hindrance | None:
