@@ -4,6 +4,7 @@ transfer.py         chooses the next leader, and tries until the leadership has 
 handover.py         makes one such attempt
 old_leader.py       protects the node that hands over from the writes of its clients
 write_locks.py      holds the write locks for that
+busy_locks.py       keeps those locks until the leader has stepped down, or has refused
 transfer_guards.py  checks that the new leader serves
 elections.py        passes the leadership around, to show that the voters reach each other
 """

@@ -258,7 +258,7 @@ class _Move:
         """Hand over once. Returns None on success, or an error after which another attempt may help.
 
         If the lock is refused after an `earlier` handover has failed, it may still be our own (see
-        `WriteLocks.keep_busy`). So that failure is then raised as the cause.
+        busy_locks.py). So that failure is then raised as the cause.
         """
         try:
             self._gaps.append(hand_over(plan, self.target, self.listener, self.policy))

@@ -18,13 +18,9 @@ from ...driver import Connection, Network
 from ...driver.quirks.write_lock import take_write_lock, when_unlocked
 from ...errors.classes import Busy, ConnectionDropped, NoAnswer
 from ...system.deadline import Deadline
-from ...wire.messages import ExecSql
 
 _FURTHER_LOCKS_SECONDS = 0.5  # for all locks but the first. It doubles with each round
 _MIN_ANSWER_SECONDS = 1.0
-_BUSY_STATEMENTS = 120  # for all locks together, which gives the leader about 2 s to step down
-# Takes some 20 ms, and has no effect. It is short, because a node that steps down waits for a running statement.
-_BUSY = "WITH c(i) AS (VALUES (1) UNION ALL SELECT i+1 FROM c WHERE i<1e5) SELECT 1 FROM c WHERE i<0;"
 _QUIET_DATABASE_SECONDS = 1.0  # without a commit, after which a database counts as quiet
 
 
@@ -70,17 +66,6 @@ class WriteLocks:
             if limit is deadline:
                 limit = Deadline(min(further, deadline.left))
         return ""
-
-    def keep_busy(self) -> None:
-        """Give the node a request to work on for each lock. Only `close` may follow. This is for 1.18.3 and later.
-
-        A node that steps down closes its connections in turn. If it closes an idle one that has a lock, the next write
-        in the queue starts, and may reach its commit. A connection with a pending request is closed only after all
-        waiting writes were cancelled (server.c, state_cb; leader.c, leader__close). The node does not read from such a
-        connection either, so the lock lasts even if dqshell is killed.
-        """
-        for connection in self.held.values():
-            connection.foresee((ExecSql(0, _BUSY * max(_BUSY_STATEMENTS // len(self.held), 5)), 0))
 
     def release(self, but: str = "") -> None:
         for database in [database for database in self.held if database != but]:
