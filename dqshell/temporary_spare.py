@@ -1,7 +1,7 @@
 """Recognise the spare that a roll call adds to a cluster for a moment (see cluster/readiness/roll_call.py).
 
 It is no node, so each reader of a list of members leaves it out: that of a node's answer, of a log, and of a
-cluster.yaml, into which an application may have copied it.
+cluster.yaml or local.db, into which an application may have copied it.
 """
 
 from collections.abc import Iterable

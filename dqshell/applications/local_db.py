@@ -15,6 +15,7 @@ lazy import sqlite3
 lazy from urllib.parse import quote
 
 from ..data_directory.files import Folder, neighbour
+from ..temporary_spare import is_temporary
 lazy from ..system.scratch_folder import scratch_folder
 
 NAME = "local.db"
@@ -39,9 +40,14 @@ def opened(files: Folder) -> Iterator[str]:
 
 
 def raft_nodes(path: str) -> list[tuple[int, str, int, str]]:
-    """Id, address, role and name of each member in a local.db, voters first. Raises OSError."""
+    """Id, address, role and name of each member in a local.db, voters first. Raises OSError.
+
+    The application copies the temporary spare of a roll call into this table, too. That is left out.
+    """
     rows = query(path, "SELECT id, address, role, name FROM raft_nodes ORDER BY role, id")
-    return [(id, str(address), role, str(name or "")) for id, address, role, name in rows]
+    return [
+        (id, str(address), role, str(name or "")) for id, address, role, name in rows if not is_temporary(address, role)
+    ]
 
 
 def replace_raft_nodes(path: str, rows: Sequence[tuple[int, str, int, str]]) -> None:

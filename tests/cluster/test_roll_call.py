@@ -12,14 +12,18 @@ from contextlib import closing
 
 import pytest
 
+from dqshell import applications
 from dqshell.cluster.readiness.roll_call import call_roll
 from dqshell.cluster.status.target import Target
+from dqshell.data_directory.files import Folder
 from dqshell.driver import SPARE, Connection, Network, connect
 from dqshell.errors import OperationalError
+from dqshell.errors.classes import LeadershipLost
 from tests.aftermath.client import ADD, REMOVE, TRANSFER
 from tests.cli.program import Running, within
 from tests.cluster.reboots import term_of
 from tests.cluster.verdicts.scene import Scene
+from tests.config.machines import lxd
 from tests.driver.nodes import Notices, wait_until
 from tests.facts import Facts
 
@@ -156,6 +160,34 @@ def test_a_spare_that_cannot_be_removed_is_reported_with_its_cure(scene, monkeyp
     assert (scene.run(*CURE.split()[1:]).code, scene.roles) == (0, before)
 
 
+def test_a_removal_that_is_only_stored_is_not_taken_for_done(scene, monkeypatch, impatient):
+    """The leader no longer lists the spare, but its followers do, and one of them leads next."""
+    monkeypatch.setattr("dqshell.cluster.readiness.roll_call._REMOVAL_SECONDS", 3)
+    before, followers = scene.roles, (scene.second.number, scene.third.number)
+    scene.on("remove", before=once(lambda: list(map(scene.cluster.kill, followers))))
+    done = scene.run("undrain", "--wait", "0.5", "--timeout", "1", scene.third)
+    assert (done.code, done.stderr) == (7, Facts("may come back", CURE)), done
+    with scene.client(node=scene.first) as client:
+        assert client.roles() == before
+    scene.cluster.kill(scene.first.number)
+    for number in followers:
+        scene.cluster.start(number)
+    assert len(scene.roles) == 4
+    assert (scene.run(*CURE.split()[1:]).code, scene.roles) == (0, before)
+
+
+def test_an_addition_with_an_unknown_outcome_is_reported_unless_a_later_one_commits(scene):
+    def lose_the_answer():
+        if failures:
+            raise failures.pop()
+
+    scene.on("add", before=lose_the_answer)
+    for count, code in (1, 0), (1000, 7):
+        failures = [LeadershipLost("leadership lost") for _ in range(count)]
+        done = scene.run("undrain", "--wait", "1", scene.third)
+        assert (done.code, CURE in done.stderr) == (code, bool(code)), done
+
+
 @pytest.mark.parametrize("moment", ["after add", "before remove"])
 def test_ctrl_c_during_a_call_leaves_no_spare(scene, hears, moment):
     before = scene.roles
@@ -222,7 +254,7 @@ def test_no_member_is_removed_while_a_leftover_is_listed(scene, monkeypatch, imp
     leave_a_spare(scene)
     before = scene.roles
     monkeypatch.setattr(Connection, "remove", remove_only_members)
-    done = scene.run("remove", "--yes", "--force", "--wait", "0.5", scene.third)
+    done = scene.run("remove", "--yes", "--force", "--no-proof", "--wait", "0.5", scene.third)
     assert (done.code, done.stderr, scene.roles) == (7, Facts(CURE), before)
 
 
@@ -234,6 +266,13 @@ def test_health_names_a_leftover_with_a_cure_that_works(scene, impatient):
     assert (scene.run(*CURE.split()[1:], "--dry-run").code, LEFTOVER in scene.roles) == (0, True)
     assert (scene.run(*CURE.split()[1:]).code, scene.roles) == (0, before)
     assert (scene.run(*CURE.split()[1:]).code, scene.run("health").code) == (0, 0)
+
+
+def test_health_names_a_leftover_before_the_two_voters_that_it_may_have_caused(scene, impatient):
+    leave_a_spare(scene)
+    ask(scene, REMOVE, scene.third.id)
+    done = scene.run("-q", "health")
+    assert (done.code, done.stdout) == (6, Facts("temporary spare", CURE, "1 more problem")), done
 
 
 def test_health_does_not_name_the_spare_of_a_running_call(scene):
@@ -264,6 +303,14 @@ def test_a_leftover_in_a_cluster_yaml_is_not_asked(scene, tmp_path):
     file.write_text("".join(f"- ID: {id}\n  Address: {address}\n  Role: {role}\n" for id, address, role in members))
     done = within("-s", f"file://{file}", "nodes", "-f", "json")
     assert sorted(node["address"] for node in json.loads(done.stdout)) == sorted(scene.cluster.addresses)
+
+
+def test_a_leftover_in_the_local_db_of_lxd_is_neither_a_server_nor_a_member(tmp_path):
+    lxd(tmp_path, "", [ADDRESS, "n1.invalid:8443"])  # the first is a spare
+    application = next(one for one in applications.ALL if one.name == "lxd")
+    assert application.find_settings(str(tmp_path))["servers"] == "n1.invalid:8443"
+    members = application.local_members(Folder(application.data_directory(str(tmp_path))))
+    assert [member.address for member in members] == ["n1.invalid:8443"]
 
 
 def test_the_readers_of_a_data_directory_show_neither_a_call_nor_a_leftover(scene):

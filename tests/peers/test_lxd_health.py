@@ -230,3 +230,22 @@ def test_a_replaced_certificate_is_found_on_its_member_and_cured_as_advised(memb
         (home / f"{name}.old").rename(home / name)
     members.start(2)
     wait_until(lambda: members.dqshell("health", on=2).code == 0, "the old files have not cured it")
+
+
+def test_a_leftover_spare_in_local_db_is_no_server_and_has_one_cure(members):
+    wait_until(members.can_lose_a_member, "the cluster is not formed")
+    with members.bare_client() as connection:
+        connection.add(4711, "127.0.0.1:1")
+
+    def is_copied():
+        with closing(sqlite3.connect(members.running[1].home / "database/local.db")) as local:
+            return bool(local.execute("SELECT 1 FROM raft_nodes WHERE id = 4711").fetchall())
+
+    wait_until(is_copied, "LXD has not copied the spare")
+    assert len(json.loads(members.dqshell("nodes", "-f", "json").stdout)) == 3
+    problem = members.problem("")
+    assert (problem, "local.db" in members.dqshell("health").stdout) == (Facts("temporary spare"), False)
+    members.follow(problem)
+    assert members.is_green()
+    planned = members.dqshell("assign", "--dry-run", "--force", "m3", "spare")
+    assert (planned.code, planned.stdout) == (0, Facts("roll call")), planned

@@ -9,6 +9,7 @@ and go-dqlite counts it when it hands out the votes. Hence these rules:
 
 - A cluster of fewer than three members gets no roll call, because a third member changes who votes there.
 - Each call is short, and removes its spare whatever happens. To wait for a node that lags, the call is repeated.
+- A removal counts only when it is committed. A node's list shows it earlier, but the next leader may undo it.
 - The spare of another call is waited for. If it stays, it counts as a leftover, and is removed.
 - The library never calls the roll, because nobody would see a leftover. Nor does a command that only looks, unless its
   request for a copy could otherwise crash a follower.
@@ -21,7 +22,7 @@ leadership/elections.py).
 import logging
 from collections import Counter
 from collections.abc import Collection, Sequence, Sized
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from secrets import randbits
 from typing import NamedTuple
@@ -30,8 +31,8 @@ from ... import temporary_spare
 from ...driver import SPARE, Connection, Listener
 from ...driver.routing.countdown import Countdown
 from ...driver.routing.kept_connections import borrow
-from ...errors import DatabaseError, Refused
-from ...errors.classes import Cancelled
+from ...errors import DatabaseError, OutcomeUnknown, Refused
+from ...errors.classes import AdministrationFailed, Cancelled
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
@@ -51,6 +52,10 @@ _MAX_PAUSE_SECONDS = 10.0  # between two calls, while a node catches up
 _SLOW_CHANGE_SECONDS = 0.1
 _RHYTHM_TESTS = 2
 _CLEARING_CALLS = 3  # in a row, after a node's answers were lost, because a single call may miss that
+
+# libraft's messages for an id that is not listed, and for an address that is. It gives them only if its list of members
+# is committed, and has then stored nothing (raft_remove, raft_add).
+_UNKNOWN_ID, _ADDRESS_IN_USE = "server ID is not valid", "server address already in use"
 
 _HAS_NOT_STORED = "has not stored the latest changes"
 _ANSWERS_ARE_LOST = "gets the leader's messages, but its answers are lost"
@@ -93,8 +98,7 @@ def call_roll(addresses: Sequence[str], needed: int, target: Target, listener: L
     Raises NoLeader, and Refused if the cluster does not commit the changes.
     """
     countdown = Countdown(seconds, listener)
-    with reusing_connections(target) as reusing:
-        caller = _Caller(reusing, listener)
+    with reusing_connections(target) as reusing, closing(_Caller(reusing, listener)) as caller:
         while True:
             roll = caller.call(addresses, needed)
             _log.info("roll call: present %s, absent %s", roll.present, list(roll.absent))
@@ -114,14 +118,38 @@ def remove_leftover(target: Target, listener: Listener) -> None:
     _Caller(target, listener).probe_without_spare()
 
 
+def confirm_removal(target: Target, listener: Listener) -> None:
+    """As `remove_leftover`, but also wait until a removal that the leader has only stored is committed."""
+    caller = _Caller(target, listener)
+    caller.probe_without_spare()
+    caller.remove(_new_id(), target.patience)  # nobody has that id, so the answer only tells whether all is committed
+    caller.probe_without_spare()  # a new leader may have brought the spare back
+
+
+def _new_id() -> int:
+    return randbits(63) + 1
+
+
 class _Caller:
-    """Adds and removes the temporary spare. `_view` is the latest probe of the cluster, and has a leader."""
+    """Adds and removes the temporary spare. `_view` is the latest probe of the cluster, and has a leader.
+
+    `_may_be_added`: the outcome of a change is unknown, which `close` warns of. Even if the leader does not list that
+    spare, a former leader may have stored it, and bring it back. That ends when a later addition is committed.
+    """
 
     def __init__(self, target: Target, listener: Listener) -> None:
         self._target = target
         self._listener = listener
         self._view = View([])
+        self._may_be_added = False
         self._doubts: Counter[str] = Counter()  # how many more calls each node must pass
+
+    def close(self) -> None:
+        if self._may_be_added:
+            self._listener.warning(
+                f"the temporary spare {temporary_spare.ADDRESS} of the roll call may still be listed, or come back "
+                f"with the next leader. To remove it, run:\n  {how_to_remove()}"
+            )
 
     @property
     def _leader(self) -> str:
@@ -179,7 +207,7 @@ class _Caller:
             self.probe_without_spare()
             if off_beat_of is not None:
                 clock.sleep((0.5 - off_beat_of.phase(clock.monotonic())) % 1 * off_beat_of.interval)
-            spare = randbits(63) + 1
+            spare = _new_id()
             try:
                 return self._with_spare(spare, addresses)
             except Cancelled:
@@ -200,11 +228,14 @@ class _Caller:
                 if not is_possible(members):
                     raise Refused("the cluster has lost a member while this command was running")
                 connection.add(spare, temporary_spare.ADDRESS)
-        except DatabaseError:
-            self._remove(spare, _REMOVAL_SECONDS)  # it may have been added all the same
+        except OutcomeUnknown as error:
+            if error.reason != _ADDRESS_IN_USE:
+                self._may_be_added = True
+                self.remove(spare, _REMOVAL_SECONDS)
             raise
+        self._may_be_added = False
         added = self._watch([address for address in addresses if address in online], spare, is_listed=True)
-        self._remove(spare, _REMOVAL_SECONDS)
+        self.remove(spare, _REMOVAL_SECONDS)
         removed = self._watch(added, spare, is_listed=False)
         return {address: _Arrivals(added[address], when) for address, when in removed.items()}
 
@@ -230,7 +261,7 @@ class _Caller:
         countdown = Countdown(self._target.patience, self._listener)
         while (spare := self._probe()) is not None:
             if stays(self._view, self._target.network):
-                self._remove(spare, self._target.patience)
+                self.remove(spare, self._target.patience)
                 self._listener.notice(
                     f"dqshell has removed the temporary spare {temporary_spare.ADDRESS}, which an earlier command had "
                     "left behind"
@@ -244,37 +275,40 @@ class _Caller:
         assert self._view.leader is not None
         return self._view.leader.temporary_spare
 
-    def _remove(self, spare: int, seconds: float) -> None:
-        """Remove the spare through whichever node leads, unless it is gone. Raises Refused if that fails."""
+    def remove(self, spare: int, seconds: float) -> None:
+        """Remove the spare through whichever node leads, unless it is gone for good. Raises Refused if that fails.
+
+        The request is sent even if the leader does not list the spare, because only its answer shows a commit.
+        """
         countdown = Countdown(seconds, self._listener)
         is_told = False
         while True:
             try:
-                with borrow(self._target.network, self._leader, Connection.all_servers) as (connection, servers):
-                    if any(server.id == spare for server in servers):
-                        connection.remove(spare)
-                self._listener.waiting("")
-                return
+                with borrow(self._target.network, self._leader, Connection.leader) as (connection, _):
+                    connection.remove(spare)
+                break
             except DatabaseError as error:
+                if isinstance(error, AdministrationFailed) and error.reason == _UNKNOWN_ID:
+                    break
                 _log.info("the temporary spare is not removed yet: %s", error.for_log)
             if _SHOW_SECONDS < countdown.elapsed < seconds and not is_told:
                 self._listener.notice(f"waiting up to {seconds:g} s for the cluster to remove the temporary spare")
                 is_told = True
             if not countdown.keep_waiting("waiting for the cluster to commit the removal of the temporary spare"):
+                self._may_be_added = False  # the error says it
                 raise Refused(
                     f"the cluster has committed no change of its members for {seconds:g} s. Its writes probably "
-                    f"hang, too. The temporary spare {temporary_spare.ADDRESS} of the roll call is still listed",
+                    f"hang, too. The temporary spare {temporary_spare.ADDRESS} of the roll call is still listed, or "
+                    "may come back",
                     advice="Start each voter that is down, and check the disks of the other voters. When writes work "
                     f"again, remove the spare:\n  {how_to_remove()}",
                 )
             with suppress(DatabaseError):
                 self._probe()
+        self._listener.waiting("")
 
     def _remove_after_interrupt(self, spare: int) -> None:
         try:
-            self._remove(spare, self._target.network.timeout)
+            self.remove(spare, self._target.network.timeout)
         except Refused, Cancelled:
-            self._listener.warning(
-                f"the temporary spare {temporary_spare.ADDRESS} of the roll call may still be listed. To remove it, "
-                f"run:\n  {how_to_remove()}"
-            )
+            self._may_be_added = True

@@ -23,6 +23,7 @@ the leader. A "mismatch" means that our certificate or transport does not fit th
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from ... import temporary_spare
 from ...driver import STANDBY, VOTER
 from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
@@ -101,7 +102,10 @@ class Health:
         # Show only one conflict, and put it first, because `health -q` shows only one problem. The last conflict is
         # kept, because that is the one which was found in the files of this machine.
         conflicts = [problem for problem in found.problems if problem.fact is Fact.CONFLICT]
-        problems = conflicts[-1:] + [problem for problem in found.problems if problem.fact is not Fact.CONFLICT]
+        others = [problem for problem in found.problems if problem.fact is not Fact.CONFLICT]
+        if self.is_confirmed:  # a leftover spare can be removed then, and may be the cause of the other problems
+            others.sort(key=lambda problem: problem.subject != temporary_spare.ADDRESS)
+        problems = conflicts[-1:] + others
         chosen = choose([*problems, *found.warnings, *how_to_stop(view, problems)], outage)
         chosen = [self._with_name(finding) for finding in chosen]
         self._problems = [problem for problem in chosen[: len(problems)] if problem.text]

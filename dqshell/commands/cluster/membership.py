@@ -16,7 +16,7 @@ import click
 from ... import temporary_spare
 from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
-from ...cluster.readiness.roll_call import remove_leftover
+from ...cluster.readiness.roll_call import confirm_removal
 from ...cluster.status.agreement import possible_former_selves
 from ...cluster.status.lookup import find_node
 from ...cluster.status.naming import id_text
@@ -71,7 +71,8 @@ def assign(call: Call, node: str, role: str, *, no_proof: bool) -> CommandResult
     """Make NODE a voter, a stand-by or a spare. If you demote the leader, the leadership moves to another node first.
 
     Before dqshell demotes a voter, it checks that the remaining voters can commit. For that, it adds a temporary
-    spare, and removes it again. If the check fails, the exit code is 7. --force skips the check.
+    spare, and removes it again. If the check fails, the exit code is 7, even with --force. Only --no-proof
+    skips the check.
 
     Examples:
       dqshell assign 10.0.0.3:9001 standby
@@ -268,7 +269,8 @@ def remove(call: Call, node: str, *, no_proof: bool) -> CommandResult:
     """Remove NODE from the cluster. If NODE is the leader, the leadership moves to another node first.
 
     Before dqshell removes a voter, it checks that the remaining voters can commit. For that, it adds a temporary
-    spare, and removes it again. If the check fails, the exit code is 7. --force skips the check.
+    spare, and removes it again. If the check fails, the exit code is 7, even with --force. Only --no-proof
+    skips the check.
 
     Examples:
       dqshell remove 10.0.0.3:9001
@@ -291,15 +293,20 @@ def remove(call: Call, node: str, *, no_proof: bool) -> CommandResult:
 
 
 def _remove_temporary_spare(admin: InteractiveAdmin, members: Sequence[Member]) -> CommandResult:
-    """Finish the removal that the first probe has tried, if it has found the spare. Raises Refused."""
+    """Finish the removal that the first probe has tried, if it has found the spare. Raises Refused.
+
+    Even if the leader does not list the spare, its removal may be uncommitted.
+    """
     assert admin.view.leader is not None
     address = temporary_spare.ADDRESS
-    if admin.view.leader.temporary_spare is None:
+    is_listed = admin.view.leader.temporary_spare is not None
+    if not admin.dry_run:
+        confirm_removal(admin.target, admin.console)
+    if not is_listed:
         return admin.planned(plans.Plan(members, []), f"{address} is not a member", node=address)
     step = f"remove the temporary spare {address}"
     if admin.dry_run:
         return admin.result(f"dqshell would {step}", steps=[step], before=members, after=members, node=address)
-    remove_leftover(admin.target, admin.console)
     return admin.conclude(f"{address} is no longer a member", members, step, node=address)
 
 
