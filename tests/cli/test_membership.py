@@ -347,11 +347,11 @@ def test_a_transfer_spares_a_transaction_although_another_database_was_found_lat
 @pytest.mark.slow
 @pytest.mark.timing
 @pytest.mark.servers(since="1.18.3")
-def test_the_hint_of_a_forced_removal_that_hangs_brings_the_writes_back(shop: Sandbox) -> None:
+def test_the_hint_of_an_unchecked_removal_that_hangs_brings_the_writes_back(shop: Sandbox) -> None:
     resource.prlimit(shop.status()[1].pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
     assert run(shop, "shop", "INSERT INTO t VALUES (1)").code == 0
     shop.kill(3)
-    done = remove_the_third(shop, "--force", "--wait", "2", "--timeout", "2")
+    done = remove_the_third(shop, "--no-proof", "--wait", "2", "--timeout", "2")
     assert (done.code, done.stderr) == (5, Facts("not proven", "disks of", shop.addresses[1], "restart"))
     shop.kill(2)
     shop.start(2)

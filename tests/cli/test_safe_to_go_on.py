@@ -26,12 +26,12 @@ def test_beside_a_full_disk_a_drain_is_refused_unless_the_check_is_waived(shop):
     full, node = shop.followers
     shop.fill_disk(full)
     roles = shop.roles()
-    refused = shop.run("drain", *BRIEFLY, node)
-    assert (refused.code, refused.stderr) == (7, Facts("not done", full)), refused
-    assert (shop.is_marked(node), shop.roles()) == (False, roles)
-    for waiver in "--no-proof", "--force":
-        done = shop.run("drain", *BRIEFLY, waiver, node)
-        assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("not proven"), False), done
+    for force in [], ["--force"]:
+        refused = shop.run("drain", *BRIEFLY, *force, node)
+        assert (refused.code, refused.stderr) == (7, Facts("not done", full, "add --no-proof")), refused
+        assert (shop.is_marked(node), shop.roles()) == (False, roles)
+    done = shop.run("drain", *BRIEFLY, "--no-proof", node)
+    assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("not proven"), False), done
     shop.restart(full)
     done = shop.run("drain", node)
     assert (done.code, done.stdout) == (0, Facts("can go down")), done
@@ -63,14 +63,15 @@ def test_the_leader_of_five_can_go_down_beside_one_full_disk_which_does_not_coun
     shop.write()
 
 
-def test_a_node_that_lags_stays_drained(shop):
+def test_a_node_that_lags_fails_its_undrain_and_the_next_drain(shop):
     node, other = shop.followers
     assert shop.run("drain", node).code == 0
     shop.restart(node)
     shop.fill_disk(node)
     lagging = shop.run("undrain", *BRIEFLY, node)
     assert (lagging.code, lagging.stderr) == (124, Facts(f"{node} has not caught up", "no other node")), lagging
-    assert shop.run("drain", *BRIEFLY, "--no-proof", other).code == 7
+    refused = shop.run("drain", *BRIEFLY, other)
+    assert (refused.code, refused.stderr) == (7, Facts("not done", node)), refused
     shop.restart(node)
     done = shop.run("undrain", "-f", "json", node)
     assert (done.code, json.loads(done.stdout)[0]["caught_up"], shop.is_marked(node)) == (0, True, False), done
@@ -128,17 +129,35 @@ def test_a_stopped_voter_is_not_removed_beside_a_full_disk_so_that_it_can_bring_
     assert shop.roles() == roles
 
 
-def test_a_running_voter_is_removed_beside_a_full_disk_only_by_force(shop):
+def test_a_running_voter_is_removed_beside_a_full_disk_only_without_the_check(shop):
     full, node = shop.followers
     roles = shop.roles()
     shop.fill_disk(full)
-    for words in ["remove", node], ["assign", node, "spare"]:
+    for words in ["remove", node], ["remove", "--force", node], ["assign", "--force", node, "spare"]:
         refused = shop.run(*words, "--yes", *BRIEFLY)
-        assert (refused.code, refused.stderr) == (7, Facts("not done", full)), refused
+        assert (refused.code, refused.stderr) == (7, Facts("not done", full, "add --no-proof")), refused
     assert shop.roles() == roles
     shop.write()
-    forced = shop.run("remove", "--dry-run", "--force", node)
-    assert (forced.code, forced.stdout) == (0, Facts("quorum check is skipped", "--force")), forced
+    waived = shop.run("remove", "--dry-run", "--no-proof", node)
+    assert (waived.code, waived.stdout) == (0, Facts("quorum check is skipped", "--no-proof")), waived
+
+
+def test_a_change_that_loses_the_quorum_needs_both_options_and_is_told_so(shop):
+    dead, node = shop.followers
+    shop.kill(dead)
+    for options, lacking in (
+        ([], "--force together with --no-proof"),
+        (["--force"], "add --no-proof"),
+        (["--no-proof"], "--force overrides"),
+    ):
+        for command in "remove", "drain":
+            refused = shop.run(command, "--yes", *options, node)
+            assert (refused.code, refused.stderr) == (7, Facts("not done", f"Start {dead}", lacking)), refused
+    done = shop.run("drain", "--yes", "--force", "--no-proof", node)
+    assert (done.code, done.stdout) == (0, Facts("not proven")), done
+    assert shop.run("undrain", node).code == 0
+    done = shop.run("remove", "--yes", "--force", dead)
+    assert (done.code, "not proven" in done.stderr, len(shop.roles())) == (0, False, 2), done
 
 
 @pytest.mark.servers(since="1.18.3")

@@ -1,6 +1,7 @@
 """Every plan that gives up a voter has a quorum check. What the checks find is tested in tests/partitions."""
 
 import json
+import resource
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,7 @@ from dqshell.driver import STANDBY, VOTER
 from dqshell.repl.appearance import toolbar
 from tests.cli.program import within
 from tests.cluster.known import allowing_checks
-from tests.conftest import UNHURRIED_MS, ClusterFactory
+from tests.conftest import STEADY_LATENCY_MS, UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of
 from tests.facts import Facts
 
@@ -59,14 +60,30 @@ def test_in_every_cluster_the_last_roll_call_asks_for_a_majority_of_the_voters_t
                 plan = with_roll_calls(plain, node)
                 assert (plan.steps, plan.leaves) == (plain.steps, plain.leaves)
                 voters = {one.address for one in plan.after if one.role == VOTER}
-                if len(voters) > 1:
+                if make is not drain and not node.leads and len(voters) % 2:
+                    assert not plan.roll_calls, "the quorum shrinks with the voters, so whoever can commit now will"
+                elif len(voters) > 1:
                     last = plan.roll_calls[max(plan.roll_calls)]
                     assert (last.needed, set(last.voters)) == (len(voters) // 2 + 1, voters - {node.address}), members
                     count += 1
                 for at, check in plan.roll_calls.items():
                     online = {one.address for one in plan.states[at] if one.role == VOTER and one.online}
                     assert len(online.intersection(check.voters)) >= check.needed, "healthy voters can pass it"
-    assert count > 400
+    assert count > 350
+
+
+@pytest.mark.servers(since="1.18.3")
+def test_a_dead_voter_can_be_removed_from_four_that_cannot_commit(fresh_cluster: ClusterFactory) -> None:
+    """The spare of a roll call would never be committed, and would block the removal that brings the writes back."""
+    cluster = fresh_cluster(4, latency_ms=STEADY_LATENCY_MS)
+    full, dead, _ = [node for node in cluster.status() if node.number != leader_of(cluster)]
+    servers = "-s", ",".join(cluster.addresses)
+    resource.prlimit(full.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    assert within(*servers, "shop", "CREATE TABLE t (a)").code == 0
+    cluster.kill(dead.number)
+    done = within(*servers, "remove", "--yes", "--force", dead.address)
+    assert done.code == 0, done
+    assert within(*servers, "shop", "INSERT INTO t VALUES (1)").code == 0
 
 
 @pytest.mark.parametrize("named", ["", "n2.invalid:1"])

@@ -230,12 +230,11 @@ def test_a_spare_that_takes_the_vote_makes_up_for_a_mute_voter(new_site: Callabl
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("waiver", ["--no-proof", "--force"])
-def test_a_waived_check_is_no_promise(site: Site, waiver: str) -> None:
+def test_a_waived_check_is_no_promise(site: Site) -> None:
     leader, b, c = site.by_role()
     site.slow(c)
     site.fill("library")
-    done = run(site, "drain", "--yes", waiver, b.address, *SOON)
+    done = run(site, "drain", "--yes", "--no-proof", b.address, *SOON)
     assert (done.code, done.stdout, "can go down" in done.stdout) == (0, Facts("drained", "not proven"), False), done
     assert site.by_role()[0] is leader
 

@@ -96,7 +96,7 @@ def drain_follower(site: Site, dqshell: Dqshell | None) -> None:
 
 def _maintain(site: Site, dqshell: Dqshell | None, node: SandboxNode, options: str = "") -> None:
     if dqshell:
-        dqshell.run(f"drain --yes {node.address} {options} {'--force' if site.is_degraded else ''}")
+        dqshell.run(f"drain --yes {node.address} {options} {'--force --no-proof' if site.is_degraded else ''}")
     else:
         site.hand_over(node)
     site.restart(node)

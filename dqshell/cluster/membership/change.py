@@ -49,8 +49,8 @@ def carry_out(
     policy: Policy | None = None,
     approval: Approval | None = None,
     note: Callable[[str, str], object] = lambda *_: None,
-) -> bool:
-    """Do all steps and roll calls. Returns False if a check has failed under `force`.
+) -> None:
+    """Do all steps and roll calls. `force` accepts dangerous steps, but no failed roll call.
 
     Each step may take `target.patience` seconds, or longer if nodes that were asked in time take longer to answer. The
     listener hears about each step.
@@ -86,7 +86,6 @@ def carry_out(
         approval.advance_to(number + 1)
         note(result, done[-1])
         listener.detail(f"done after {clock.monotonic() - begun:.2f} s: {result}")
-    return runner.is_proven
 
 
 def _after_steps(error: Error | Cancelled, plan: Plan, done: Sequence[str]) -> Error | Cancelled:
@@ -118,7 +117,7 @@ def with_progress(error: Error | Cancelled, done: Sequence[str], left: Sequence[
 
 
 class _StepRunner:
-    """Carries out the steps of one plan. `is_proven`: False once a check has failed under --force."""
+    """Carries out the steps of one plan."""
 
     def __init__(self, target: Target, listener: Listener, policy: Policy, approval: Approval, force: bool) -> None:
         self._target = target
@@ -126,7 +125,6 @@ class _StepRunner:
         self._policy = policy
         self._approval = approval
         self._force = force
-        self.is_proven = True
 
     def run(self, step: AssignStep | AddStep | TransferStep, is_first: bool) -> str:
         """Carry out one step, and return what has happened if that is not what the step says; otherwise "".
@@ -163,16 +161,10 @@ class _StepRunner:
             )
 
     def call_roll(self, check: RollCallCheck) -> None:
-        """Raises NotProven if the check fails, except under --force."""
+        """Raises NotProven if the check fails."""
         self._probe_again()
-        try:
-            check_by_roll_call(check, self._target, self._listener, self._policy)
-            self._approval.spared |= self._policy.lagging
-        except NotProven as error:
-            if not self._force:
-                raise
-            self._listener.caveat(f"--force overrides a safety check: {error.why}")
-            self.is_proven = False
+        check_by_roll_call(check, self._target, self._listener, self._policy)
+        self._approval.spared |= self._policy.lagging
 
     def _free_from_leadership(self, step: AssignStep) -> None:
         """Move the leadership away from a node that is about to lose its vote.
@@ -220,7 +212,7 @@ class _StepRunner:
                 f"not done: {planned.next_leader.address} did not get enough votes, so {error.leader} leads again",
                 advice=f"{IF_NOT_ELECTED} A handover is also more likely to succeed at a time with fewer writes.",
             ) from None
-        if not self._force:
+        if self._approval.plan.roll_calls or not self._force:
             self._check_that_it_is_heard(leader, view)
         return leader
 

@@ -44,7 +44,7 @@ _log = logging.getLogger(__name__)
 class ClusterAdmin:
     """Probes the cluster `target`, and changes it.
 
-    force      ignore safety checks
+    force      override refusals. That does not include a failed quorum check
     dry_run    change nothing
     view       the result of the latest probe
     taken      the steps that were really done, in words
@@ -194,10 +194,7 @@ class ClusterAdmin:
             self.taken.append(step)
             done.append(in_past_tense)
 
-        if not carry_out(
-            plan, self.target, self.listener, force=self.force, policy=self.policy, approval=approval, note=note
-        ):
-            self.is_proven = False
+        carry_out(plan, self.target, self.listener, force=self.force, policy=self.policy, approval=approval, note=note)
         self.done += done
 
     def set_weight(self, node: Member, weight: int) -> None:
@@ -231,8 +228,9 @@ def _is_drained_here(member: Member, members: Sequence[Member]) -> bool:
     marker = member.marker
     if marker is None or marker.is_rolling:
         return False
+    record = drain_records.readable(member, members)
     # With sudo, several people share one state directory.
-    return marker.user in ("", this_user()) and drain_records.readable(member, members) is not None
+    return marker.user in ("", this_user()) and record is not None and record.has_set(marker)
 
 
 def _with_old_lists(view: View) -> list[str]:

@@ -4,6 +4,7 @@ A voter that names the leader may still be useless, because it lags behind or it
 voters that remain must answer a roll call (see readiness/roll_call.py), which moves no leadership. If the node leads,
 the roll is called before its handover, and again after it, because the next leader has other connections.
 
+Only --no-proof waives the check. --force does not, because some applications demand it for each change of the members.
 `drain --strict` adds one round of elections (see leadership/elections.py).
 
 `with_roll_calls` and `with_elections` add the checks to a plan, and change.py runs them with `check_by_roll_call` and
@@ -13,14 +14,16 @@ the roll is called before its handover, and again after it, because the next lea
 from ...driver import VOTER, Listener, Network
 from ...driver.routing.advice.absent import run_health_on
 from ...errors import Refused
+from ...shell_command import writer
 from ...wording import joined, listed
 from ..leadership import elections
 from ..planning.approval import NotDone
 from ..planning.plan import AssignStep, ElectionsStep, Members, Plan, RollCallCheck, TransferStep
 from ..planning.policy import Policy
+from ..planning.remedy import remedy
 from ..readiness import roll_call
 from ..status.elections_result import CHECK_THE_NETWORK
-from ..status.quorum import Member, QuorumState
+from ..status.quorum import Member, QuorumState, absences
 from ..status.target import Target
 
 
@@ -30,7 +33,7 @@ class NotProven(NotDone):
 
 def with_roll_calls(plan: Plan, node: Member) -> Plan:
     """The plan that removes, demotes or drains `node`, with the roll calls that it needs."""
-    if node.role != VOTER or not roll_call.is_possible(plan.before):
+    if node.role != VOTER or not roll_call.is_possible(plan.before) or _only_lowers_quorum(plan):
         return plan
     steps = plan.steps
     # The last roll call comes before the step that takes the node's vote, or else after all steps.
@@ -47,6 +50,26 @@ def with_roll_calls(plan: Plan, node: Member) -> Plan:
         if needed > sum(one.leads for one in voters):  # a follower has to answer
             checks[at] = RollCallCheck(node, [one.address for one in voters], needed)
     return Plan(plan.before, steps, plan.leaves, checks)
+
+
+def _only_lowers_quorum(plan: Plan) -> bool:
+    """Whether the plan does nothing but take the vote of a follower, out of an even number of voters.
+
+    The quorum then shrinks by one, so any voters that can commit now can also commit afterwards. And if they cannot,
+    this change may be the cure, which the uncommitted spare of a roll call would block.
+    """
+    is_one_step = plan.leaves is None and len(plan.steps) == 1
+    return is_one_step and QuorumState(plan.after).quorum < QuorumState(plan.before).quorum
+
+
+def certain_failure(plan: Plan) -> NotProven | None:
+    """The error of the first roll call for which too few voters even answer; None if there is none."""
+    for check in plan.roll_calls.values():
+        absent = [one for one in plan.before if one.address in check.voters and not one.answers]
+        if len(check.voters) - len(absent) < check.needed:
+            why = joined(*absences(absent)) or "too few voters would remain"
+            return _not_proven(check.node, why, remedy(plan))
+    return None
 
 
 def _voters_to_rely_on(members: Members, node: Member, needed: int) -> list[Member]:
@@ -121,4 +144,12 @@ def check_by_elections(step: ElectionsStep, target: Target, listener: Listener, 
 
 
 def _not_proven(node: Member, why: str, advice: str) -> NotProven:
-    return NotProven(f"the other voters may be unable to commit without {node.address}, because {why}", advice=advice)
+    return NotProven(
+        f"the other voters may be unable to commit without {node.address}, because {why}",
+        advice=f"{advice}\nTo go on without the quorum check, {_how_to_waive()}. The cluster may then stop.",
+    )
+
+
+def _how_to_waive() -> str:
+    """`add` can demote a member, too, but has no --no-proof."""
+    return "use `assign` with --no-proof" if writer().choices.command == "add" else "add --no-proof"

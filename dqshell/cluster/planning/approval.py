@@ -207,8 +207,6 @@ class Approval:
         ignored = set(self._scope.ignored)
         if self._is_moving_leadership:
             ignored |= {*REACHABILITY_CHANGES, DifferenceKind.LEADS}
-        elif self._force:
-            ignored.add(DifferenceKind.CUT_OFF)  # with --force, the plan goes on even after a failed quorum check
         found = differences(self._expected, members)
         return [one for one in found if one.change not in ignored and not self._is_planned(one)]
 

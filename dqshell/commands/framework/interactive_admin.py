@@ -35,7 +35,7 @@ from ...applications import Application
 from ...cluster.leadership.old_leader import OWN_TRANSACTION, no_database
 from ...cluster.leadership.transfer import consequences, needing_lock, risk_to_quorum, without_database
 from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
-from ...cluster.membership.quorum_check import with_roll_calls
+from ...cluster.membership.quorum_check import certain_failure, with_roll_calls
 from ...cluster.planning.approval import Approval, Assumptions
 from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.known_databases import about_unprotected, every_database, is_there
@@ -126,22 +126,17 @@ class InteractiveAdmin(ClusterAdmin):
             raise Error(problem, advice=which_databases(everything, database))
 
     def with_quorum_check(self, plan: Plan, node: Member, no_proof: bool) -> Plan:
-        """Add the check that the other voters can commit without `node`, if the plan needs one.
-
-        --force skips it before a change of the members, because a roll call that cannot be committed would block that
-        change. A dangerous plan gets no check, because it will be refused or forced.
-        """
+        """Add the check that the other voters can commit without `node`, if the plan needs one, even with --force."""
         checked = with_roll_calls(plan, node)
-        is_forced = self.force and plan.leaves is None
-        if plan.dangers or (checked.roll_calls and (no_proof or is_forced)):
+        is_waived = no_proof and bool(checked.roll_calls)
+        if plan.dangers or is_waived:
             self.is_proven = False
-            if not plan.dangers:
-                self.tell(
-                    f"the quorum check is skipped, because you gave {'--no-proof' if no_proof else '--force'}. It is "
-                    f"therefore not proven that the other voters can commit without {node.address}"
-                )
-            return plan
-        return checked
+        if is_waived and (self.force or not plan.dangers):
+            self.tell(
+                "the quorum check is skipped, because you gave --no-proof. It is therefore not proven that the other "
+                f"voters can commit without {node.address}"
+            )
+        return plan if is_waived else checked
 
     def check_handovers(self, leaders: Sequence[str], is_optional: bool = False) -> None:
         """Refuse before the first step if these nodes are known to be unable to hand over safely.
@@ -175,7 +170,7 @@ class InteractiveAdmin(ClusterAdmin):
                 self.tell(line)
 
     def show_plan(self, plan: Plan) -> None:
-        """Explain the plan, and warn of its risks. Raises Refused if it is dangerous."""
+        """Explain the plan, and warn of its risks. Raises Refused if it is dangerous, or cannot pass its check."""
         self._explain_plan(plan)
         if plan.has_check or plan.roll_calls:
             self.conditions.append(CHECK_SUCCEEDS)
@@ -183,6 +178,8 @@ class InteractiveAdmin(ClusterAdmin):
             first, *others = plan.dangers
             also = f". Also, {', and '.join(others)}" if others else ""
             raise Refused(f"not done: {first}{also}", advice=self._advice_on_dangers(plan))
+        if failure := certain_failure(plan):
+            raise failure
         for member in plan.before:
             self._remark_on(member, plan)
         for danger in plan.dangers:
@@ -193,7 +190,9 @@ class InteractiveAdmin(ClusterAdmin):
     def _advice_on_dangers(self, plan: Plan) -> str:
         """The advice for a dangerous plan. The safe ways come first."""
         forcing = "--force overrides this refusal."
-        if not QuorumState(plan.meanwhile).works:
+        if certain_failure(plan):
+            forcing = "--force together with --no-proof overrides this refusal, but the cluster may stop."
+        elif not QuorumState(plan.meanwhile).works:
             forcing = "--force overrides this refusal, but the cluster may stop."
         if self.view.application is not None and not repair_of_voters(plan):  # LXD 6 demotes a member that is away
             way_back = how_a_vote_returns(self.view) or how_to_wait_for_a_vote(self.view)

@@ -86,7 +86,7 @@ def brief(plan):
         ("V* V V V", "drain 4", "roll 2 of 1 2 3, 4 P"),
         ("V* V V V V", "drain 5", "roll 3 of 1 2 3 4"),
         ("V* V V P", "drain 3", "4 V, roll 2 of 1 2 4, 3 P"),
-        ("V* V V V", "remove 4", "roll 2 of 1 2 3, 4 out"),
+        ("V* V V V", "remove 4", "4 out"),
         ("V* V V V V", "S 5", "roll 3 of 1 2 3 4, 5 S"),
         ("V* V V S", "drain 3", "4 V, roll 2 of 1 2 4, 3 P"),
         # The promotion is yet to come, so one voter is enough before the handover.
