@@ -170,7 +170,7 @@ def _rows_for_a_person(view: View) -> list[Row]:
 def _drained(view: View) -> set[str]:
     """The addresses of the drained members.
 
-    A node loses its drain marker when it restarts. From then on, only the machine that ran `drain` has a record of it.
+    A node that is down or has restarted shows no drain marker. Only the machine that ran `drain` has a record of it.
     """
     return {member.address for member in with_recorded_drains(view.members()) if member.drained}
 
@@ -190,7 +190,7 @@ def _state(node: Node, view: View, is_drained: bool) -> str:
         # It is not in the leader's list. Without a confirmed leader, the list in use may be old, and proves nothing.
         return "non-member"
     if not node.is_online:
-        return node.presence.value
+        return f"{node.presence.value},DRAINED" if is_drained else node.presence.value
     if node.restart_reason:
         trouble = "RESTART"
     elif is_drained:
@@ -209,10 +209,9 @@ def _state(node: Node, view: View, is_drained: bool) -> str:
 def _explanations(view: View) -> Iterator[str]:
     """What a person should know about the nodes, and the table has no room for."""
     yield from _about_errors(view)
-    answering = [node for node in view.nodes if node.is_online]
     drained = _drained(view)
-    for node in answering:
-        if node.drain_marker is not None and node.drain_marker.has_details:
+    for node in view.nodes:
+        if node.is_online and node.drain_marker is not None and node.drain_marker.has_details:
             yield f"{node.address}: {node.drain_marker}"
         if node.address in drained and not node.is_drained:
             health = shell_command("dqshell", "health")
