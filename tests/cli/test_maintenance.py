@@ -317,7 +317,7 @@ def test_a_node_that_was_drained_on_another_machine_is_undrained_if_it_kept_its_
     assert run(cluster, "drain", node).code == 0
     monkeypatch.setenv("XDG_STATE_HOME", str(state / "elsewhere"))
     assert "is drained" in run(cluster, "health").stdout
-    assert run(cluster, "undrain", node).code == 0
+    assert run(cluster, "undrain", "--force", node).code == 0
     assert "is drained" not in run(cluster, "health").stdout
 
 
@@ -353,7 +353,7 @@ def test_of_two_operators_on_two_machines_who_drain_at_the_same_time_not_both_su
     health = run(cluster, "health").stdout
     assert [node for node in nodes if f"{node} is drained" in health] == drained
     for node in drained:
-        assert run(cluster, "undrain", node).code == 0
+        assert run(cluster, "undrain", "--force", node).code == 0
 
 
 @pytest.mark.slow
@@ -407,9 +407,9 @@ def test_undrain_gives_the_vote_back_also_where_an_older_drain_is_recorded(
     cluster.pause(4)
     assert on("first", "drain", "--yes", node).code == 0, "it keeps its vote"
     cluster.resume(4)
-    assert on("second", "undrain", "--yes", node).code == 0
+    assert on("second", "undrain", "--yes", "--force", node).code == 0
     assert on("second", "drain", "--yes", node).code == 0, "the spare takes its vote"
-    done = on("first", "undrain", "--yes", node)
+    done = on("first", "undrain", "--yes", "--force", node)
     assert (done.code, done.stdout.partition(",")[0]) == (0, f"{node} is a voter and has caught up")
 
 

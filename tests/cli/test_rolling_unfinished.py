@@ -82,7 +82,7 @@ def test_health_names_the_command_that_continues_the_run(site):
     site.state_file.write_text(json.dumps(released))
     assert warnings() == [Facts("unfinished", "add again", site.command)]
     site.state_file.write_text(json.dumps({**facts, "updated": facts["updated"] - 2 * 86400}))
-    assert warnings() == [Facts(f"dqshell undrain {node}")], "a run would restart the node again"
+    assert warnings() == [], "a run would restart the node again"
 
     site.state_file.write_text(json.dumps(facts))
     [warning] = warnings()

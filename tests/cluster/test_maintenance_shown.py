@@ -39,7 +39,7 @@ def on_a_terminal(cluster, monkeypatch, width):
     return text
 
 
-def test_a_needed_restart_is_shown_until_the_restart_and_a_drain_until_the_undrain(fresh_cluster, monkeypatch):
+def test_a_needed_restart_and_a_drain_are_shown_until_the_restart(fresh_cluster, monkeypatch):
     def state():
         return run(cluster, "nodes").stdout.splitlines()[2].split("\t")[3]
 
@@ -63,15 +63,12 @@ def test_a_needed_restart_is_shown_until_the_restart_and_a_drain_until_the_undra
     assert shown == Facts(f"{node}: drained by alice", f"{node}: must be restarted", "all nodes: dqlite")
 
     cluster.stop(3)
-    assert state() == "DOWN"
+    assert state() == "DOWN,DRAINED"
+    assert on_a_terminal(cluster, monkeypatch, 140) == Facts("DRAINED", f"{node}: drained on this machine")
     assert [column(cluster, key)[2] for key in ("release", "drained", "needs_restart")] == [None] * 3
     cluster.start(3)
     assert column(cluster, "drained") == column(cluster, "needs_restart") == [False] * 3
-    wait_until(lambda: f"undrain {node}" in run(cluster, "health").stdout, "nothing reminds of the record")
-    assert state() == "DRAINED"
-    assert on_a_terminal(cluster, monkeypatch, 140) == Facts("DRAINED", f"{node}: drained on this machine")
-    assert run(cluster, "undrain", node).code == 0
-    assert state() == "follower"
+    wait_until(lambda: state() == "follower", "the node stays drained")
     assert "drain" not in run(cluster, "health").stdout
 
 

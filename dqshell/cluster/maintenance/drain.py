@@ -80,9 +80,10 @@ def drain(
         record.replace_with(earlier_record)
 
     with drain_records.one_at_a_time():
-        record = _record(plan, node)  # before anything else, because every change must be reversible
+        record = _record(plan, node, marker)  # before anything else, because every change must be reversible
         try:
             _mark(admin, node, marker)
+            record.reopen()
             admin.probe_with_leader()
             if gate is not None:
                 gate(admin, node)
@@ -103,15 +104,21 @@ def drain(
                 f"`{shell_command('dqshell', 'undrain', node.address)}`"
             )
         raise
+    record.reopen()  # another command may have asked the node just before it got its marker
     drain_records.forget_early_undrain(node, plan.before)
     _log.info("%s is drained: %s", node.address, result.quorum_state)
     return result
 
 
-def _record(plan: Plan, node: Member) -> DrainRecord:
+def _record(plan: Plan, node: Member, marker: DrainMarker) -> DrainRecord:
     """Record the roles before they change. Raises ConfigurationError."""
     before = {member.id: member.role for member in plan.before}
-    record = drain_records.find(node, plan.before) or drain_records.new(node, plan.before)
+    record = drain_records.find(node, plan.before)
+    if record is None:
+        record = drain_records.new(node, plan.before)
+        record.marker = marker.weight
+    elif node.marker is None and (node.answers or not node.drained):  # a new drain, which keeps what is to give back
+        record.marker, record.when, record.weight = marker.weight, time(), node.weight or record.weight
     record.note(node.id, node.role, node.role)  # even if its role stays, because others may change it before `undrain`
     for step in plan.steps:
         if isinstance(step, AssignStep) and step.role is not None:

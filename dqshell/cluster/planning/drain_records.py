@@ -7,6 +7,10 @@ status/drain_marker.py) when it restarts. So the roles and the node's weight are
 The state directory has a file for each drained node. Each holds all members, because ids alone do not identify a
 cluster: the first node of every cluster has the same id.
 
+A record whose drain has changed no role counts only until the node is seen without its marker. Another operator may
+have undrained the node since, which this machine cannot know. The file stays, because `undrain` may have a weight or a
+vote to give back. A note beside it says that the drain is over, so that it is not blamed if the node fails later.
+
 An "early undrain" is one before the node has restarted, so its machine may still be shutting down. It leaves another
 file beside the records, whose modification time tells when that was.
 """
@@ -27,6 +31,7 @@ from ...driver.routing.cluster_identity import same_cluster
 from ...errors import ConfigurationError, Error
 from ...system import directories, state_file
 from ...wire.messages import ROLE_NAMES, VOTER, ServerInfo
+from ..status.drain_marker import DrainMarker
 from ..status.quorum import Member
 
 
@@ -39,6 +44,7 @@ class DrainRecord:
     roles    each member's role before and after the drain, by id
     weight   the node's weight before the drain
     when     seconds since 1970
+    marker   the weight that the drain has set as its marker; None in a record of an earlier version
     """
 
     path: Path
@@ -47,6 +53,7 @@ class DrainRecord:
     roles: dict[int, tuple[int, int]]
     weight: int
     when: float
+    marker: int | None = None
 
     def note(self, id: int, before: int, after: int) -> None:
         """Note a change of a member's role before it happens.
@@ -87,6 +94,7 @@ class DrainRecord:
             "roles": {str(id): role for id, role in self.roles.items()},
             "weight": self.weight,
             "when": self.when,
+            "marker": self.marker,
         }
         try:
             state_file.save(self.path, facts)
@@ -106,6 +114,38 @@ class DrainRecord:
 
     def forget(self) -> None:
         directories.remove(self.path)
+        self.reopen()
+
+    def reopen(self) -> None:
+        """Remove the note that the drain is over."""
+        directories.remove(self._note_of_end)
+
+    def counts_for(self, node: Member) -> bool:
+        """Whether the node is still drained according to this record. The end of the drain is noted when it is seen."""
+        _, drained_role = self.roles.get(node.id, (node.role, node.role))
+        if self.changed:
+            return drained_role == node.role
+        if self._is_over:
+            return False
+        if not node.answers or node.weight is None or node.asked_at < self.when:  # nothing is known of its marker
+            return True
+        if self.has_set(node.marker):
+            return True
+        with suppress(Error):
+            state_file.save(self._note_of_end, {})
+        return False
+
+    def has_set(self, marker: DrainMarker | None) -> bool:
+        """Whether this marker is that of the recorded drain, and not of a later one."""
+        return marker is not None and self.marker in (None, marker.weight) and not self._is_over
+
+    @property
+    def _is_over(self) -> bool:
+        return os.path.exists(directories.newest(self._note_of_end))
+
+    @property
+    def _note_of_end(self) -> Path:
+        return self.path.with_suffix(".over")
 
 
 def new(node: Member, members: Iterable[Member]) -> DrainRecord:
@@ -165,17 +205,14 @@ def forget(node: Member) -> None:
 
 
 def with_recorded_drains(members: Sequence[Member]) -> list[Member]:
-    """The members, with `drained` set for each that has a record here, unless its role has changed since the drain.
+    """The members, with `drained` set for each whose record still counts.
 
-    A node loses its drain marker when it restarts. From then on, only the record tells that it is still drained.
+    Only the record tells that a node is drained while it is down, or while it waits to get its role back.
     """
 
     def is_drained(member: Member) -> bool:
         record = readable(member, members)
-        if record is None:
-            return False
-        _, drained_role = record.roles.get(member.id, (member.role, member.role))
-        return drained_role == member.role
+        return record is not None and record.counts_for(member)
 
     return [member.changed(drained=True) if is_drained(member) else member for member in members]
 
@@ -242,7 +279,8 @@ def _parse(path: Path, facts: Any) -> DrainRecord:
     have_names = all(0 <= role < len(ROLE_NAMES) for both in roles.values() for role in both)
     if not (have_names and 0 <= weight < 1 << 64 and isfinite(when)):
         raise state_file.DamagedState
-    return DrainRecord(path, int(facts["id"]), members, roles, weight, when)
+    marker = None if facts.get("marker") is None else int(facts["marker"])
+    return DrainRecord(path, int(facts["id"]), members, roles, weight, when, marker)
 
 
 def _directory() -> Path:

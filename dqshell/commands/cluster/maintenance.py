@@ -82,8 +82,8 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     whether enough of the other voters store both changes. If they do not, the exit code is 7. A voter may fail the
     check because it is still catching up after a restart. To give it time, use a long wait, such as `--wait 300`.
 
-    With --no-proof, dqshell skips the check, and with --force, it goes on after a failure. The result then says "not
-    proven", and with `-f json`, the key "proven" is false.
+    Only --no-proof skips the check, and --force does not. The result then says "not proven", and with `-f json`, the
+    key "proven" is false.
 
     If NODE leads, dqshell holds the write lock during the handover, as `transfer` does. If it knows no database of the
     cluster, name your application's database with --database.
@@ -93,8 +93,9 @@ def drain(call: Call, wanted: str, *, strict: bool, no_proof: bool) -> CommandRe
     several machines run `drain --strict` at the same time, at most one of them succeeds. --strict also makes other
     voters the leader in turn. Only that finds a link which has begun to lose the answers of a running follower.
 
-    dqshell records the changes of a drain on the machine where you run it, so run `undrain` on the same machine. On
-    other machines, dqshell shows NODE as drained only until NODE restarts.
+    dqshell records the changes of a drain on the machine where you run it, so run `undrain` on the same machine. NODE
+    counts as drained until it has restarted. If the drain has changed roles, this machine counts NODE as drained until
+    it has its role back.
     """
     admin = call.admin()
     if strict and admin.force:
@@ -230,7 +231,8 @@ def undrain(call: Call, wanted: str, database: str | None = None) -> CommandResu
       dqshell undrain --yes 10.0.0.1:9001 library
 
     Run `undrain` only after NODE has restarted, because the command does not wait for a restart to begin. If NODE has
-    not restarted since it was drained, you get a warning, because its machine may still be shutting down.
+    not restarted since it was drained, you get a warning, because its machine may still be shutting down. If that drain
+    was made by somebody else, or on another machine, `undrain` refuses unless you give --force.
 
     If a rolling restart has stopped at NODE, `undrain` cancels that rolling restart. The next `rolling-restart` then
     starts from the beginning.
@@ -294,14 +296,9 @@ def _decide_undrain(
     `stopped`: the state of a rolling restart that has stopped at this node, if there is one.
     """
     record = drain_records.find(node, members)
-    if node.marker is not None and node.marker.is_rolling and stopped is None and not admin.force:
-        # Only the machine that has started a rolling restart can tell that it has stopped.
-        raise Refused(
-            f"not done: {node.maintenance}",
-            advice="Wait until the rolling restart undrains the node. If the rolling restart has stopped, run it "
-            "again on the machine where it was started. --force undrains the node anyway.",
-        )
     is_known = record is not None or stopped is not None or drain_records.early_undrain(node, members) is not None
+    if node.marker is not None and node.marker.is_rolling:  # it will restore the role, too
+        _check_whose_drain(admin, node, stopped)
     if not is_known and node.role != VOTER and not node.is_managed:
         raise Error(
             f"this user has no record of a drain of {node.address} on this machine, so its former role is unknown. "
@@ -320,8 +317,31 @@ def _decide_undrain(
         admin.conditions.append(f"{node.address} comes back with its data")
         # This is said now, because the plan may be refused for the node's absence.
         admin.tell(f"{node.absence}, so a real run would first wait for it")
+    _check_whose_drain(admin, node, stopped)  # only now, because the marker of a silent node cannot be read
     has_restarted = stopped is not None and stopped.turn is not None and stopped.turn.phase is TurnPhase.RETURNING
     return Undrain(members, node, record, has_restarted=has_restarted)
+
+
+def _check_whose_drain(admin: InteractiveAdmin, node: Member, stopped: RunState | None) -> None:
+    """Raise Refused if the node still has the marker of somebody else's drain, unless --force is given.
+
+    Only the machine that has started a rolling restart can tell that it has `stopped`.
+    """
+    if node.marker is None or not node.drained_by_others or admin.force:
+        return
+    if not node.marker.is_rolling:
+        advice = (
+            "Its machine may be about to go down. Wait until it has restarted, or let whoever has drained it run "
+            "`undrain`, as the same user and on the same machine."
+        )
+    elif stopped is None:
+        advice = (
+            "Wait until the rolling restart undrains the node. If the rolling restart has stopped, run it again on "
+            "the machine where it was started."
+        )
+    else:
+        return
+    raise Refused(f"not done: {node.maintenance}", advice=f"{advice} --force undrains the node anyway.")
 
 
 def _how_to_undrain_by_hand(node: Member, members: Sequence[Member]) -> str:

@@ -111,7 +111,8 @@ def stopped_at(node: Member, members: Members) -> RunState | None:
         is_drained_anew = node.marker is not None and node.marker.weight != state.turn.marker
         return state if state.turn.address == node.address and not is_drained_anew else None
     # The run stopped between two turns. If its next node was drained by hand, an undrain only lets the run go on.
-    return state if node.address in state.order[:1] and not (node.drained or state.is_given_up) else None
+    was_drained = node.drained or drain_records.readable(node, members) is not None
+    return state if node.address in state.order[:1] and not (was_drained or state.is_given_up) else None
 
 
 def give_up(state: RunState, is_early: bool) -> None:

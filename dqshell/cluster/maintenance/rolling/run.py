@@ -165,7 +165,8 @@ class RollingRestart:
             drain(self._admin, plan, node, DrainMarker(turn.marker))
         finally:
             self.planner.note_leader()
-            if drain_records.find(node, plan.before) is None:
+            record = drain_records.find(node, plan.before)
+            if record is None or (record.marker != turn.marker and not node.drained):
                 state.turn = None  # the drain has failed, and has taken everything back
             else:
                 report.state = NodeState.DRAINED

@@ -38,7 +38,8 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
         if member.address == in_turn:
             continue  # do not advise `undrain` for this node, because that would cancel the rolling restart
         drained = f"{member.address} was drained on this machine"
-        if not member.answers and (record := drain_records.readable(member, members)):
+        record = drain_records.readable(member, members)
+        if not member.answers and record and (member.drained or record.changed):
             age = time() - record.when
             step = f"When it is back, run this here:\n  {_undrain(member.address)}" if age < _MAX_REBOOT_SECONDS else ""
             yield Finding(
@@ -48,6 +49,10 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
             # It is drained by this machine's record, but has lost its drain marker, as it does in a restart.
             step = f"If its maintenance is over, then on this machine run:\n  {_undrain(member.address)}"
             yield Finding(f"{drained}, and is back", step, member.address, Fact.IN_MAINTENANCE, begins_with_node=True)
+        elif record and record.weight and member.weight == 0:
+            text = f"{drained}, and has not got its weight of {record.weight} back"
+            step = f"To restore the weight, run on this machine:\n  {_undrain(member.address)}"
+            yield Finding(text, step, member.address, Fact.IN_MAINTENANCE, begins_with_node=True)
 
 
 def _undrain(address: str) -> str:
