@@ -113,7 +113,8 @@ def check_by_roll_call(check: RollCallCheck, target: Target, listener: Listener,
     try:
         roll = roll_call.call_roll(check.voters, check.needed, target, listener, seconds)
     except Refused as error:
-        raise _not_proven(check.node, error.reason, error.advice) from None
+        # An uncommitted spare would block the change, too, so --no-proof is no way out.
+        raise _not_proven(check.node, error.reason, error.advice, names_waiver=False) from None
     is_news = not policy.lagging.issuperset(roll.absent)
     policy.lagging = set(roll.absent)
     problems = joined(*(f"{address} {why}" for address, why in roll.absent.items()))
@@ -143,13 +144,8 @@ def check_by_elections(step: ElectionsStep, target: Target, listener: Listener, 
     raise error
 
 
-def _not_proven(node: Member, why: str, advice: str) -> NotProven:
-    return NotProven(
-        f"the other voters may be unable to commit without {node.address}, because {why}",
-        advice=f"{advice}\nTo go on without the quorum check, {_how_to_waive()}. The cluster may then stop.",
-    )
-
-
-def _how_to_waive() -> str:
-    """`add` can demote a member, too, but has no --no-proof."""
-    return "use `assign` with --no-proof" if writer().choices.command == "add" else "add --no-proof"
+def _not_proven(node: Member, why: str, advice: str, names_waiver: bool = True) -> NotProven:
+    if names_waiver:  # `add` can demote a member, too, but has no --no-proof
+        how = "use `assign` with --no-proof" if writer().choices.command == "add" else "add --no-proof"
+        advice += f"\nTo go on without the quorum check, {how}. The cluster may then stop."
+    return NotProven(f"the other voters may be unable to commit without {node.address}, because {why}", advice=advice)

@@ -161,6 +161,8 @@ class InteractiveAdmin(ClusterAdmin):
             self.tell(line)
 
     def _explain_plan(self, plan: Plan) -> None:
+        if plan.dangers and not self.force:  # it is refused before any roll call
+            plan = Plan(plan.before, plan.steps, plan.leaves)
         for line in plan.lines():
             self.explain(line)
         if plan.former_leaders:
