@@ -13,7 +13,7 @@ import pytest
 
 from dqshell.driver import SPARE, Connection
 from dqshell.driver.node.restart_marker import RestartMark, set_mark
-from dqshell.errors import Abandoned
+from dqshell.errors.classes import Cancelled
 from tests.aftermath.client import ASSIGN, BUSY, EXEC_SQL, Failure
 from tests.cluster.reboots import term_of
 from tests.cluster.verdicts.scene import Scene
@@ -153,7 +153,7 @@ def test_a_large_write_that_has_queued_up_behind_the_lock_does_not_fork_the_data
 def endless(monkeypatch):
     """The statements that keep a lock busy would go on for minutes, as if the machine were very slow."""
     monkeypatch.setattr("dqshell.cluster.leadership.busy_locks._MAX_SECONDS", 600)
-    monkeypatch.setattr("dqshell.cluster.leadership.busy_locks._STATEMENTS", "SELECT*FROM b;" * 10_000)
+    monkeypatch.setattr("dqshell.cluster.leadership.busy_locks._REPEATS", 10_000)
 
 
 @since_1_18_3
@@ -200,15 +200,15 @@ def test_the_lock_is_busy_for_as_long_as_a_handover_is_pending_and_free_after_it
 
 @since_1_18_3
 @pytest.mark.timing
-def test_without_an_answer_the_lock_lasts_until_its_time_is_up(scene, endless, monkeypatch):
+def test_after_ctrl_c_the_lock_lasts_until_its_time_is_up(scene, endless, monkeypatch):
     def interrupt():
-        raise Abandoned("interrupted")
+        raise Cancelled("interrupted")
 
     monkeypatch.setattr("dqshell.cluster.leadership.busy_locks._MAX_SECONDS", 2)
     scene.on("transfer", before=interrupt)
     with scene.client("app") as client:
-        scene.run("transfer", "--yes", "--wait", "0.2", scene.second)
-        assert is_locked(client)
+        done = scene.run("transfer", "--yes", scene.second)
+        assert (done.stderr, is_locked(client)) == (Facts("may still move"), True), done
         wait_until(lambda: not is_locked(client), "the lock stays")
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from dqshell import temporary_spare
 from dqshell.driver import SPARE, VOTER, Network
 from dqshell.driver.transport import Tls, dialer
 from tests.certificates import make
@@ -235,7 +236,7 @@ def test_a_replaced_certificate_is_found_on_its_member_and_cured_as_advised(memb
 def test_a_leftover_spare_in_local_db_is_no_server_and_has_one_cure(members):
     wait_until(members.can_lose_a_member, "the cluster is not formed")
     with members.bare_client() as connection:
-        connection.add(4711, "127.0.0.1:1")
+        connection.add(4711, temporary_spare.ADDRESS)
 
     def is_copied():
         with closing(sqlite3.connect(members.running[1].home / "database/local.db")) as local:

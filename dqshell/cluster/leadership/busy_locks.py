@@ -35,7 +35,7 @@ WHERE CASE WHEN soft_heap_limit = {signal} OR julianday('now') > until THEN 1
 ELSE EXISTS (WITH c(i) AS (VALUES (1) UNION ALL SELECT i+1 FROM c WHERE i<1e5) SELECT 1 FROM c WHERE i<0) END;
 """
 # The request must fit into the packets that TCP sends at once, or the request for the transfer could overtake it.
-_STATEMENTS = "SELECT*FROM b;" * 800
+_STATEMENT, _REPEATS = "SELECT*FROM b;", 800
 
 
 @contextmanager
@@ -46,8 +46,9 @@ def kept_busy(locks: WriteLocks, network: Network) -> Iterator[None]:
     interrupt or a lost connection, the handover may still be pending.
     """
     signal = (1 << 62) + randbits(32)  # random, so that it does not end the statements of another dqshell
+    sql = _SETUP.format(seconds=_MAX_SECONDS, signal=signal) + _STATEMENT * _REPEATS
     for connection in locks.held.values():
-        connection.foresee((ExecSql(0, _SETUP.format(seconds=_MAX_SECONDS, signal=signal) + _STATEMENTS), 0))
+        connection.foresee((ExecSql(0, sql), 0))
     try:
         yield
     except AdministrationFailed:
@@ -67,7 +68,7 @@ def _release(locks: WriteLocks, signal: int, network: Network) -> None:
                 connection.query(f"PRAGMA soft_heap_limit = {signal}").fetchall()
                 locks.release()
             finally:
-                connection.query(f"PRAGMA soft_heap_limit = {former}").fetchall()
+                connection.query(f"PRAGMA soft_heap_limit = {former!r}").fetchall()
     except Interrupted:
         raise
     except DatabaseError as error:

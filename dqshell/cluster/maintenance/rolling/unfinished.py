@@ -12,6 +12,7 @@ from ....driver.routing.advice.finding import Fact, Finding
 from ....shell_command import shell_command, writer
 from ....wording import ago
 from ...planning import drain_records
+from ...planning.drain_records import DrainRecord
 from ...status.quorum import DRAINED_WEIGHT, Member
 from .state import AGENT, RunState, is_running, readable, why_start_over
 
@@ -35,24 +36,28 @@ def unfinished_maintenance(members: Sequence[Member]) -> Iterator[Finding]:
                 "", f"Wait for the rolling restart, which has drained {in_turn}.", in_turn, Fact.IN_MAINTENANCE
             )
     for member in drain_records.with_recorded_drains(members):
-        if member.address == in_turn:
-            continue  # do not advise `undrain` for this node, because that would cancel the rolling restart
-        drained = f"{member.address} was drained on this machine"
         record = drain_records.readable(member, members)
-        if not member.answers and record and (member.drained or record.changed):
-            age = time() - record.when
-            step = f"When it is back, run this here:\n  {_undrain(member.address)}" if age < _MAX_REBOOT_SECONDS else ""
-            yield Finding(
-                f"{drained} {ago(age)}, and is not back", step, member.address, Fact.DRAINED, begins_with_node=True
-            )
-        elif member.drained and member.online and member.weight != DRAINED_WEIGHT:
-            # It is drained by this machine's record, but has lost its drain marker, as it does in a restart.
-            step = f"If its maintenance is over, then on this machine run:\n  {_undrain(member.address)}"
-            yield Finding(f"{drained}, and is back", step, member.address, Fact.IN_MAINTENANCE, begins_with_node=True)
-        elif record and record.weight and member.weight == 0:
-            text = f"{drained}, and has not got its weight of {record.weight} back"
-            step = f"To restore the weight, run on this machine:\n  {_undrain(member.address)}"
-            yield Finding(text, step, member.address, Fact.IN_MAINTENANCE, begins_with_node=True)
+        # Do not advise `undrain` for the node in turn, because that would cancel the rolling restart.
+        if record is not None and member.address != in_turn:
+            yield from _about_drain(member, record)
+
+
+def _about_drain(member: Member, record: DrainRecord) -> Iterator[Finding]:
+    """Yield what is left to do for a node that has a record here. A drain marker is reported elsewhere."""
+    drained, undrain = f"{member.address} was drained on this machine", _undrain(member.address)
+    if not member.answers and (member.drained or record.changed):
+        age = time() - record.when
+        step = f"When it is back, run this here:\n  {undrain}" if age < _MAX_REBOOT_SECONDS else ""
+        text, fact = f"{drained} {ago(age)}, and is not back", Fact.DRAINED
+    elif member.drained and member.online and member.weight != DRAINED_WEIGHT:  # it has yet to get its role back
+        step = f"If its maintenance is over, then on this machine run:\n  {undrain}"
+        text, fact = f"{drained}, and is back", Fact.IN_MAINTENANCE
+    elif record.weight and member.weight == 0:
+        step = f"To restore the weight, run on this machine:\n  {undrain}"
+        text, fact = f"{drained}, and has not got its weight of {record.weight} back", Fact.IN_MAINTENANCE
+    else:
+        return
+    yield Finding(text, step, member.address, fact, begins_with_node=True)
 
 
 def _undrain(address: str) -> str:
