@@ -8,6 +8,7 @@ lists words of which at least one must name a column:
     WHERE "name" = "Ada"                name or Ada
     WHERE name = "Ada"                  no demand, because the comparison has a column
     WHERE "emial" <> login              emial: only =, IN and BETWEEN are commonly written with the text first
+    WHERE "uid" = users.id              uid, because that joins two tables
     WHERE id IN (SELECT "uid" FROM t)   uid, because it is all that the subquery returns
     SET n = "cuont" + 1                 cuont, because nobody calculates with a text
 
@@ -73,7 +74,8 @@ def _of_condition(nodes: Sequence[TreeNode]) -> Iterator[Demand]:
         for comparison in between_ands(alternative):
             while word_at(comparison, 0) == "NOT":
                 del comparison[0]
-            if word_at(comparison, 1) in _NOT_AFTER_A_TEXT and _is_quoted(comparison, 0):
+            is_join = (word_at(comparison, 1), word_at(comparison, 3)) == ("=", ".")
+            if (is_join or word_at(comparison, 1) in _NOT_AFTER_A_TEXT) and _is_quoted(comparison, 0):
                 yield comparison[:1]
             yield _of_comparison(comparison)
             yield from _of_expression(comparison)

@@ -48,6 +48,7 @@ MISTYPED = [
             'id NOT IN (SELECT "oops" FROM roles)',
             'id <> (SELECT max("oops") FROM roles)',
             'EXISTS (SELECT 1 FROM roles WHERE "oops" <> 1)',
+            'NOT EXISTS (SELECT 1 FROM roles WHERE "oops" = users.id)',
             'id IN (SELECT id FROM users JOIN roles ON "oops" > 0 LEFT JOIN people USING (id))',
             'id IN (SELECT user_id FROM roles GROUP BY 1 HAVING count("oops") > 0)',
         )
