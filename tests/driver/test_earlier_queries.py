@@ -402,6 +402,30 @@ def test_a_create_is_not_refused_and_does_not_end_the_check(counter, outdated):
         outdated.execute(SET)
 
 
+def in_savepoint(program, sql):
+    for step in "SAVEPOINT s", sql, "RELEASE s":
+        program.execute(step)
+
+
+@pytest.mark.parametrize("sql", [LOG, ADD_ONE])
+def test_a_release_does_not_end_the_check(counter, program, sql):
+    program.execute(READ).fetchall()
+    for _ in range(2):
+        in_savepoint(program, sql)
+        counter.other.execute(LOG)
+    counter.other.execute(ADD_ONE)
+    with pytest.raises(BusySnapshot):
+        program.execute(SET)
+
+
+def test_a_program_may_use_only_savepoints_and_read_anew_before_each(counter, program):
+    for _ in range(3):
+        [(n,)] = program.execute(READ)
+        in_savepoint(program, f"UPDATE counter SET n = {n + 10}")
+        counter.other.execute(ADD_ONE)
+    assert counter.value == 33
+
+
 def test_a_failed_alter_keeps_no_lock_and_does_not_end_the_check(counter, program):
     program.execute(READ).fetchall()
     with pytest.raises(driver.OperationalError, match="duplicate"):

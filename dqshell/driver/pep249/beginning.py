@@ -5,7 +5,7 @@ The default, "optimistic", follows sqlite3 wherever that loses nothing. Outside 
     SELECT                     begins none, and is remembered; see earlier_queries.py
     INSERT, UPDATE, DELETE     checks the earlier queries, and begins one
     DROP, ALTER                the same, so that a failed reload keeps the old rows. In sqlite3, they commit at once
-    SAVEPOINT                  the same, and its RELEASE commits
+    SAVEPOINT                  the same, and its RELEASE commits. The earlier queries still count afterwards
     CREATE, ANALYZE, REINDEX   commits at once. It can overwrite nothing, so the check is left to the next write
     PRAGMA user_version = 2    checks the earlier queries. It commits at once, unless the program has read rows
 """
@@ -52,6 +52,7 @@ class Beginning:
         self._begin = begin
         self.commits_early = begin == "optimistic"
         self._earlier = EarlierQueries(session)
+        self._before_transaction = self._earlier  # the queries that were checked when we began the transaction
         self._begun_by: Statement | None = None  # the statement for which we have begun the transaction
 
     @property
@@ -92,11 +93,14 @@ class Beginning:
 
     def run(self, statement: Statement, values: Sequence[Value], may_begin: bool) -> Result:
         """Raises as Session.run does, and BusySnapshot."""
-        session, earlier = self._session, self._earlier
+        session = self._session
         if self.prepare(statement, may_begin):
-            return self._run_first(statement, values, earlier)
+            return self._run_first(statement, values)
         if statement.control == RELEASE and self._ends_transaction(statement):
-            return session.run(COMMIT)
+            self._before_transaction.carry_over()
+            result = session.run(COMMIT)
+            self._earlier = self._before_transaction
+            return result
         is_watched = may_begin and self._begin == "optimistic" and not (session.readonly or self.in_transaction)
         return self._send(statement, values, is_watched)
 
@@ -110,9 +114,9 @@ class Beginning:
             return self._earlier.run(statement, values)
         return self._run_at_once(statement, values)
 
-    def _run_first(self, statement: Statement, values: Sequence[Value], earlier: EarlierQueries) -> Result:
-        """Run the statement for which a transaction has just been begun, after these `earlier` queries."""
-        session = self._session
+    def _run_first(self, statement: Statement, values: Sequence[Value]) -> Result:
+        """Run the statement for which a transaction has just been begun."""
+        session, earlier = self._session, self._before_transaction
         try:
             result = self._send(statement, values, is_watched=False)
         except ProgrammingError, IntegrityError, Refused:
@@ -166,6 +170,7 @@ class Beginning:
             if has_read and self._writes_to_database(statement):
                 self._allow_write()
         elif may_begin and transaction.stage in (Stage.NONE, Stage.UNBEGUN) and self._belongs_in_transaction(statement):
+            self._before_transaction = self._earlier
             self._begin_for(statement)
             self._begun_by = statement if transaction.in_progress else None
             return transaction.in_progress

@@ -40,6 +40,7 @@ _MAX_SECONDS = 1.0
 _MAX_QUERIES = 10_000
 _MAX_BYTES = 4 << 20  # of their SQL and parameters
 _MAX_CHECK_SECONDS = 2 * _MAX_SECONDS  # no further query is begun after this, if they have become slower
+_TOO_MANY = "its queries since the last commit() are too many or too slow to be checked"
 _MAX_SHOWN_CHARACTERS = 200  # of a query's SQL
 
 _MARSHAL_VERSION = 2  # later versions also record which objects are shared, so equal rows could give other bytes
@@ -68,10 +69,14 @@ class _Digest:
 
 
 class _Query(NamedTuple):
-    """A query that a program has run. `values` are its parameters, from `marshal`."""
+    """A query that a program has run. `values` are its parameters, from `marshal`.
+
+    `shown` names it in messages, if `sql` is our own.
+    """
 
     sql: str
     values: bytes
+    shown: str = ""
 
 
 class EarlierQueries:
@@ -86,6 +91,7 @@ class EarlierQueries:
         self.version: DataVersion | None = None
         self.objection = ""
         self._digests: dict[_Query, bytes] = {}
+        self._carried_over: set[_Query] = set()  # through a transaction, and not run again since
         self._obstacle = ""  # why the queries are not run again, which matters only if another client has written
         self._is_unfinished = False  # the last result has not arrived completely
         self._seconds = 0.0
@@ -134,14 +140,18 @@ class EarlierQueries:
         self._add(query, digest.value, seconds)
 
     def _add(self, query: _Query, digest: bytes, seconds: float) -> None:
-        """Remember a result. It replaces an empty one of the same query, so that a program can wait for a row."""
-        earlier = self._digests.get(query)
+        """Remember a result.
+
+        It replaces an empty one of the same query, so that a program can wait for a row, and one that was carried over.
+        """
+        earlier = None if query in self._carried_over else self._digests.get(query)
+        self._carried_over.discard(query)
         self._digests[query] = digest
         if earlier is None:
             self._seconds += seconds
             self._bytes += len(query.sql) + len(query.values)
         if max(seconds, self._seconds) > _MAX_SECONDS or len(self._digests) > _MAX_QUERIES or self._bytes > _MAX_BYTES:
-            self.give_up("its queries are too many or too slow to be checked")
+            self.give_up(_TOO_MANY)
         elif earlier not in (None, digest) and earlier != _Digest().value and _tables_of(query):
             self.give_up(_changed(query))
 
@@ -154,7 +164,9 @@ class EarlierQueries:
             f"WITH dqshell_now AS ({select}) SELECT count(*) = (SELECT count(*) FROM {copy}) "
             f"AND NOT EXISTS (SELECT * FROM dqshell_now EXCEPT SELECT * FROM {copy}) FROM dqshell_now"
         )
-        self._add(_Query(compare, marshal.dumps(list(values), _MARSHAL_VERSION)), _Digest([[(1,)]]).value, seconds)
+        self._add(
+            _Query(compare, marshal.dumps(list(values), _MARSHAL_VERSION), select), _Digest([[(1,)]]).value, seconds
+        )
 
     def forget_schema(self) -> None:
         """The program has changed the schema itself, so its queries about the schema would give other rows."""
@@ -197,12 +209,27 @@ class EarlierQueries:
             session.run(ROLLBACK)
         raise BusySnapshot("database is locked", code=517, node=session.node)  # SQLITE_BUSY_SNAPSHOT
 
+    def carry_over(self) -> None:
+        """Go on checking after the open transaction, which has passed `allow_write`. Call it just before the COMMIT.
+
+        The program's own changes refuse nothing, so the queries get new digests. That counts towards the time limit.
+        """
+        if self.version is None:
+            return
+        begun = clock.monotonic()
+        self.version = self._ask()
+        self._digests = {query: digest for query in self._digests if (digest := self._digest_now(query))}
+        self._carried_over = set(self._digests)
+        self._seconds += clock.monotonic() - begun
+        if self._seconds > _MAX_SECONDS:
+            self.give_up(_TOO_MANY)
+
     def _first_change(self) -> str:
         """Run the queries again, and say which one gives other rows; "" if none does."""
         deadline = Deadline(_MAX_CHECK_SECONDS)
         for query, digest in self._digests.items():
             if deadline.has_passed:
-                return "its queries are too slow to be checked"
+                return _TOO_MANY
             if _tables_of(query) and self._digest_now(query) != digest:
                 return _changed(query)
         return ""
@@ -241,4 +268,4 @@ def _reads_only_schema(query: _Query) -> bool:
 
 
 def _changed(query: _Query) -> str:
-    return f"the result of `{' '.join(query.sql.split())[:_MAX_SHOWN_CHARACTERS]}` has changed"
+    return f"the result of `{' '.join((query.shown or query.sql).split())[:_MAX_SHOWN_CHARACTERS]}` has changed"
