@@ -5,6 +5,7 @@ import sqlite3
 import time
 from contextlib import closing
 from subprocess import DEVNULL, PIPE, Popen
+from traceback import format_exception
 
 import pytest
 
@@ -167,6 +168,7 @@ def test_a_reload_that_would_cost_the_children_is_refused(program, way, script):
     assert users_and_orders(program) == [(1, "a", 1)]
 
 
+@pytest.mark.filterwarnings("ignore:.*also deleted")
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("script", HARMLESS)
 def test_a_reload_that_gives_up_the_children_goes_on(program, way, script):
@@ -182,6 +184,35 @@ def test_the_children_of_children_count(program, way):
         WAYS[way](program, HARMLESS["table by table"])
     program.rollback()
     assert program.execute("SELECT * FROM items").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_reload_that_renames_the_old_table_first_is_refused(program, way):
+    program.executescript(SCHEMA.format("CASCADE"))
+    with pytest.raises(Refused, match="orders") as caught:
+        WAYS[way](program, f"ALTER TABLE users RENAME TO old; {CREATE} DROP TABLE old;")
+    assert "DELETE FROM old" in "".join(format_exception(caught.value))
+    program.rollback()
+    assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
+def test_a_renamed_table_that_has_no_successor_may_be_dropped(program):
+    program.executescript(f"{SCHEMA.format('CASCADE')} ALTER TABLE users RENAME TO old; DROP TABLE old")
+    assert len(notices(program)) == 1
+
+
+def test_a_script_that_commits_before_the_name_comes_back_is_refused(program):
+    with pytest.raises(Refused, match="orders"):
+        program.executescript(f"{SCHEMA.format('CASCADE')} BEGIN; {DROP} COMMIT; {CREATE}")
+    program.rollback()
+    assert users_and_orders(program) == [(1, "a", 1)]
+
+
+def test_a_program_is_warned_when_it_commits_a_drop_that_has_changed_another_table(program):
+    program.executescript(SCHEMA.format("CASCADE"))
+    program.execute(DROP)
+    with pytest.warns(RuntimeWarning, match="orders"):
+        program.commit()
 
 
 def test_a_drop_that_was_rolled_back_does_not_count(program):

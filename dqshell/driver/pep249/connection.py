@@ -14,10 +14,11 @@ from itertools import islice
 from os import getpid
 from threading import RLock
 from typing import Any
+from warnings import warn
 
 from ... import errors
 from ...config.schema import FLAG
-from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError
+from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, Refused
 from ...errors.facts import Effect
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, statements
 from ...wording import counted
@@ -171,7 +172,10 @@ class DatabaseConnection:
             if self.in_transaction:
                 if sql == ROLLBACK:
                     self._arriving = None  # the session gives up these rows
+                cascades = self.session.foreign_keys.cascades if sql == COMMIT else []
                 self.run(parsed(sql))
+                for cascade in cascades:
+                    warn(cascade, RuntimeWarning, stacklevel=3)
 
     def close(self) -> None:
         """Disconnect. This rolls back an open transaction."""
@@ -255,7 +259,7 @@ class DatabaseConnection:
                 return result, None
             self._arriving = rows = Unfetched(result.pages)
             return result, rows
-        except (BusySnapshot, ProgrammingError) as error:
+        except (BusySnapshot, ProgrammingError, Refused) as error:
             raise _for_programs(error, self.beginning.objection) from error.__cause__
         finally:
             lock.release()
@@ -268,7 +272,7 @@ class DatabaseConnection:
             self.beginning.prepare(work.statement, may_begin=not self._autocommit)
             with self.session.atomic(write=True) if self.in_transaction else nullcontext():
                 self._run_many(work, rows)
-        except (BusySnapshot, ProgrammingError) as error:
+        except (BusySnapshot, ProgrammingError, Refused) as error:
             raise _for_programs(error, self.beginning.objection) from error.__cause__
         finally:
             lock.release()
@@ -292,6 +296,8 @@ def _for_programs(error: Error, objection: str) -> Error:
             advice="Roll back, and run the transaction again. To wait for other writers before the first query, use "
             "run_transaction, or connect with begin=immediate.",
         )
+    if isinstance(error, Refused) and error.advice:
+        error.add_note(error.advice)  # so that a traceback names the way on
     # Programs for sqlite3 expect an OperationalError for the code SQLITE_ERROR.
     if type(error) is ProgrammingError and error.code == 1:
         return error.converted(OperationalProgrammingError, error.advice)

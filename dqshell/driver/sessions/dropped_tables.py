@@ -35,9 +35,14 @@ class DroppedTable:
         self._is_back = False
 
     @property
+    def losing(self) -> list[str]:
+        """The tables that have lost rows, and are still there."""
+        return list(self._losing.values())
+
+    @property
     def lost(self) -> list[str]:
         """The tables whose rows are missed if nothing else follows."""
-        return list(self._losing.values()) if self._is_back else []
+        return self.losing if self._is_back else []
 
     def follow(self, statement: Statement) -> None:
         if statement.verb in ("DROP", "DELETE"):
@@ -69,6 +74,11 @@ def table_in_main(target: StatementTarget | None) -> str:
     if target is None or target.kind != "table" or not target.may_be_in_main:
         return ""
     return fold(target.name)
+
+
+def former_name(statement: Statement) -> str:
+    """The name that an ALTER TABLE ... RENAME TO takes from a table; otherwise ""."""
+    return table_in_main(statement.target) if statement.verb == "ALTER" and new_table(statement) else ""
 
 
 def new_table(statement: Statement) -> str:

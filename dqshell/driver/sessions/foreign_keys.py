@@ -15,8 +15,9 @@ the cases:
     DROP TABLE              of a table whose rows were copied to a successor: a similar table that the session has
                             declared, or any similar table if the script goes on to bring the dropped name back
     CREATE TABLE, RENAME    that brings back a table which this transaction has copied and dropped
+    DROP TABLE              of a table that was renamed, and whose former name the session has declared again
     DROP TABLE              outside a transaction, if the script brings the name back, and keeps the other tables
-    COMMIT                  of a transaction that has done that
+    COMMIT                  of a transaction that has dropped such a table, if it or the script brings it back
 
 Any other DROP TABLE that reaches other tables gives a notice, unless the user has just confirmed that. A program with
 autocommit is the exception. Nothing tells what it will do next, and nothing could bring the rows back. So its DROP
@@ -40,7 +41,7 @@ from ..routing.link import Link
 from ..routing.reply import ReplyTimeout
 from .transaction import Transaction
 lazy from .cascades import Cascades
-lazy from .dropped_tables import DroppedTable, new_table, table_in_main
+lazy from .dropped_tables import DroppedTable, former_name, new_table, table_in_main
 
 _log = logging.getLogger(__name__)
 
@@ -106,6 +107,12 @@ class ForeignKeys:
         values = [value for name, value in pragmas if name == "foreign_keys" and value]
         return turns_on(values[-1]) if values else None
 
+    @property
+    def cascades(self) -> list[str]:
+        """What the DROPs of the open transaction have cost the tables that are still there, in words."""
+        dropped = self._dropped if self._transaction.is_open else ()
+        return [_cascade(table.name, table.losing) for table in dropped if table.losing]
+
     def are_enforced(self, connection: Connection) -> bool:
         """Whether this connection enforces foreign keys. Raises DatabaseError."""
         if self._link.is_bare:  # no database is open on the connection yet
@@ -145,6 +152,9 @@ class ForeignKeys:
             notice = self._check_drop(connection, statement, announced)
         elif statement.verb == "DELETE" and self._should_be_off:
             self._check_delete(connection, statement, params)
+        elif statement.verb == "ALTER" and (name := former_name(statement)):
+            self._declared.discard(name)
+            self._sources[name] = {new_table(statement)}  # a new table of that name will count as its successor
         elif statement.verb == "CREATE":
             self._note_creation(statement)
         elif statement.verb in ("INSERT", "REPLACE"):
@@ -245,9 +255,7 @@ class ForeignKeys:
             self._turned_off = connection
             connection.exec("PRAGMA foreign_keys=OFF")
             return ""
-        if set(reached) <= set(announced):
-            return ""
-        return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
+        return "" if set(reached) <= set(announced) else _cascade(table, reached)
 
     def _turn_on_again(self, connection: Connection) -> None:
         if self._turned_off is connection:
@@ -293,6 +301,8 @@ class ForeignKeys:
         commits = self._transaction.would_commit(statement)
         for dropped in self._dropped:
             dropped.follow(statement)
+            if commits and dropped.losing and not dropped.lost and self.following is not None:
+                dropped.lost_after(self.following())
             is_rebuilt = dropped.is_copied and new_table(statement) == dropped.name
             if dropped.lost and (commits or is_rebuilt):
                 rows = f"rows of {', '.join(dropped.lost)}"
@@ -307,6 +317,10 @@ class ForeignKeys:
         if self._should_be_off:
             return "foreign keys are enforced, because PRAGMA foreign_keys=OFF has no effect inside a transaction"
         return "unlike SQLite, dqlite enforces foreign keys by default"
+
+
+def _cascade(table: str, reached: Sequence[str]) -> str:
+    return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
 
 
 def _delete_advice(table: str, rows: str) -> str:
