@@ -37,10 +37,12 @@ def test_a_column_that_only_short_rows_fill_is_numeric(table):
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("id,name\n1,Ann\n2,Bob\nEnd of report\n", "not a number"),
+        ("id,name\n1,Ann\n2,Bob\nEnd\n", "not a number"),
         ("name,id,note\nAnn,1,x\nBob,2,y\nTotal,n/a\n", "not a number"),
         ("name,id\nAnn,1\nBob,2\n(2 rows)\n", "footer"),
         ("name,id\nAnn,1\nBob,2\nSource: the census\n", "footer"),
+        ("name,id\nAnn,1\nBob,2\n2 rows in set (0.00 sec)\n", "footer"),
+        ("name,id\nAnn,1\nBob,2\nCy;3\n", "footer"),
         ("name,id\nAnn,1\nBob,2\n=====\n", "footer"),
         ("name,id\nAnn,1\nBob,2\n# the end\n", "comment"),
         ("name,id\nAnn,1\nBob,2\nCy", "cut off"),

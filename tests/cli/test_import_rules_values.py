@@ -129,6 +129,7 @@ def test_7_an_identifier_or_a_list_keeps_its_notation(table, file):
         "allowed CPUs": ["4", "2,3"],
         "os.ver": ["2.0", "7"],
         "anything": ["4711", "12e4"],
+        "build number": ["7.10", "8.25"],
     }
     numbers = {
         "port": ["22", "443"],
@@ -136,11 +137,14 @@ def test_7_an_identifier_or_a_list_keeps_its_notation(table, file):
         "conversion": ["3.11", "3.10"],
         "release_price": ["9.99", "120.50"],
         "population": ["4711", "1e+05"],
+        "code_coverage": ["9.50", "85.25"],
+        "mass": ["2e30", "4e31"],
     }
     t = table()
     done = t.run(as_csv([[*kept, *numbers], *zip(*kept.values(), *numbers.values(), strict=True)]), file=file)
-    stored = [[22, 443], [22, 80443993], [3.11, 3.1], [9.99, 120.5], [4711, 100000]]
+    stored = [[22, 443], [22, 80443993], [3.11, 3.1], [9.99, 120.5], [4711, 100000], [9.5, 85.25], [2e30, 4e31]]
     assert (done.code, t) == (0, zip(*kept.values(), *stored, strict=True))
+    assert done.stderr == Facts("stored as texts", "--types python_version=numeric")
     summary = done.stderr.splitlines()[-1]
     assert summary == Facts("2 rows", "notation")
     assert re.findall(r"'(.+?)'", summary) == list(numbers)[1:]

@@ -3,6 +3,7 @@
 import random
 import sqlite3
 from contextlib import closing
+from unittest.mock import Mock
 
 import pytest
 
@@ -11,7 +12,7 @@ from dqshell.errors import Error
 from dqshell.render.settings import Settings
 from dqshell.tools.backups.dump import CopyOptions
 from dqshell.tools.backups.scratch_copy import CopyReader, UnreadableCopy, scratch_copy
-from dqshell.tools.import_export.exporting import _write_rows
+from dqshell.tools.import_export.exporting import Export
 from dqshell.tools.import_export.nul_texts import WholeTexts
 
 ROWS = "WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 1100) SELECT i, randomblob({}) FROM s"
@@ -38,7 +39,7 @@ def exported(database: sqlite3.Connection, mode: str, names: list[str]) -> tuple
     pieces, told = [], []
     whole = WholeTexts(CopyReader(database), "SELECT * FROM t", names)
     try:
-        _write_rows(whole, Settings(mode), pieces.append, told.append)
+        Export(None, Mock(caveat=told.append), "", Settings(mode))._write_rows(whole, pieces.append)
     except Error as refusal:  # of a text that the format cannot hold
         return "", [refusal.message]
     return "".join(pieces), told

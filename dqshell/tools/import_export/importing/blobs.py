@@ -56,6 +56,5 @@ def settle_blobs(columns: Iterable[TargetColumn], table: TargetTable | None, pla
         blob, text = (plan.types_option({column.name: kind for column in doubtful}) for kind in ("blob", "text"))
         raise InterfaceError(
             f"{BlobInDoubt(doubtful[0]).reason}, so nothing was imported",
-            advice="If `export` has written the file, they are a blob. Give `import` one of these options:\n"
-            f"  {blob}\n  {text}",
+            advice=f"`export` writes blobs like that. Give `import` one of these options:\n  {blob}\n  {text}",
         )

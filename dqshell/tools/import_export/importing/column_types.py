@@ -153,6 +153,7 @@ class _Choice:
         self._file = FileNumbers((), None)  # `choose` finds out
         self._obstacles: list[str] = []  # why columns with numbers are TEXT
         self._doubts: list[str] = []
+        self._kept: list[str] = []  # the columns that are TEXT because their numbers may be identifiers
         self._ways: tuple[dict[str, str], dict[str, str]] = {}, {}  # two values for --types that end the doubts
 
     def choose(
@@ -167,6 +168,7 @@ class _Choice:
             is_kept = columns[place].may_be_identifier and (numbers.with_comma or numbers.reading(POINT).rewritten)
             if is_kept:
                 columns[place].kind = "TEXT"
+                self._kept += [] if numbers.is_text or self._plan.form.is_export else [columns[place].name]
             if is_kept or (table is not None and _has_commas(table, columns[place], numbers)):
                 del found[place]  # it shows nothing about the notation of the others
         numeric = [numbers for place, numbers in found.items() if not (place in self._detected and numbers.is_text)]
@@ -197,14 +199,14 @@ class _Choice:
             self._doubt(column, doubt, "decimal-comma", "text")
         else:
             column.style, column.lost_notation = styles[0], reading.lost_notation
-            column.kind = "REAL" if reading.has_fractions else "INTEGER"
+            column.kind = "REAL" if reading.has_fractions or reading.like_a_hash else "INTEGER"
             if reading.has_fractions and reading.has_integers:
                 column.kind = "NUMERIC"
 
     def _has_codes(self, column: TargetColumn, numbers: ColumnNumbers, styles: Sequence[Style]) -> bool:
         """Whether a new column must be TEXT although all its values may be numbers."""
         readings = list(map(numbers.reading, styles))
-        if any(reading.like_a_hash and not reading.has_fractions for reading in readings):
+        if any(reading.like_a_hash and reading.has_integers and not reading.has_fractions for reading in readings):
             return True
         # An export writes both 2 and 2.0 if the column has both numbers.
         is_identifier = column.may_be_identifier and not self._plan.form.is_export
@@ -240,6 +242,12 @@ class _Choice:
             )
         if commas := [column.name for column in columns if column.style is COMMA]:
             console.notice(f"the numbers in the {named_columns(commas)} are read with a decimal comma")
+        if self._kept:
+            option = self._plan.types_option({self._kept[0]: "numeric"})
+            console.notice(
+                f"the numbers in the {named_columns(self._kept)} may be versions, codes or lists, so they are stored "
+                f"as texts. For numbers, drop the table, and give `{option}`"
+            )
         if self._obstacles:
             console.notice(
                 "a column is TEXT unless all its values are numbers, and "

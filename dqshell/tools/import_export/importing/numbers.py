@@ -94,7 +94,7 @@ class _Reading:
     trailing_zero  a fraction whose last zero would be lost, as in 1.10
     rewritten      a number that is written in another way once it is stored, as 1.10 and 1,000 are
     whole          a fraction such as 2.0, which is written as 2 if the column has integers, too
-    like_a_hash    a number such as 12e4, which is a code unless the column has fractions
+    like_a_hash    a number such as 12e4, which is a code if the other values are integers
     """
 
     def __init__(self, style: Style) -> None:
