@@ -183,6 +183,8 @@ def test_an_argument_that_is_missing_is_not_null(shell: Shell, data: Path) -> No
         (":a, $a", "a='5'", "'5','5'"),
         (":a, :b", 'a=app=web "b=two words"', "'app=web','two words'"),
         (":a, :b", "\"'b=5'\" http://x/?y=1", "'b=5','http://x/?y=1'"),
+        (":a, :b", """a="New York" b='two words'""", "'New York','two words'"),
+        (":a, :b", """a="5" b='5'""", "5,'5'"),
         ("?, ?2", "app=web c=", "'app=web','c='"),
     ],
 )

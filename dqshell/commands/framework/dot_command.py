@@ -166,7 +166,7 @@ class DotCommandSpec:
         # Drop a final semicolon, a habit from SQL. Keep it if the last word may be any text, or is the value of --null.
         if ";" in rest and _TEXTS.isdisjoint(self.kinds[-1:]) and not re.search(r"-null[=\s]+\S+$", rest):
             rest = re.sub(r"(?<!\\);\s*$", "", rest)
-        return split_words(rest, self.name)
+        return split_words(rest, self.name, has_names=self.name == "run")
 
     def given(self, words: Sequence[str], notice: Callable[[str], object] = ignore) -> tuple[Values, Sequence[str]]:
         """Separate the options from the arguments, and expand `~/` in paths. Raises InterfaceError."""

@@ -357,7 +357,7 @@ def _run(shell: Shell, query: str | None = None, *arguments: str) -> bool | None
     Examples:
       .run
       .run old 2024-01-01
-      .run people city=Oslo
+      .run people city="New York"
     """
     if query is None:
         for name in queries.names(shell.console.preferences):
