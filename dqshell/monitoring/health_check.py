@@ -35,6 +35,7 @@ lazy from ..cluster.readiness.write_probe import prove_write
 lazy from .caught_up import LocalWrite, who_has_caught_up
 lazy from .prove import prove_quorum
 
+_MAX_VIEW_AGE_SECONDS = 2.0
 _LOCAL_WRITE_WAIT_SECONDS = 2.0
 
 
@@ -122,7 +123,10 @@ def check(context: CommandContext, target: Target, options: HealthOptions) -> He
         gathered = gather(context, view, scope, reusing.network)
 
     findings = gathered.findings
+    begun = clock.monotonic()
     write = _test_write(context, view, target, options, findings) if scope.write_to else WriteTest()
+    if findings.problems and clock.monotonic() - begun > _MAX_VIEW_AGE_SECONDS:  # nodes may have failed meanwhile
+        view, leaderless = _probe_past_an_election(console, target, 0)
     proof = None
     if options.prove and view.leader_is_confirmed:
         proof = prove_quorum(context, view)

@@ -176,6 +176,14 @@ def test_a_removal_that_is_only_stored_is_not_taken_for_done(scene, monkeypatch,
     assert (scene.run(*CURE.split()[1:]).code, scene.roles) == (0, before)
 
 
+def test_health_looks_again_after_the_voters_have_failed_during_its_call(scene, monkeypatch, impatient):
+    monkeypatch.setattr("dqshell.cluster.readiness.roll_call._REMOVAL_SECONDS", 3)
+    followers = scene.second.number, scene.third.number
+    scene.on("remove", before=once(lambda: list(map(scene.cluster.kill, followers))))
+    done = scene.run("health", "--write", "app", "--timeout", "1")
+    assert (done.code in (3, 6), done.stdout) == (True, Facts("1 online")), done
+
+
 def test_an_addition_with_an_unknown_outcome_is_reported_unless_a_later_one_commits(scene):
     def lose_the_answer():
         if failures:
