@@ -74,4 +74,4 @@ def test_the_dead_ends(one_node):
     desk.check("database-missing", "dqshell -e .tables", "dqshell backup nightly.db")
     desk.prepare("rm .local/state/dqshell/databases")
     consent = r"\s+On\s+this\s+release[^.]*\."  # only where a second database may crash the nodes
-    desk.check("database-unknown", "dqshell store .tables", "dqshell databases", varying=[(consent, "")])
+    desk.check("database-unknown", "dqshell store .tables", "dqshell tables", varying=[(consent, "")])

@@ -24,6 +24,6 @@ def which_databases(known: Iterable[str], wrong: str = "", most: int | None = _M
         return f"`{shell_command('dqshell', 'inspect', '--', directory)}` lists the databases."
     names = [name for name in known if name != wrong]
     if not names:
-        return f"To list the databases, run `{shell_command('dqshell', 'inspect')}` on the machine of a node."
+        return f"To list the databases, run `{shell_command('dqshell', 'databases')}` on the machine of a voter."
     guess = "".join(f"Did you mean {name!r}? " for name in similar(wrong, names))
     return f"{guess}Databases known here: {listed(names, most)}."

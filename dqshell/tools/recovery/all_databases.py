@@ -31,8 +31,8 @@ from .disk import disk_faults
 from .local_directories import directory_of_application, likely_directories, owner_at
 
 _NO_DIRECTORY = (
-    "dqshell knows no data directory of this cluster on this machine. On the machine of a voter, name that directory "
-    "in the cluster's setting `directory`"
+    "dqshell finds no data directory of this cluster on this machine. For the complete list, run it on the machine of "
+    "a voter, where the cluster's setting `directory` names that directory"
 )
 
 
