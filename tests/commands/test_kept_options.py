@@ -217,7 +217,6 @@ def test_the_advice_of_a_class_has_the_options_but_not_in_the_library(cluster: S
     with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE u(a)")
         session.run("BEGIN IMMEDIATE")
-        session.run("CREATE TABLE u(a)")
         done = within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)", "--busy-timeout", "0")
     assert printed(done, "health") == ["health", "--write", database, "-s", cluster.addresses[0]]
     assert within(*printed(done, "health")).code == 0

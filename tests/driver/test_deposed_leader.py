@@ -34,6 +34,7 @@ def nodes(kind):
 @pytest.fixture
 def session(nodes):
     with Session([nodes[0].address], "d", limits=Limits(wait=5), create=True) as session:
+        session.creation.is_settled = True  # these nodes cannot show that they have the database
         yield session
 
 

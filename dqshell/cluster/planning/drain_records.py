@@ -127,7 +127,7 @@ class DrainRecord:
             return drained_role == node.role
         if self._is_over:
             return False
-        if not node.answers or node.weight is None or node.asked_at < self.when:  # nothing is known of its marker
+        if not node.answers or node.weight is None or node.probed_at < self.when:  # nothing is known of its marker
             return True
         if self.has_set(node.marker):
             return True

@@ -65,7 +65,7 @@ class Node(NodeReply):
     application_state
                       what the application's tables say about it; None if they were not read, or do not list it
     drain_marker      who has drained it and when; None if nobody has since its last start
-    asked_at          when it was asked for that marker, in seconds since 1970
+    probed_at         when it was asked for that marker, in seconds since 1970
     """
 
     id: int | None = None
@@ -81,7 +81,7 @@ class Node(NodeReply):
     application_state: _MemberState | None = None
     drain_marker: DrainMarker | None = None
     temporary_spare: int | None = None
-    asked_at: float = inf
+    probed_at: float = inf
 
     @property
     def presence(self) -> Presence:
@@ -311,7 +311,7 @@ class View:
                 latency=node.latency,
                 drained=node.is_drained,
                 marker=node.drain_marker if node.is_drained else None,
-                asked_at=node.asked_at,
+                probed_at=node.probed_at,
                 needs_restart=bool(node.restart_reason),
             )
             for node in self.nodes

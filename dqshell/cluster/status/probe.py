@@ -116,7 +116,7 @@ def _ask_for_status(node: Node, connection: Connection, with_release: bool) -> N
     """After the question for the leader, `foresee` sends the other requests together, so they take one round trip."""
     named = connection.leader()
     about_release = QUESTIONS if with_release and connection.release is None else ()
-    node.asked_at, begun = time(), clock.monotonic()
+    node.probed_at, begun = time(), clock.monotonic()
     connection.foresee((Cluster(), 0), (Describe(), 0), *about_release)  # 0 is the version of a request's format
     servers = connection.all_servers()
     node.members = without_temporary_spare(servers)

@@ -51,7 +51,7 @@ class Member:
     latency        in milliseconds
     drained        it may go down at any time
     marker         who drained it and when; None if the node has no drain marker
-    asked_at       when it was asked for that marker, in seconds since 1970
+    probed_at      when it was asked for that marker, in seconds since 1970
     drained_here   this user has drained it, on this machine
     needs_restart  it must not get the leadership before it was restarted
     avoided        why it should not get the leadership, such as "is evacuated"; "" if it may
@@ -71,7 +71,7 @@ class Member:
     latency: float | None = None
     drained: bool = False
     marker: DrainMarker | None = None
-    asked_at: float = inf
+    probed_at: float = inf
     drained_here: bool = False
     needs_restart: bool = False
     avoided: str = ""
