@@ -186,14 +186,47 @@ def test_the_children_of_children_count(program, way):
     assert program.execute("SELECT * FROM items").fetchall() == [(1,)]
 
 
+RENAME = "ALTER TABLE users RENAME TO old;"
+RENAMING = {
+    "create": f"{RENAME} {CREATE} DROP TABLE old;",
+    "copy": RENAME_FIRST,
+    "swap": f"{NEW.format('new', 'new', 'users')} {RENAME} ALTER TABLE new RENAME TO users; DROP TABLE old;",
+    "drop first": f"{RENAME} DROP TABLE old; {CREATE}",
+}
+
+
 @pytest.mark.parametrize("way", WAYS)
-def test_a_reload_that_renames_the_old_table_first_is_refused(program, way):
+@pytest.mark.parametrize("script", RENAMING)
+def test_a_reload_that_renames_the_old_table_first_is_refused(program, way, script):
     program.executescript(SCHEMA.format("CASCADE"))
     with pytest.raises(Refused, match="orders") as caught:
-        WAYS[way](program, f"ALTER TABLE users RENAME TO old; {CREATE} DROP TABLE old;")
+        WAYS[way](program, RENAMING[script])
     assert "DELETE FROM old" in "".join(format_exception(caught.value))
     program.rollback()
     assert program.execute("SELECT * FROM orders").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize("script", RENAMING)
+def test_after_a_rename_the_advice_leaves_the_children_with_their_new_parent(program, script):
+    program.executescript(SCHEMA.format("CASCADE"))
+    with pytest.raises(Refused) as caught:
+        program.executescript(RENAMING[script])
+    pragma, renames, _ = re.findall("`(.*?)`", caught.value.advice)
+    rest = RENAMING[script][RENAMING[script].index("DROP") :]
+    program.executescript(f"{pragma}; {rest} {renames}; PRAGMA foreign_keys=ON; INSERT INTO orders VALUES (1)")
+    assert program.execute("SELECT count(*) FROM orders").fetchall() == [(2,)]
+    assert program.execute("""SELECT "table" FROM pragma_foreign_key_list('orders')""").fetchall() == [("users",)]
+
+
+def test_a_script_may_replace_each_table_in_a_transaction_of_its_own(program):
+    program.executescript(f"{SCHEMA.format('CASCADE')} BEGIN; {RELOAD} COMMIT; BEGIN; DROP TABLE orders; COMMIT")
+    assert program.execute("SELECT * FROM users").fetchall() == [(1, "b")]
+
+
+def test_a_table_that_has_got_its_name_by_a_rebuild_may_be_reloaded_no_more_than_another(program):
+    program.executescript(f"{SCHEMA.format('CASCADE')} PRAGMA foreign_keys=OFF; {REBUILD} PRAGMA foreign_keys=ON")
+    with pytest.raises(Refused, match="orders"):
+        program.executescript(RELOAD)
 
 
 def test_a_renamed_table_that_has_no_successor_may_be_dropped(program):

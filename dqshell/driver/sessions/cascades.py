@@ -66,6 +66,9 @@ class Cascades:
         rows = delete.sql[delete.target.begin : words[-1].end]  # a final comment would swallow what we add
         return self._tables_reached(fold(delete.target.name), rows, params, with_clause)
 
+    def exists(self, table: str) -> bool:
+        return bool(self._columns(table))
+
     def is_like(self, copy: str, table: str) -> bool:
         """Whether `copy` has at least half of the columns of `table`, and is not one of its children.
 

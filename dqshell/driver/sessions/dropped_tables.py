@@ -23,16 +23,20 @@ from ...sqltext.tokens import tokens
 class DroppedTable:
     """The table `name`, whose DROP deletes or changes rows of the tables `losing`.
 
-    `is_copied`: its own rows were saved in another table. `openers` are those of the transaction at the DROP.
+    is_copied    its own rows were saved in another table
+    openers      those of the transaction at the DROP
+    former_name  another name that may come back, if the table was renamed before the DROP; otherwise `name`
+    is_back      a table has one of these names again
+    has_moved    it is the former name, so the other tables refer to a name that is gone
     """
 
     def __init__(self, name: str, losing: Sequence[str], is_copied: bool, openers: Sequence[str] = ()) -> None:
-        self.name = name
+        self.name = self.former_name = name
+        self.is_back = self.has_moved = False
         self.is_copied = is_copied
         self._openers = openers
         self._losing = {fold(table): table for table in losing}
         self._copied_too_late: set[str] = set()  # these are being rebuilt, so dropping them gives up no rows
-        self._is_back = False
 
     @property
     def losing(self) -> list[str]:
@@ -42,17 +46,17 @@ class DroppedTable:
     @property
     def lost(self) -> list[str]:
         """The tables whose rows are missed if nothing else follows."""
-        return self.losing if self._is_back else []
+        return self.losing if self.is_back else []
 
     def follow(self, statement: Statement) -> None:
         if statement.verb in ("DROP", "DELETE"):
             table = table_in_main(affected(statement))
-            if table == self.name and statement.verb == "DROP":
-                self._is_back = False
+            if table in (self.name, self.former_name) and statement.verb == "DROP":
+                self.is_back = False
             elif table not in self._copied_too_late:
                 self._losing.pop(table, None)
-        elif new_table(statement) == self.name:
-            self._is_back = True
+        elif new_table(statement) in (self.name, self.former_name):
+            self.is_back, self.has_moved = True, new_table(statement) != self.name
         may_copy = statement.verb in ("CREATE", "INSERT", "REPLACE") and statement.mentions("select")
         if may_copy and statement.target is not None and statement.target.kind == "table":
             self._copied_too_late.update(filter(statement.reads_from, self._losing))
@@ -61,7 +65,7 @@ class DroppedTable:
         """Follow these statements as far as they matter, and return `lost`. A copied table must not come back."""
         for statement in script:
             self.follow(statement)
-            if not self._losing or (self.is_copied and self._is_back):
+            if not self._losing or (self.is_copied and self.is_back):
                 break
         return self.lost
 

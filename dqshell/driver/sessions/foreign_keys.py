@@ -15,9 +15,10 @@ the cases:
     DROP TABLE              of a table whose rows were copied to a successor: a similar table that the session has
                             declared, or any similar table if the script goes on to bring the dropped name back
     CREATE TABLE, RENAME    that brings back a table which this transaction has copied and dropped
-    DROP TABLE              of a table that was renamed, and whose former name the session has declared again
     DROP TABLE              outside a transaction, if the script brings the name back, and keeps the other tables
     COMMIT                  of a transaction that has dropped such a table, if it or the script brings it back
+
+In the last two cases, the former name of a table that was renamed before its DROP counts, too.
 
 Any other DROP TABLE that reaches other tables gives a notice, unless the user has just confirmed that. A program with
 autocommit is the exception. Nothing tells what it will do next, and nothing could bring the rows back. So its DROP
@@ -86,6 +87,7 @@ class ForeignKeys:
         self._sources: dict[str, set[str]] = {}  # for each table that a query has filled, the tables that it has read
         self._repeats: dict[str, int] = {}  # for each such table, the statements in a row that added no new source
         self._declared: set[str] = set()  # tables that the session has created with a list of columns, or as temporary
+        self._former_names: dict[str, str] = {}  # of the tables that the session has renamed, except its own copies
         self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
         self._dropped: list[DroppedTable] = []  # by the open transaction, if that has cost rows of other tables
         self.is_deferring = False  # PRAGMA defer_foreign_keys=ON was set outside a transaction; see `_defer_again`
@@ -152,9 +154,8 @@ class ForeignKeys:
             notice = self._check_drop(connection, statement, announced)
         elif statement.verb == "DELETE" and self._should_be_off:
             self._check_delete(connection, statement, params)
-        elif statement.verb == "ALTER" and (name := former_name(statement)):
-            self._declared.discard(name)
-            self._sources[name] = {new_table(statement)}  # a new table of that name will count as its successor
+        elif statement.verb == "ALTER" and (name := former_name(statement)) and name not in self._sources:
+            self._former_names[new_table(statement)] = self._former_names.pop(name, name)
         elif statement.verb == "CREATE":
             self._note_creation(statement)
         elif statement.verb in ("INSERT", "REPLACE"):
@@ -187,6 +188,7 @@ class ForeignKeys:
             return
         table = fold(target.name)
         self._repeats.pop(table, None)
+        self._former_names.pop(table, None)
         if len(self._declared) > _MAX_REMEMBERED_TABLES:
             self._declared.clear()
         lists_columns = next(tokens(statement.sql, target.end), "") == "("
@@ -241,15 +243,18 @@ class ForeignKeys:
         losing = self._without_copy(cascades, reached)
         _log.info("DROP TABLE reaches %d tables by foreign keys; %d of them have no copy", len(reached), len(losing))
         copies = self._copies(cascades, table)
+        further = self._without_copy(cascades, cascades.further(table, reached))
+        dropped = DroppedTable(table, losing + further, bool(copies), self._transaction.openers)
+        dropped.former_name = self._former_names.get(table, table)
+        dropped.is_back = dropped.has_moved = dropped.former_name != table and cascades.exists(dropped.former_name)
         if losing and (self._should_be_off or self._is_rebuilt(table, losing, copies)):
-            raise self._refusal_of_drop(table, losing)
-        losing += self._without_copy(cascades, cascades.further(table, reached))
-        dropped = DroppedTable(table, losing, bool(copies), self._transaction.openers)
+            raise self._refusal_of_drop(dropped, losing)
+        losing += further
         if losing and self._transaction.is_open:
             self._dropped.append(dropped)
         elif losing and self.following is not None:
             if lost := dropped.lost_after(self.following()):
-                raise self._refusal_of_drop(table, lost)
+                raise self._refusal_of_drop(dropped, lost)
         elif losing and self._chosen is None:
             _log.info("turning foreign keys off for this DROP TABLE, because the program may bring the table back")
             self._turned_off = connection
@@ -269,11 +274,11 @@ class ForeignKeys:
         following = self.following() if self.following else ()
         return not self._declared.isdisjoint(copies) or bool(DroppedTable(table, losing, True).lost_after(following))
 
-    def _refusal_of_drop(self, table: str, losing: Sequence[str]) -> Refused:
+    def _refusal_of_drop(self, dropped: DroppedTable, losing: Sequence[str]) -> Refused:
         in_transaction = self._transaction.is_open
         rows = f"rows of {', '.join(losing)}"
         keep = _PRAGMA_ADVICE if in_transaction else "Run `PRAGMA foreign_keys=OFF` directly before the DROP"
-        advice = f"{keep}, to keep the {rows}. {_delete_advice(table, rows)}"
+        advice = f"{keep}, to keep the {rows}. {self._other_ways(dropped, rows)}"
         if self._should_be_off:
             advice += " In that case, leave the PRAGMA out."
         if not in_transaction:
@@ -281,7 +286,18 @@ class ForeignKeys:
                 " No transaction is open, so the earlier statements stay applied. Do not repeat them: run only "
                 "the added statement, the DROP and what follows, in one session."
             )
-        return Refused(f"dropping {table} would delete or change {rows}: {self._why}", advice=advice)
+        return Refused(f"dropping {dropped.name} would delete or change {rows}: {self._why}", advice=advice)
+
+    def _other_ways(self, dropped: DroppedTable, rows: str) -> str:
+        """The advice that follows the one to keep these `rows` with a PRAGMA."""
+        name, former = _as_typed(dropped.name), _as_typed(dropped.former_name)
+        advice = f"If those {rows} should be deleted or changed, run `DELETE FROM {name}` directly before the DROP"
+        if not dropped.has_moved:
+            return f"{advice}, and no earlier."
+        return (
+            f"They refer to {name} since its RENAME, so make them refer to the new table, with `ALTER TABLE {former} "
+            f"RENAME TO {name}; ALTER TABLE {name} RENAME TO {former}` at the end. {advice} instead."
+        )
 
     def _check_delete(self, connection: Connection, statement: Statement, params: Params) -> None:
         """Refuse a DELETE that costs rows of other tables, of which the session has made no copy."""
@@ -301,7 +317,7 @@ class ForeignKeys:
         commits = self._transaction.would_commit(statement)
         for dropped in self._dropped:
             dropped.follow(statement)
-            if commits and dropped.losing and not dropped.lost and self.following is not None:
+            if commits and dropped.losing and self.following is not None:
                 dropped.lost_after(self.following())
             is_rebuilt = dropped.is_copied and new_table(statement) == dropped.name
             if dropped.lost and (commits or is_rebuilt):
@@ -309,7 +325,7 @@ class ForeignKeys:
                 raise Refused(
                     f"{dropped.name} is being replaced, and dropping it has deleted or changed {rows}: {self._why}",
                     advice=f"ROLLBACK brings those rows back. {_PRAGMA_ADVICE}, to keep them. "
-                    + _delete_advice(dropped.name, "rows"),
+                    + self._other_ways(dropped, "rows"),
                 )
 
     @property
@@ -323,6 +339,5 @@ def _cascade(table: str, reached: Sequence[str]) -> str:
     return f"foreign keys are enforced, so DROP TABLE {table} also deleted or changed rows of {', '.join(reached)}"
 
 
-def _delete_advice(table: str, rows: str) -> str:
-    delete = f"DELETE FROM {table if table.isidentifier() else quoted(table)}"
-    return f"If those {rows} should be deleted or changed, run `{delete}` directly before the DROP, and no earlier."
+def _as_typed(name: str) -> str:
+    return name if name.isidentifier() else quoted(name)
