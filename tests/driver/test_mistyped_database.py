@@ -114,6 +114,7 @@ def test_a_program_that_may_create_reads_a_missing_database_as_an_empty_one(node
     with way(address, "shpo", create=True) as run:
         assert run("SELECT count(*), ? FROM sqlite_master", ("a",)).fetchall() == [(0, "a")]
         assert run("PRAGMA table_info(t)").fetchall() == []
+        assert run("PRAGMA journal_mode=WAL").fetchall() == [("wal",)]
     assert (has(node, "shpo"), survives(node)) == (False, True)
 
 

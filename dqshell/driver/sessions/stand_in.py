@@ -34,7 +34,7 @@ def creates(statement: Statement) -> bool:
 
 def needs_database(statement: Statement) -> bool:
     """Whether a statement may leave something behind in an empty database, or on its connection."""
-    is_acting_pragma = statement.pragma is not None and not statement.reads
+    is_acting_pragma = statement.pragma not in (None, ("journal_mode", "wal")) and not statement.reads
     return is_acting_pragma or statement.verb in ("ANALYZE", "ATTACH", "CREATE", "VACUUM") or creates(statement)
 
 
