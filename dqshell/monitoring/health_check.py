@@ -125,7 +125,8 @@ def check(context: CommandContext, target: Target, options: HealthOptions) -> He
     findings = gathered.findings
     begun = clock.monotonic()
     write = _test_write(context, view, target, options, findings) if scope.write_to else WriteTest()
-    if findings.problems and clock.monotonic() - begun > _MAX_VIEW_AGE_SECONDS:  # nodes may have failed meanwhile
+    has_failed = bool(scope.write_to and view.leader) and write.milliseconds is None
+    if has_failed or (findings.problems and clock.monotonic() - begun > _MAX_VIEW_AGE_SECONDS):  # a node may be gone
         view, leaderless = _probe_past_an_election(console, target, 0)
     proof = None
     if options.prove and view.leader_is_confirmed:
