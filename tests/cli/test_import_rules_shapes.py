@@ -42,6 +42,7 @@ def test_a_column_that_only_short_rows_fill_is_numeric(table):
         ("name,id\nAnn,1\nBob,2\n(2 rows)\n", "footer"),
         ("name,id\nAnn,1\nBob,2\nSource: the census\n", "footer"),
         ("name,id\nAnn,1\nBob,2\n2 rows in set (0.00 sec)\n", "footer"),
+        ("name,id\nAnn,1\nBob,2\n2 rows\n", "footer"),
         ("name,id\nAnn,1\nBob,2\nCy;3\n", "footer"),
         ("name,id\nAnn,1\nBob,2\n=====\n", "footer"),
         ("name,id\nAnn,1\nBob,2\n# the end\n", "comment"),

@@ -184,9 +184,11 @@ class _Choice:
         styles = numbers.styles(self._file)
         reading = numbers.reading(styles[0] if styles else POINT)
         column.kind = "TEXT"
-        if not numbers.has_numbers or self._has_codes(column, numbers, styles):
+        if not numbers.has_numbers:
             return
-        if reading.obstacle or (numbers.has_empty_text and not self._has_gaps):
+        if self._has_codes(column, numbers, styles):
+            self._kept += [] if numbers.is_text else [column.name]
+        elif reading.obstacle or (numbers.has_empty_text and not self._has_gaps):
             if not any(map(str.isdigit, reading.obstacle)) and numbers.begins_with_number:  # as with NA or n/a
                 self._obstacles.append(f"{column.name!r} has {reprlib.repr(reading.obstacle)}")
         elif len(styles) > 1:

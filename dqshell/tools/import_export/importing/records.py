@@ -29,7 +29,7 @@ class Readable(Protocol):
 
 _READ_BYTES = 1 << 18
 # Such as "(2 rows)", "Source: UN", "=====", a sentence, and a row with another separator.
-_REMARK = re.compile(r"#|\(\d+ .+\)$|\w+: |\W+$|\S+ +\S+ +\S|.*[,;|\t]").match
+_REMARK = re.compile(r"#|\(?\d+ rows?\b|\(\d+ .+\)$|\w+: |\W+$|\S+ +\S+ +\S|.*[,;|\t]").match
 _IS_REMARK = "the line looks like a footer or a comment"
 RECORDS_AT_ONCE = 1000
 MAX_RECORD_BYTES = 128 << 20  # a longer record has a quote that was never closed
