@@ -213,6 +213,7 @@ def test_statements_end_as_on_a_local_file(cluster, database, sqlite, tmp_path, 
     with Session(cluster.addresses, database, create=True, exactly_once=way == "exactly once") as session:
         both = Comparison(session, sqlite)
         if session.exactly_once:
+            session.creation.is_settled = True  # so that the table of tokens comes first
             sqlite.rows(token.CREATE)  # so that the other tables get the same pages
         for sql in ["BEGIN", *SCHEMA, "COMMIT"]:
             assert both.run(sql) is None
