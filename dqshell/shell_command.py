@@ -40,6 +40,7 @@ class UserChoices:
     opened         the database that it works on, if that was an argument
     connected      the servers that .connect has gone to
     known_cluster  the KnownCluster of the session whose results are shown
+    sandbox        the directory of the temporary sandbox that this process has started
     """
 
     def __init__(self, command: str = "", options: dict[str, Any] | None = None) -> None:
@@ -49,6 +50,7 @@ class UserChoices:
         self.opened: str | None = None
         self.connected: str | None = None
         self.known_cluster: Any = None
+        self.sandbox: str | None = None
 
 
 class CommandWriter:

@@ -316,7 +316,8 @@ class Call:
         """Which nodes should lead, and which database is the application's, according to the settings."""
         policy = policy_of(self.chosen, self.known_databases())
         policy.database = self.database or ""
-        policy.list_databases = DatabaseLister(self.local_directory, self.chosen.text("servers") or "")
+        directory = self.local_directory or self.environment.choices.sandbox
+        policy.list_databases = DatabaseLister(directory, self.chosen.text("servers") or "")
         return policy
 
     @property

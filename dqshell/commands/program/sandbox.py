@@ -95,6 +95,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
     console.notice(f"starting {counted(nodes + spares, 'dqlite node')} on this machine ...")
     with Sandbox.private(nodes, port=port, latency_ms=LATENCY_MS, spares=spares, tls=tls) as cluster:
         call.environment.choices.options["servers"] = ",".join(cluster.addresses)
+        call.environment.choices.sandbox = cluster.directory
         if tls:
             call.environment.choices.options.update(cert=cluster.cert, key=cluster.key)
         target = Target(cluster.addresses, cluster.network)
