@@ -86,6 +86,8 @@ def transfer(
     costs = [moving.consequences([plan.leader.address], target.network)]
     if risk := moving.risk_to_quorum(Plan(before, [step]), target.network):
         costs.append(risk)
+    if admin.dry_run and not admin.has_format and (line := admin.unprotected([plan.leader.address])):
+        costs.append(line)  # so that the first line stays the plan
     admin.check_handovers([plan.leader.address])
     if admin.dry_run:
         return result(plan.in_words("would move"), *costs, steps=[step], after=step.applied(before)).wrapped()

@@ -156,9 +156,13 @@ class InteractiveAdmin(ClusterAdmin):
                 f"dqshell cannot hold back running writes, because {hindrance.reason}, so the handover may damage the "
                 f"data on {listed(lacking)}, which you must then restart. {hindrance.remedy}"
             )
-        view, network = self.view, self.target.network
-        if needing_lock(leaders, view, network) and (line := about_unprotected(view, network, self.policy)):
+        if line := self.unprotected(leaders):
             self.tell(line)
+
+    def unprotected(self, leaders: Sequence[str]) -> str:
+        """The line that names the locked databases, if these nodes hand over without a complete list; only once."""
+        view, network = self.view, self.target.network
+        return about_unprotected(view, network, self.policy) if needing_lock(leaders, view, network) else ""
 
     def _explain_plan(self, plan: Plan) -> None:
         if plan.dangers and not self.force:  # it is refused before any roll call
