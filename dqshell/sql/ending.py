@@ -174,7 +174,7 @@ class InputEnd:
                 f"{self._failures.count} of {self._position.number} statements failed; the exit code is that of the "
                 "first failure"
             )
-        if self._position.in_script and self._failures.count and self._position.committed:
+        if self._position.in_script and self._failures.count and self._position.committed and self._position.number > 1:
             self._failures.tell_what_stays()
         if self._position.number < self._position.first - 1 and self._failures.exit_code is ExitCode.OK:
             self._console.caveat(f"no statement was run: the input ends before statement {self._position.first}")
