@@ -29,8 +29,8 @@ _MAX_SECONDS = 6  # twice the time after which a leader gives up a handover, wit
 # The view `b` has a row when it is time to end, and a row makes the request fail. Otherwise, reading the view takes
 # some 20 ms. That is short, because a node that steps down waits for a running statement.
 _SETUP = """
-CREATE TEMP TABLE busy AS SELECT julianday('now', '+{seconds} seconds') AS until;
-CREATE TEMP VIEW b AS SELECT 1 FROM busy, pragma_soft_heap_limit
+CREATE TABLE temp.busy AS SELECT julianday('now', '+{seconds} seconds') AS until;
+CREATE VIEW temp.b AS SELECT 1 FROM busy, pragma_soft_heap_limit
 WHERE CASE WHEN soft_heap_limit = {signal} OR julianday('now') > until THEN 1
 ELSE EXISTS (WITH c(i) AS (VALUES (1) UNION ALL SELECT i+1 FROM c WHERE i<1e5) SELECT 1 FROM c WHERE i<0) END;
 """

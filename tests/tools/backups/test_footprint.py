@@ -194,7 +194,7 @@ def test_a_command_does_only_what_it_has_declared(name: str, site: Site, tmp_pat
         ("health --write -q", {LOCK, WRITE}),
         ("drain {follower} --yes", {ROLL_CALL, WEIGHT}),
         ("weight {follower} 2", {WEIGHT}),
-        ("assign {leader} standby --yes --force", {LOCK, LEADERSHIP, ROLE}),
+        ("assign {leader} standby --yes --force", {LOCK, LEADERSHIP, ROLE, ROLL_CALL}),
     ],
 )
 def test_the_usual_case_does_exactly_this(line: str, expected: set[Action], site: Site) -> None:
