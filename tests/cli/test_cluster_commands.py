@@ -216,14 +216,14 @@ def test_the_dot_commands_do_the_same_as_the_commands(cluster: Sandbox, database
     assert lines[2] == f"{target} leads now, instead of {cluster.addresses[leader - 1]}."
     assert lines[3:6] == [target, f"{target} leads already", "still here"]
     assert [list(row) for row in json.loads("\n".join(lines[6:]))] == [KEYS] * 3
-    assert done.stderr.startswith(f"notice: leadership was transferred. dqshell has reconnected to {target}")
+    assert f"notice: leadership was transferred. dqshell has reconnected to {target}" in done.stderr
 
 
 def test_a_piped_transfer_needs_yes(cluster: Sandbox, database: str) -> None:
     leader = leader_of(cluster)
     done = dqshell("-s", cluster.addresses[0], database, stdin="CREATE TABLE t (a);\n.transfer\nSELECT 1;\n")
     assert (done.code, done.stdout) == (7, "")
-    assert done.first.startswith("error: line 2: not done without confirmation. The question is: ")
+    assert "error: line 2: not done without confirmation. The question is: " in done.stderr
     assert leader_of(cluster) == leader
 
 

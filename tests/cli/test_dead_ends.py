@@ -13,6 +13,7 @@ from dqshell.config.servers import with_file_scheme
 from dqshell.system import clock
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
+from tests.facts import Facts
 
 
 @pytest.fixture(scope="module")
@@ -56,15 +57,18 @@ def run(node, tmp_path, monkeypatch):
         "size main",
     ],
 )
-def test_a_missing_or_wrong_database_gets_the_known_names_or_else_inspect(line, run):
-    assert "`dqshell inspect" in run(line).stderr
+def test_a_missing_or_wrong_database_gets_the_known_names_or_else_a_command(line, run):
+    assert "`dqshell databases" in run(line).stderr
     assert run("shop .tables").code == 0
     assert "known here: shop" in run(line).stderr
 
 
-def test_the_command_that_is_named_lists_the_databases(run, node):
-    [line] = re.findall("`dqshell (inspect.*)`", run("-e .tables").stderr)
-    assert "shop" in run(line.replace("DATA_DIR", node.home)).stdout
+def test_the_command_that_is_named_lists_the_databases(run, node, tmp_path):
+    [line] = re.findall("`dqshell (databases.*)`", run("-e .tables").stderr)
+    assert run(line).stderr == Facts("incomplete", "setting `directory`")
+    config = tmp_path / "config.toml"
+    config.write_text(f'[clusters.here]\nservers = "{node.address}"\ndirectory = "{node.home}"\n')
+    assert within(line, "-C", "here", DQSHELL_CONFIG=str(config)).stdout == "shop\n"
 
 
 def test_a_script_that_lists_a_known_database_stays_silent(run):

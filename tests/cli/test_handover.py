@@ -222,7 +222,7 @@ def test_the_hint_of_unsafe_heals_a_node_that_has_kept_a_large_write(shop):
 def test_the_hint_about_a_lock_ends_a_transaction_whose_client_is_gone(shop, words):
     with shop.transaction():
         blocked = shop.run(*words)
-        hint = blocked.stdout + blocked.stderr
+        hint = blocked.stdout or shop.follow(blocked.stderr, "health").stdout
         assert hint == Facts(f"restart {shop.leader}")
         if server_version() >= (1, 18, 3):
             moved = shop.follow(hint, "transfer", "--yes")

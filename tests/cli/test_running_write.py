@@ -39,8 +39,9 @@ def test_those_who_meet_its_lock_are_warned_of_a_transfer(fresh_cluster: Cluster
     run = partial(within, "-s", ",".join(cluster.addresses))
     assert run("db", "CREATE TABLE t (a)").code == 0
     assert run("db", "--statement-timeout", "0.2", long_write(3_000_000_000)).code == 5
-    said = [run("health", "--write", "db").stdout, run("db", "--busy-timeout", "0", "DELETE FROM t").stderr]
+    locked, said = run("db", "--busy-timeout", "0", "DELETE FROM t").stderr, run("health", "--write", "db").stdout
     for number in (1, 2, 3):
         cluster.kill(number)
-    assert said == [Facts("Do not move the leadership", "long statement")] * 2
-    assert all(text.index("Do not move") < text.index("transfer") for text in said), "the warning comes first"
+    assert ("transfer" in locked, "health --write db" in locked) == (False, True)
+    assert said == Facts("Do not move the leadership", "long statement")
+    assert said.index("Do not move") < said.index("transfer"), "the warning comes first"

@@ -17,4 +17,4 @@ def allowing_checks(cluster: Sandbox) -> Sandbox:
 
 def allowing_handovers() -> Policy:
     """For a call below the commands: a policy with a database if the release needs one. The lock creates it."""
-    return Policy(existing=["known"] if server_version() >= (1, 18, 2) else [])
+    return Policy(existing=["known"] if server_version() >= (1, 18, 2) else [], told_locks={"known"})

@@ -44,11 +44,14 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("tools.history.selection.uncertain_time", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given
+    ("commands.framework.interactive_admin.InteractiveAdmin.with_quorum_check", "--no-proof"),  # likewise
     ("monitoring.examination._tests_not_requested", "--prove"),  # only `health` shows these
     ("monitoring.examination._tests_not_requested", "--write"),
     ("cluster.maintenance.catch_up_check.not_checked", "--write"),  # of the `health` that its sentence names
     ("cluster.leadership.old_leader.Hindrance.refusal", "--unsafe"),  # they look at the options of the command
     ("cluster.leadership.old_leader.no_database", "--database"),
+    ("cluster.membership.quorum_check._not_proven", "--no-proof"),  # `add` is sent to `assign` for it
+    ("commands.framework.interactive_admin.InteractiveAdmin._advice_on_dangers", "--no-proof"),  # if there is a check
     ("cluster.membership.quorum_check.check_by_elections", "--strict"),  # only `drain --strict` plans that step
 }
 

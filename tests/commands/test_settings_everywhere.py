@@ -269,7 +269,7 @@ def check_busy_timeout(site: Site, setting: str) -> None:
         assert "locked" in done.stdout + done.stderr, (case, done)
         assert site.sessions[-1].limits.busy == 0.02, case
         if case.place == COMMAND_LINE:
-            text = re.sub(r"dqshell transfer .*", "", done.stderr)
+            text = re.sub(r"dqshell health .*", "", done.stderr)
             assert set(re.findall(r"--[a-z-]+", text)) <= options_of(command_of(case.use)), (case, done)
 
 

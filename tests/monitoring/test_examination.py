@@ -70,6 +70,7 @@ def forgotten_drain(machine):
     machine.sql("CREATE TABLE books (title)")
     number = leader_of(machine.cluster) % 3 + 1
     address = machine.cluster.addresses[number - 1]
+    assert machine.dqshell("weight", address, "5").code == 0
     assert machine.dqshell("drain", "--yes", "--no-proof", address).code == 0
     machine.cluster.stop(number)
     machine.cluster.start(number)

@@ -2,6 +2,7 @@
 
 import sqlite3
 from contextlib import closing
+from functools import partial
 from random import Random
 from types import SimpleNamespace
 
@@ -12,6 +13,7 @@ from dqshell.driver.quirks.refusals import check_statement, holds_anyway, spills
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.sessions import stand_in
 from dqshell.driver.sessions.foreign_keys import ForeignKeys
+from dqshell.driver.sessions.transaction import Transaction
 from dqshell.errors.classes import EndangersServer, NoValue, Refused
 from dqshell.sql.parameters import Parameters
 from dqshell.sqltext.definition import Definition, conflict_actions
@@ -198,13 +200,16 @@ def first_refused(*script):
             INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1); BEGIN"""
         )
         node = SimpleNamespace(query=lambda sql, params=(), *_, **__: database.execute(sql, params))
-        guard = ForeignKeys(SimpleNamespace(is_bare=False, listener=SimpleNamespace(caveat=str)))
+        transaction = Transaction()
+        transaction.succeeded(Statement("BEGIN"))
+        guard = ForeignKeys(SimpleNamespace(is_bare=False, listener=SimpleNamespace(caveat=str)), transaction)
         for number, sql in enumerate(script, 1):
             statement = Statement(sql)
             try:
                 if statement.pragma:
                     guard.check_pragma(node, *statement.pragma, True)
-                guard.prepare(node, statement, (), True, script[number:])
+                guard.following = partial(map, Statement, script[number:])
+                guard.prepare(node, statement, ())
             except Refused:
                 return number
             database.execute(sql)

@@ -18,8 +18,8 @@ def databases(call: Call) -> CommandResult:
     """List the databases of the cluster, one name on each line. Deleted databases are left out.
 
     dqlite does not tell clients which databases exist, so dqshell reads the names from the data directory of a voter or
-    a stand-by on this machine. For a cluster of your own, name that directory in the setting `directory`, which
-    dqshell-config(5) describes. Without it, dqshell lists the databases that you have used in this cluster, and says on
+    a stand-by on this machine. For a cluster of your own, name that directory in the setting `directory`.
+    Without it, dqshell lists the databases that you have used in this cluster, and says on
     standard error that the list may be incomplete.
 
     Examples:

@@ -163,8 +163,8 @@ def import_(
     """Insert the records of a csv, tsv, JSON or xlsx FILE into a table. Without DATABASE, the configured database is
     used. If you name no table, a new one is named after FILE. To read standard input, give - as FILE.
 
-    A bad record stops the import with exit code 1, and earlier rows may stay. A wrong number of fields in a file is
-    found before the first row is written. To import all or nothing, use .import with --transaction.
+    A bad record stops the import with exit code 1, and earlier rows may stay. To import all or nothing, use .import
+    with --transaction.
 
     Examples:
       dqshell import library people.csv
@@ -184,6 +184,8 @@ def import_(
     other names, use --columns. A new column is numeric if all its values are numbers, such as 7, 120.50 or 1,50. A code
     such as 007 makes it TEXT, and so does 3.10 under a name such as version. To choose the types yourself, give
     --types. A record that leaves out its last fields gets NULLs in a new table.
+
+    A wrong number of fields in a file is found before the first row is written.
 
     A record is bad if it has a text for a column whose type names a number, or an integer that would be rounded there.
 

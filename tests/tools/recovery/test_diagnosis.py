@@ -149,11 +149,11 @@ def test_a_node_is_not_called_removed_if_damage_may_hide_its_addition(home: Home
 
 def test_directories_are_compared_with_the_newest(tmp_path: Path) -> None:
     deposed, newest, behind = homes(tmp_path, "deposed", "newest", "behind")
-    deposed.closed(5, 9)
+    deposed.closed(5, 8)
     newest.closed(5, 7)
     newest.closed(8, 8, term=2)
     behind.closed(5, 6)
-    facts = Facts(f"newest: {newest}", f"{deposed} has entries 8 to 9, which the newest lacks", f"{behind} has nothing")
+    facts = Facts(f"newest: {newest}", f"{deposed} has entry 8, which the newest lacks", f"{behind} has nothing")
     assert inspected(deposed, newest, behind) == (0, facts)
     flip(newest.path / "snapshot-1-4-77", 50)
     assert inspected(deposed, newest, behind) == (1, Facts(f"newest: {newest}", f"newest without damage: {deposed}"))

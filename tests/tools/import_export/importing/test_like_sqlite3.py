@@ -82,7 +82,9 @@ def test_it_does_what_sqlite3_does(script: str, shell: Shell, here: Path) -> Non
 
 def test_rows_that_are_left_out_are_counted_and_fail_the_command(shell: Shell, here: Path) -> None:
     shell.run("CREATE TABLE t (a UNIQUE, b);\n.import --csv twice.csv t\nSELECT 'not reached';\n")
-    assert shell.errors == (
+    errors, _, notice = shell.errors.partition("notice: ")
+    assert notice == Facts("earlier statements stay")
+    assert errors == (
         "warning: twice.csv:3: INSERT failed: UNIQUE constraint failed: t.a\n"
         "warning: twice.csv:5: INSERT failed: UNIQUE constraint failed: t.a\n"
         "error: line 2: 2 rows of twice.csv could not be inserted, as the warnings above explain. "
