@@ -57,6 +57,7 @@ def test_the_vote_and_the_leadership_go_and_the_vote_comes_back(fresh_cluster: C
         f"3. make {node} a spare",
         f"while {node} is down: {THREE}",
         Facts("stay open" if server_version() == (1, 18, 2) else "rolled back"),
+        *[Facts("not protected")] * (server_version() >= (1, 18, 2)),
     ]
     assert list(state.rglob("*.json")) == []
 
