@@ -33,6 +33,8 @@ def scene(fresh_cluster, monkeypatch, tmp_path):
     def play(*words: str, is_known: bool):
         if is_known:
             assert within(*servers, "compare", "shop").code == 0
+        else:
+            monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "another user"))
         monkeypatch.setattr(Connection, "dump", freeze)
         return within(*servers, *words), asked
 
