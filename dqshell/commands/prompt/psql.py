@@ -121,8 +121,10 @@ def _connect(shell: Shell, database: str = "-") -> None:
 def _list_databases(shell: Shell) -> None:
     if shell.is_on_files:
         _dot("databases", shell)
-    else:
-        run_at_prompt(databases, shell)
+        return
+    if not shell.session.members:  # only a connection shows that the session's own database exists
+        shell.session.connect()
+    run_at_prompt(databases, shell)
 
 
 _command("dt", "[PATTERN]")(partial(list_objects, ["table"]))
