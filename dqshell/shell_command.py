@@ -6,7 +6,7 @@ A suggested command must reach the cluster that the user has chosen. After `sudo
 
 Messages are made in every layer and in every thread, so `shell_command` asks the CommandWriter that is in use. In a
 program that uses the library, that is the plain one below, which adds nothing. The command line and the prompt each
-put a subclass in its place while they run, with `using`: see commands/framework/writer.py and repl/writer.py.
+put a subclass in its place while they run, with `using`: see commands/framework/writer.py and repl/dot_writer.py.
 """
 
 import re

@@ -1,7 +1,8 @@
 """Set the marks that follow from what a test needs, so that `./dev test` and CI can choose among the tests.
 
 nodes       it uses real nodes, so the release of libdqlite can change its result
-slow        it starts nodes of its own, or is in tests/tools, or is not among the few cases of a `sampled` test
+slow        it starts nodes of its own, or tests the work behind a tool's commands, or is not among the few cases of a
+            `sampled` test
 exhaustive  it is not among three times as many cases of a `sampled` test, which CI runs
 """
 
@@ -24,9 +25,7 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
     for item in items:
         if needs_nodes(item):
             item.add_marker(pytest.mark.nodes)
-        if (_starts_nodes(item) or item.nodeid.startswith("tests/tools/")) and not item.nodeid.startswith(
-            _EVERY_COMMAND
-        ):
+        if (_starts_nodes(item) or _is_behind_a_tool(item)) and not item.nodeid.startswith(_EVERY_COMMAND):
             item.add_marker(pytest.mark.slow)
     _sample(items)
 
@@ -37,6 +36,10 @@ def needs_nodes(item: pytest.Function) -> bool:
         or not _FIXTURES_FOR_NODES.isdisjoint(item.fixturenames)
         or any(mark.name in _MARKS_FOR_NODES for mark in item.iter_markers())
     )
+
+
+def _is_behind_a_tool(item: pytest.Function) -> bool:
+    return item.nodeid.startswith(("tests/tools/", "tests/node_data/")) and item.path.parent.name != "commands"
 
 
 def _starts_nodes(item: pytest.Function) -> bool:

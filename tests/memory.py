@@ -4,7 +4,7 @@ from io import BytesIO, StringIO
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.output.console import Console
-from dqshell.render.settings import Settings
+from dqshell.render.format_settings import Settings
 from dqshell.system.environment import Environment
 
 

@@ -15,7 +15,7 @@ import pytest
 from dqshell.cli import completion
 from dqshell.cli.main import run
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.render.settings import MODE_NAMES
+from dqshell.render.format_settings import MODE_NAMES
 from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY

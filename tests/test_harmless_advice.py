@@ -22,7 +22,7 @@ ALLOWED = {
     ("commands/framework/catalog.py", "and delete its data"),
     ("commands/program/sandbox.py", "and remove their data"),
     ("sandbox/local.py", "Remove the directory"),  # what `sandbox down` has failed to remove
-    ("commands/kube/carrying_out.py", "and erase the data"),  # the question of --erase-volumes
+    ("tools/kube/commands/carrying_out.py", "and erase the data"),  # the question of --erase-volumes
     ("sql/resuming/shell_lines.py", "rm"),  # in lists of programs
     ("shell_command.py", "rm"),
 }

@@ -29,17 +29,19 @@ MAY_IMPORT = {
         "system",
     },
     "repl": {"commands", "sql", "output", "render", "cluster", "applications", "driver", "config", "system"},
+    "tools": {
+        *("commands", "monitoring", "node_data", "sql", "output", "render", "sandbox", "cluster", "applications"),
+        *("driver", "wire", "data_directory", "config", "system"),
+    },
     "commands": {
-        *("monitoring", "tools", "sql", "output", "render", "sandbox", "cluster", "applications", "driver", "config"),
-        *("wire", "data_directory", "system"),
+        *("monitoring", "node_data", "sql", "output", "render", "sandbox", "cluster", "applications", "driver"),
+        *("config", "wire", "data_directory", "system"),
     },
     "monitoring": {
-        *("tools", "output", "render", "sandbox", "cluster", "applications", "driver", "data_directory", "config"),
-        *("wire", "system"),
+        *("node_data", "output", "render", "sandbox", "cluster", "applications", "driver", "data_directory"),
+        *("config", "wire", "system"),
     },
-    "tools": {
-        *("sql", "output", "render", "cluster", "applications", "driver", "wire", "data_directory", "config", "system"),
-    },
+    "node_data": {"cluster", "applications", "driver", "wire", "data_directory", "config", "system"},
     "sql": {"output", "render", "driver", "wire", "config", "system"},
     "output": {"render", "cluster", "driver", "wire", "config", "system"},
     "sandbox": {"cluster", "driver", "config", "system"},
@@ -66,7 +68,8 @@ OPEN_TO_ALL = ("sqltext", "errors", "shell_command", "manual", "temporary_spare"
 
 # The folders of these rooms, from the top down. Each may import those after it.
 FOLDERS = {
-    "tools": ("kube", "import_export", "archive", "compare", "history", "backups", "recovery"),
+    "tools": ("report", "kube", "offline", "import_export", "archive", "compare", "backups", "recovery", "history"),
+    "node_data": ("replay", "copying", "inspection", "places", "sqlite_files"),
     "driver": ("pep249", "bulk", "sessions", "bound", "routing", "quirks", "node", "transport"),
     "cluster": ("maintenance", "membership", "leadership", "readiness", "planning", "status"),
 }
@@ -243,20 +246,21 @@ def test_arrows_between_the_folders_of_a_room_only_point_down(room: str) -> None
     demand_none(found for found, here, there in levels if here is not None and there is not None and there < here)
 
 
-def test_only_commands_and_monitoring_import_the_tools() -> None:
-    importers = {room_of(found.importer) for found in imports(ROOT) if found.module.startswith(f"{PACKAGE}.tools")}
-    assert importers == {"commands", "monitoring", "tools"}
+def test_no_other_tool_imports_kube() -> None:
+    kube = f"{PACKAGE}.tools.kube"
+    demand_none(one for one in imports(ROOT) if one.module.startswith(kube) and not one.importer.startswith(kube))
 
 
-def test_only_import_and_export_need_the_shell_among_the_tools() -> None:
-    """The other tools neither print nor run a user's SQL. They return what they have found."""
+def test_only_the_commands_of_a_tool_talk_to_the_user() -> None:
+    """The rest of a tool returns what it has found. Only import, export and the report also write for the user."""
     demand_none(
         found
         for found in imports(ROOT)
         if room_of(found.importer) == "tools"
-        and not found.importer.startswith(f"{PACKAGE}.tools.import_export")
+        and found.importer.split(".")[3:4] != ["commands"]
         and is_ours(found.module)
-        and room_of(found.module) in ("sql", "output")
+        and room_of(found.module) in ("commands", "output")
+        and not (room_of(found.module) == "output" and found.importer.split(".")[2] in ("import_export", "report"))
     )
 
 
@@ -292,13 +296,19 @@ def test_only_known_modules_stop_a_look_before_all_nodes_have_answered() -> None
         "cluster.leadership.handover",  # it asks only who leads
         "sandbox.local",  # the processes tell it which nodes run
         "output.question",  # it compares only the lists of members
-        "monitoring.report",  # it gives the other nodes more time
+        "tools.report.page",  # it gives the other nodes more time
     }
 
 
 def test_modules_are_named_for_what_they_hold() -> None:
     modules = [*python_files(ROOT).values(), *(ROOT / "tests").rglob("*.py")]
     demand_none(path.relative_to(ROOT) for path in modules if path.stem in SAYS_NOTHING)
+
+
+def test_no_two_modules_have_the_same_name() -> None:
+    """Apart from the `commands` of each tool."""
+    names = Counter(path.stem for path in python_files(ROOT).values())
+    assert {name for name, count in names.items() if count > 1} == {"__init__", "commands", "connection"}
 
 
 def test_no_two_public_classes_have_the_same_name() -> None:

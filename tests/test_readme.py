@@ -21,7 +21,7 @@ from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.routing.member_releases import USE_ONLY_ONE
 from dqshell.errors.facts import EXIT_CODE_MEANINGS
-from dqshell.render.settings import MODE_NAMES
+from dqshell.render.format_settings import MODE_NAMES
 from dqshell.sandbox.local import Sandbox
 from tests.on_path import with_dqshell
 from tests.screen import Screen

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.commands.data.exporting import settings_for
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
+from dqshell.tools.import_export.commands.export_command import settings_for
 from dqshell.tools.import_export.exporting import TableExport, export_to_file
-from dqshell.tools.import_export.importing.plan import ImportPlan, form_of
-from dqshell.tools.import_export.importing.run import Import
-from dqshell.tools.import_export.importing.source import ImportSource
+from dqshell.tools.import_export.importing.file_import import Import
+from dqshell.tools.import_export.importing.import_plan import ImportPlan, form_of
+from dqshell.tools.import_export.importing.import_source import ImportSource
 from dqshell.wire.values import Value
 from tests.cli.program import within
 from tests.memory import Shell, console, said

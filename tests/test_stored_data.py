@@ -25,7 +25,7 @@ from dqshell.driver import VOTER, Connection, ServerInfo, Session
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.driver.sessions.exactly_once import token
 from dqshell.driver.sessions.exactly_once.journal import Journal
-from dqshell.repl.history import InputHistory
+from dqshell.repl.input_history import InputHistory
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.recovery.saved_member import read_member
 from tests.cli.program import Running, dqshell, within

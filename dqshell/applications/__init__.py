@@ -8,7 +8,7 @@ a function below, and calls its methods. Each function starts from another clue:
     by_tables({"kine"})                  MicroK8s, from the tables of a database
     by_files(folder), then by_path(...)  LXD, if local.db lies beside a data directory below /var/lib/lxd
 
-application.py has the base class, facts.py and member_files.py have its data classes, and services.py makes the
+application.py has the base class, member_facts.py and member_files.py have its data classes, and services.py makes the
 commands that start and stop an application. A family is a group of applications that are built alike, such as LXD and
 Incus. Each has a module: lxd.py (with local_db.py), kubernetes.py, microcluster.py, juju.py. None talks to a node.
 """
@@ -17,7 +17,7 @@ import os
 from collections.abc import Collection, Mapping
 
 from ..config.profiles import SANDBOX, AccessDenied, NotInstalled, Profile
-from ..data_directory.files import Folder
+from ..data_directory.folders import Folder
 from ..errors import ConfigurationError, Error
 from .application import PLAIN, Application
 from .juju import JUJU

@@ -22,12 +22,12 @@ from typing import Any, ClassVar
 
 from ..config import servers
 from ..config.profiles import AccessDenied, NotInstalled, exists, root
-from ..config.schema import Setting
-from ..data_directory.files import Folder
+from ..config.setting_keys import Setting
+from ..data_directory.folders import Folder
 from ..errors import ConfigurationError
 from ..shell_command import shell_command
 from ..system.next_step import NextStep
-from .facts import IdentityColumns, ListedMember, Patch, RecoveryFacts, Tables, UpgradeRequest
+from .member_facts import IdentityColumns, ListedMember, Patch, RecoveryFacts, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 

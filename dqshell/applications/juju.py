@@ -19,13 +19,13 @@ lazy import yaml
 
 from ..config import servers
 from ..config.profiles import AccessDenied, NotInstalled, demand, exists
-from ..config.schema import Setting
+from ..config.setting_keys import Setting
 from ..errors.classes import ConfigurationError, reason_of
 from ..shell_command import shell_command
 from ..system import small_files
 from ..system.next_step import NextStep
 from .application import Application, force_if, has_columns
-from .facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables
+from .member_facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables
 from .member_files import MemberFiles, app_files, lasting_app_files
 
 _CLIENT = "the machine from which you manage Juju"

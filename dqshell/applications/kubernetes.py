@@ -16,11 +16,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from ..config.profiles import demand
-from ..config.schema import Setting
+from ..config.setting_keys import Setting
 from ..shell_command import shell_command, tool_command
 from ..system.next_step import NextStep
 from .application import Application, force_if
-from .facts import RecoveryFacts
+from .member_facts import RecoveryFacts
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 

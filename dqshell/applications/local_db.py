@@ -14,7 +14,7 @@ lazy import shutil
 lazy import sqlite3
 lazy from urllib.parse import quote
 
-from ..data_directory.files import Folder, neighbour
+from ..data_directory.folders import Folder, neighbour
 from ..temporary_spare import is_temporary
 lazy from ..system.scratch_folder import scratch_folder
 

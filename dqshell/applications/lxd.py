@@ -22,14 +22,14 @@ from time import time
 from typing import Any, ClassVar
 
 from ..config.profiles import NotInstalled, demand, exists, member_pair
-from ..config.schema import Setting
-from ..data_directory.files import Folder
+from ..config.setting_keys import Setting
+from ..data_directory.folders import Folder
 from ..shell_command import exact_command, shell_command, tool_command
 from ..sqltext.quoting import text_literal
 from ..system.next_step import NextStep
 from . import local_db
 from .application import Application, has_columns
-from .facts import (
+from .member_facts import (
     CertificateLink,
     FailureDomain,
     Heartbeat,

@@ -25,15 +25,15 @@ lazy import shutil
 lazy import yaml
 
 from ..config.profiles import NotInstalled, demand, exists, member_pair
-from ..config.schema import Setting
-from ..data_directory.files import Folder, neighbour
+from ..config.setting_keys import Setting
+from ..data_directory.folders import Folder, neighbour
 from ..shell_command import tool_command
 from ..sqltext.quoting import text_literal
 from ..system import small_files
 from ..system.next_step import NextStep
 from .application import Application, force_if, has_columns
-from .facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables, UpgradeRequest
 from .kubernetes import K8S_DQLITE
+from .member_facts import ListedMember, MemberPhase, MemberState, RecoveryFacts, Tables, UpgradeRequest
 from .member_files import MemberFiles, app_files, lasting_app_files
 from .services import Service
 

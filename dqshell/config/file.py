@@ -1,4 +1,4 @@
-"""Read one config.toml, check it against schema.py, and report every problem with its line.
+"""Read one config.toml, check it against setting_keys.py, and report every problem with its line.
 
     [clusters.prod]
     servers = ["10.0.0.1:9001", "10.0.0.2:9001"]
@@ -21,7 +21,7 @@ from ..shell_command import shell_command
 from ..system import small_files
 from ..system.interrupts import raise_if_interrupted
 from ..wording import similar
-from .schema import CLUSTER, SHELL, Setting, SettingKey, from_directory
+from .setting_keys import CLUSTER, SHELL, Setting, SettingKey, from_directory
 
 # What is wrong, and its place. A place is a line number, or the full name of a key: ("clusters", "prod", "timeout").
 type Problem = tuple[str, tuple[str, ...] | int]

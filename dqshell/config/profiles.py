@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from ..errors.classes import SandboxError, reason_of
-from . import sandbox as record
-from .schema import Setting
+from . import sandbox_file as record
+from .setting_keys import Setting
 
 
 class NotInstalled(Exception):

@@ -19,7 +19,7 @@ from ..errors.classes import ConfigurationError
 from ..system import small_files
 from ..temporary_spare import is_temporary
 from ..wording import did_you_mean, similar
-from .schema import CLUSTER, ONLY_IN_FILE, Setting
+from .setting_keys import CLUSTER, ONLY_IN_FILE, Setting
 
 SCHEME = "dqlite://"
 

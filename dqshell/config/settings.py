@@ -27,8 +27,8 @@ from ..system import directories
 from ..system.interrupts import raise_if_interrupted
 from ..wording import did_you_mean, similar
 from . import servers
-from .schema import CLUSTER, SHELL, Setting, SettingKey, commands_in, from_directory
 from .servers import GivenServers
+from .setting_keys import CLUSTER, SHELL, Setting, SettingKey, commands_in, from_directory
 lazy from ..system.ownership import why_others_can_change
 lazy from .file import ConfigFile, read
 lazy from .merged import Configuration

@@ -2,7 +2,7 @@
 
 In an undamaged directory, their names are enough. After an accident, closed segments may overlap: a node was killed
 while it cut its log short, two nodes have used one directory, or files of an older copy or of another node were added.
-Then their entries decide (see `_best_of`). A node goes by the names alone, and may choose worse (see start.py).
+Then their entries decide (see `_best_of`). A node goes by the names alone, and may choose worse (see node_start.py).
 
 With a snapshot up to entry 100, `chain` sorts these files into the fields of a Chain, which log.py then reads:
 
@@ -21,9 +21,9 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from .contents import ReadEntry, read_contents
 from .damage import Damaged
-from .files import Folder
+from .file_entries import ReadEntry, read_contents
+from .folders import Folder
 from .names import ClosedSegment, closed_name, closed_segments, complete_snapshots, open_segments, runs
 from .pages import Collector, read_snapshot
 from .segments import read_command

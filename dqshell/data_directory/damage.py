@@ -8,7 +8,7 @@ entries:
     LostEntries   has the entries 130 to 200, because a log cannot be applied beyond a missing entry
 
 LeftOut counts transactions outside the log, such as those in a segment that somebody has renamed.
-tools/recovery/diagnosis.py explains the findings to the user.
+node_data/inspection/diagnosis.py explains the findings to the user.
 """
 
 import errno

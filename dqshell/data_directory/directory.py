@@ -20,10 +20,10 @@ from dataclasses import replace
 
 from .chain import chain
 from .configuration import MAX_MEMBER_LIST_BYTES, decode_configuration, decode_snapshot_meta
-from .contents import fingerprint
 from .damage import DELETED, CutOff, Damaged, FileFinding, finding
-from .description import DataDirectory, LogPosition, Snapshot
-from .files import Folder, HeldFolder
+from .directory_content import DataDirectory, LogPosition, Snapshot
+from .file_entries import fingerprint
+from .folders import Folder, HeldFolder
 from .header import HEADER_SIZE, is_older, page_count
 from .left_out import LogComparison
 from .log import LogReader
@@ -51,8 +51,8 @@ from .source import ByteSource
 def read_directory(files: Folder | str, collector: Collector | None = None, *, to_start: bool = False) -> DataDirectory:
     """Read and check everything. The `collector` gets the pages of all databases, up to the last entry.
 
-    `files`: the path of a stopped node's directory, or see files.py. Uses little memory, whatever they contain. Raises
-    OSError if the directory itself cannot be read, and PermissionError if one of dqlite's files may not be read.
+    `files`: the path of a stopped node's directory, or see folders.py. Uses little memory, whatever they contain.
+    Raises OSError if the directory itself cannot be read, and PermissionError if one of dqlite's files may not be read.
 
     `to_start` says that a node is to start from these files. A snapshot then counts as damaged if no release of dqlite
     would load it, even if dqshell can read its data.

@@ -14,10 +14,10 @@ If the name of the file does not tell its indexes, as with open-1, an equal entr
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from .contents import Fingerprint, ReadEntry, read_contents
 from .damage import LeftOut
-from .description import Snapshot
-from .files import Folder
+from .directory_content import Snapshot
+from .file_entries import Fingerprint, ReadEntry, read_contents
+from .folders import Folder
 from .header import is_older
 from .misnumbered import is_misnumbered
 

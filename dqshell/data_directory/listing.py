@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from .configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_configuration, decode_snapshot_meta
 from .damage import Damaged
-from .files import HeldFolder
+from .folders import HeldFolder
 from .header import page_count
 from .names import META, closed_segments, complete_snapshots, open_segments, runs
 from .pages import databases_in_snapshot

@@ -18,9 +18,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from .chain import Chain
-from .contents import MAX_DAMAGED_BATCHES
 from .damage import CutOff, Damaged, FileFinding, LostEntries, entries, finding
-from .files import Folder
+from .file_entries import MAX_DAMAGED_BATCHES
+from .folders import Folder
 from .names import ClosedSegment
 from .repeats import RepeatFinder
 from .segments import (

@@ -18,10 +18,10 @@ from contextlib import suppress
 from dataclasses import replace
 
 from .chain import Chain, chain
-from .contents import ReadEntry, read_contents
 from .damage import Damaged, FileFinding
-from .description import Snapshot
-from .files import Folder
+from .directory_content import Snapshot
+from .file_entries import ReadEntry, read_contents
+from .folders import Folder
 from .header import is_older
 from .names import ClosedSegment, closed_name, runs
 from .segments import CONFIGURATION, FIRST_BATCH_OFFSET, Entry, read_batch

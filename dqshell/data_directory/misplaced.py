@@ -21,10 +21,10 @@ from contextlib import suppress
 from posixpath import basename, dirname
 
 from ..wording import counted
-from .contents import ReadEntry, read_contents
 from .damage import Damaged, FileFinding, LeftOut, entries
-from .description import DataDirectory
-from .files import Folder, HeldFolder, Subfolder
+from .directory_content import DataDirectory
+from .file_entries import ReadEntry, read_contents
+from .folders import Folder, HeldFolder, Subfolder
 from .header import is_older
 from .left_out import LogComparison
 from .names import INCOMPLETE, META, METADATA, ClosedSegment, is_read_by_nodes, original_name, segment_in, snapshot_in

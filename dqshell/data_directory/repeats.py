@@ -22,9 +22,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import islice
 
-from .contents import Fingerprint, read_contents
 from .damage import Damaged
-from .files import Folder
+from .file_entries import Fingerprint, read_contents
+from .folders import Folder
 from .segments import EntryBatch, read_batches
 from .source import ByteSource
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 
 from .damage import Damaged, FileFinding
 from .directory import read_directory
-from .files import Folder
+from .folders import Folder
 from .header import is_older
 from .names import SnapshotName
 from .pages import Collector, read_snapshot

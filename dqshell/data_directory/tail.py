@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import BinaryIO, NamedTuple
 
 from .damage import Damaged
-from .files import Folder
+from .folders import Folder
 from .names import closed_segments, complete_snapshots, open_segments
 from .segments import COMMAND, FIRST_BATCH_OFFSET, EntryBatch, goes_on, read_batch_header, read_batches, read_command
 from .source import ByteSource

@@ -1,7 +1,7 @@
 """Define the facts from which an error about many nodes gets a short form for a person.
 
 The full error has each node's answer, and the fingerprints of the certificates. A program gets all of that, but a
-person would overlook the remedy in it. So output/report.py uses these facts to list the nodes with equal answers
+person would overlook the remedy in it. So output/error_text.py uses these facts to list the nodes with equal answers
 together, or to replace all answers by one sentence:
 
     error: all 3 nodes reject our certificate, CN=wrong from wrong.crt

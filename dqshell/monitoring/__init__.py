@@ -7,7 +7,6 @@
     node_table    the table of `nodes`
     health_check  adds the tests that `health` can make (`prove`, `caught_up`), and shows the verdict
     metrics       the same for Prometheus
-    report        the page for a ticket
     watch         follows the cluster; `screen` takes over the terminal, and `on_event` runs commands
     context       what all of them need of the command that calls them
 

@@ -25,8 +25,8 @@ from .. import temporary_spare
 from ..cluster.readiness.catch_up import has_stored_test_write
 from ..cluster.readiness.roll_call import call_roll
 from ..cluster.status.agreement import about
+from ..cluster.status.cluster_view import View
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.node import View
 from ..cluster.status.stall import probe_for_cure
 from ..cluster.status.target import Target
 from ..data_directory.tail import LogTail
@@ -35,9 +35,9 @@ from ..driver.routing.advice.absent import run_health_on
 from ..driver.routing.advice.finding import Finding
 from ..errors import Abandoned, Error, Interrupted, NoLeader, Refused
 from ..errors.classes import reason_of
+from ..node_data.places.running_directory import running_directory
 from ..system import clock
 from ..system.deadline import Deadline
-from ..tools.recovery.running_directory import running_directory
 from .context import CommandContext
 from .local_node import own_node
 

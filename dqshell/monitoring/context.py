@@ -7,8 +7,11 @@ package must not import from commands/, so it names the parts that it uses in a 
 from dataclasses import dataclass
 from typing import Protocol
 
+from ..cluster.status.cluster_view import View
+from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.target import Target
 from ..config.settings import ChosenSettings
+from ..driver.node.connection import Connection
 from ..driver.routing.cluster_cache import Databases
 from ..output.console import Console
 lazy from ..cluster.planning.policy import Policy
@@ -60,6 +63,8 @@ class CommandContext(Protocol):
     def policy(self) -> Policy: ...
 
     def leadership_moved(self) -> None: ...
+
+    def kubernetes_findings(self, connection: Connection, view: View) -> HealthFindings: ...
 
 
 @dataclass(frozen=True)

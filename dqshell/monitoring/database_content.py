@@ -17,8 +17,8 @@ from .. import applications
 from ..cluster.planning.known_databases import is_there, needs_copy
 from ..cluster.status import application_members
 from ..cluster.status.application_members import Membership
+from ..cluster.status.cluster_view import View
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.node import View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
 from ..config import settings
 from ..driver import Connection, Limits, Listener, Network
@@ -27,11 +27,10 @@ from ..driver.routing.database_names import names_at, which_databases
 from ..driver.routing.kept_connections import borrow
 from ..errors import Refused
 from ..errors.classes import ConfigurationError, DatabaseError, EndangersServer, Interrupted
+from ..node_data.sqlite_files import unfinished_restore
 from ..shell_command import shell_command
-from ..tools.backups import unfinished
 from .context import CheckScope, CommandContext
 lazy from ..driver import Session
-lazy from ..tools.kube.health import health_findings
 
 
 def read_database(
@@ -90,7 +89,8 @@ def _read(
         opening = partial(application_members.open_for_reading, database=database)
         with borrow(network, view.leader.address, opening, scope.timeout) as (connection, _):
             membership = application_members.read(connection, database, network.application)
-            _check_kubernetes(found, connection, membership, view)
+            if "kine" in membership.tables:
+                found.extend(context.kubernetes_findings(connection, view))
             _check_restore(found, connection, membership, database)
     except Interrupted:
         raise
@@ -98,7 +98,7 @@ def _read(
         if scope.database and isinstance(error, EndangersServer):
             raise
         return Membership(network.application, unchecked=f"{database} cannot be read: {error.message}", is_unread=True)
-    if unfinished.has_begun(membership.tables) and not scope.write_to:
+    if unfinished_restore.has_begun(membership.tables) and not scope.write_to:
         found.unchecked.append(_about_the_lock_of_a_restore(database, context.readonly))
     return membership
 
@@ -143,15 +143,10 @@ def _can_remember_names() -> bool:
     return os.access(nearest, os.W_OK, effective_ids=True) and os.statvfs(nearest).f_bavail > 0
 
 
-def _check_kubernetes(found: HealthFindings, connection: Connection, membership: Membership, view: View) -> None:
-    if "kine" in membership.tables:
-        found.extend(health_findings(lambda sql, *params: connection.query(sql, params).fetchall(), view))
-
-
 def _check_restore(found: HealthFindings, connection: Connection, membership: Membership, database: str) -> None:
     tables = membership.tables
-    text = unfinished.describe(lambda sql, params: connection.query(sql, params).fetchall(), tables, database)
-    if unfinished.is_incomplete(tables):
+    text = unfinished_restore.describe(lambda sql, params: connection.query(sql, params).fetchall(), tables, database)
+    if unfinished_restore.is_incomplete(tables):
         found.problems.append(Finding(text))
     elif text:
         found.warnings.append(Finding(text))

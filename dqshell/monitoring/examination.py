@@ -18,10 +18,10 @@ from ..cluster.maintenance.rolling.unfinished import unfinished_maintenance
 from ..cluster.status import leftover
 from ..cluster.status.application_health import MemberFindings, judge
 from ..cluster.status.application_members import Membership, add_states, names_in
+from ..cluster.status.cluster_view import View
 from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import Health, first_of
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.node import View
 from ..driver import Network
 from ..driver.routing.advice.finding import Finding
 from ..wording import on_one_line

@@ -12,13 +12,13 @@ from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
 
+from ..cluster.status.cluster_probe import probe
+from ..cluster.status.cluster_view import View
 from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.lookup import missing_majority
-from ..cluster.status.node import View
 from ..cluster.status.poller import ClusterPoller
-from ..cluster.status.probe import probe
 from ..cluster.status.target import Target, reusing_connections
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.countdown import Countdown

@@ -11,10 +11,10 @@ So `health` checks these files wherever it runs with an application's settings.
 from collections.abc import Sequence
 
 from ..applications import Application
-from ..applications.facts import ListedMember
+from ..applications.member_facts import ListedMember
 from ..cluster.status.application_health import MemberFindings
+from ..cluster.status.cluster_view import View
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.node import View
 from ..cluster.status.restart_advice import advise_restart
 from ..driver.routing.advice.absent import health_elsewhere
 from ..driver.routing.advice.finding import Finding

@@ -5,7 +5,7 @@ were cloned from another machine. Monitoring checks that every minute, so `add_l
 snapshot: only names, sizes, and the small files that tell whose directory it is.
 
 From the network, a node that is down only refuses connections. Its data directory may show the cause, such as a damaged
-segment. So `add_local_causes` has tools/recovery/causes.py read all of it. That is done only if some node is not
+segment. So `add_local_causes` has node_data/inspection/causes.py read all of it. That is done only if some node is not
 online, or if some node `stands_alone`. Such a node lists itself as the only voter, although it is not the cluster's
 leader, so it has probably lost its data.
 """
@@ -17,20 +17,18 @@ from functools import partial
 from time import time
 
 from .. import applications
+from ..cluster.status.cluster_probe import probe_nodes
+from ..cluster.status.cluster_view import Node, View
 from ..cluster.status.health_findings import HealthFindings
 from ..cluster.status.naming import id_text
-from ..cluster.status.node import Node, View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
-from ..cluster.status.probe import probe_nodes
 from ..cluster.status.restart_advice import advise_restart
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
-from ..shell_command import shell_command
-from ..system.atomic_file import explained
-from ..tools.recovery.data_owner import Owner
-from ..tools.recovery.disk import disk_faults, dropped_files, emptied_files
-from ..tools.recovery.local_directories import (
+from ..node_data.places.data_owner import Owner
+from ..node_data.places.disk import disk_faults, dropped_files, emptied_files
+from ..node_data.places.local_directories import (
     directory_of_application,
     folder_of_servers,
     likely_directories,
@@ -38,10 +36,12 @@ from ..tools.recovery.local_directories import (
     owner_at,
     why_left_behind_at,
 )
+from ..shell_command import shell_command
+from ..system.atomic_file import explained
 from .context import CheckScope, CommandContext
+lazy from ..node_data.inspection.causes import causes
+lazy from ..node_data.places.data_places import find_data
 lazy from ..sandbox.node import installed_version
-lazy from ..tools.recovery.causes import causes
-lazy from ..tools.recovery.data_places import find_data
 
 _MAX_JOIN_SECONDS = 60.0
 

@@ -13,13 +13,13 @@ from collections.abc import Iterator, Sequence
 from time import time
 from typing import NamedTuple
 
-from ..applications.facts import MemberPhase
+from ..applications.member_facts import MemberPhase
 from ..cluster.status.application_health import MemberFindings
+from ..cluster.status.cluster_view import View
 from ..cluster.status.health import GREEN, UNKNOWN, Health
-from ..cluster.status.node import View
 from ..errors import Error, Interrupted, Refused
-from ..tools.history.log import elections
-from ..tools.recovery.data_places import find_data
+from ..node_data.places.data_places import find_data
+from ..node_data.replay.timed_log import elections
 from .context import CommandContext
 from .database_content import open_database, pages_of
 from .health_check import HealthResult

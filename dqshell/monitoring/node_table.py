@@ -14,10 +14,10 @@ from collections.abc import Iterator, Sequence
 from ..cluster.planning.drain_records import with_recorded_drains
 from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
+from ..cluster.status.cluster_probe import probe
+from ..cluster.status.cluster_view import Node, View
 from ..cluster.status.lookup import patiently, probe_majority, unconfirmed, why_no_leader
 from ..cluster.status.naming import id_text
-from ..cluster.status.node import Node, View
-from ..cluster.status.probe import probe
 from ..cluster.status.target import Target
 from ..driver.routing.advice.absent import Presence
 from ..driver.routing.advice.next_steps import no_leader_error

@@ -14,10 +14,10 @@ from collections.abc import Callable
 from hashlib import sha256
 from time import gmtime, strftime
 
+from ..cluster.status.cluster_view import View
 from ..cluster.status.events import LOST, ClusterEvent, ClusterWatch
-from ..cluster.status.node import View
 from ..errors.classes import Refused, reason_of
-from ..render.values import sanitize
+from ..render.value_text import sanitize
 from ..system import directories, state_file
 from ..system.atomic_file import try_to_lock
 

@@ -12,8 +12,8 @@ from ..cluster.planning.approval import Approval
 from ..cluster.planning.known_databases import about_unprotected
 from ..cluster.planning.plan import Plan, TransferStep
 from ..cluster.planning.recheck import under_approval
+from ..cluster.status.cluster_view import View
 from ..cluster.status.elections_result import ElectionsResult
-from ..cluster.status.node import View
 from ..cluster.status.target import reusing_connections
 from ..output.console import Console
 from ..output.question import confirm_plan

@@ -17,16 +17,16 @@ from itertools import takewhile
 from math import inf
 from time import gmtime, localtime, strftime, time
 
+from ..cluster.status.cluster_view import Node, View
 from ..cluster.status.events import ClusterEvent, ClusterWatch
 from ..cluster.status.health import GREEN
-from ..cluster.status.node import Node, View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS, probe_quickly
 from ..cluster.status.target import Target, reusing_connections
 from ..driver import VOTER
 from ..driver.routing.cluster_identity import FIRST_IDS, going_on_with, same_cluster
 from ..driver.routing.witness import Witness
 from ..output.console import Console
-from ..output.messages import safe
+from ..output.notices import safe
 from ..output.wrapping import wrapped
 from ..system import clock
 from ..system.deadline import Deadline

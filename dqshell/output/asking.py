@@ -13,7 +13,7 @@ from ..shell_command import UserChoices
 from ..system import clock
 from ..system.environment import Environment
 from ..system.keyboard import END_OF_INPUT
-from .messages import MessageConsole, Verbosity
+from .notices import MessageConsole, Verbosity
 lazy from ..driver import Session
 lazy from ..driver.routing.database_names import which_databases
 

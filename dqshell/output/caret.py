@@ -1,4 +1,4 @@
-"""Show the line of a syntax error, with a caret below its place. report.py adds these two lines to the message:
+"""Show the line of a syntax error, with a caret below its place. error_text.py adds these two lines to the message:
 
     SELECT name FROM books WHER id = 1
                                 ^
@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 
 from ..errors import Error
-from ..render.values import cell_width, sanitize
+from ..render.value_text import cell_width, sanitize
 from ..sqltext.syntax_errors import error_offset
 
 _MORE = "..."

@@ -5,9 +5,9 @@ layers, of which each uses those below it:
 
     Console          results. Only they go to stdout, which a script may parse
     AskingConsole    questions (asking.py)
-    MessageConsole   messages, the log and the status line (messages.py)
+    MessageConsole   messages, the log and the status line (notices.py)
 
-The prompt uses a subclass (repl/console.py), which fills in the methods that are empty here.
+The prompt uses a subclass (repl/prompt_console.py), which fills in the methods that are empty here.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -18,16 +18,16 @@ from functools import cached_property
 from ..config.settings import Preferences
 from ..driver import ServerInfo
 from ..errors import Error
+from ..render.format_settings import Settings
 from ..render.renderer import Renderer, open_renderer
-from ..render.settings import Settings
 from ..system import clock
 from ..system.environment import Environment
 from ..system.interrupts import raise_if_interrupted
 from ..system.progress import ignore
 from .asking import AskingConsole
 from .colours import in_red
-from .messages import Verbosity, safe
-from .report import json_line
+from .error_text import json_line
+from .notices import Verbosity, safe
 lazy from ..cluster.status.agreement import outdated
 lazy from ..driver import Session
 lazy from .fitting import fitted, table_width

@@ -21,7 +21,7 @@ lazy from subprocess import Popen
 
 from ..errors import Error, InterfaceError
 from ..errors.classes import reason_of
-from ..render.settings import Settings
+from ..render.format_settings import Settings
 from ..system import compression
 from ..system.environment import OutputStream
 from ..system.interrupts import wait_for_end

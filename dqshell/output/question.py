@@ -16,9 +16,9 @@ from contextlib import nullcontext
 from ..cluster.planning.approval import Approval, check_same_cluster
 from ..cluster.planning.policy import Policy
 from ..cluster.planning.recheck import noticing_a_rebuild, probe_after_answer
-from ..cluster.status.node import View
+from ..cluster.status.cluster_probe import once_led, probe
+from ..cluster.status.cluster_view import View
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
-from ..cluster.status.probe import once_led, probe
 from ..cluster.status.target import Target
 from ..driver import Session
 from .console import Console

@@ -1,6 +1,6 @@
 """Turn rows into text in many formats, while they arrive. Independent of databases and terminals.
 
-A format is called a mode, as in sqlite3. `open_renderer` in renderer.py takes the `Settings` of settings.py, and
+A format is called a mode, as in sqlite3. `open_renderer` in renderer.py takes the `Settings` of format_settings.py, and
 returns the `Renderer` for their mode, which then gets the rows of one result, a page at a time.
 
     delimited          list, csv, tsv and other modes with separators; html
@@ -10,5 +10,5 @@ returns the `Renderer` for their mode, which then gets the rows of one result, a
     literals           SQL
     sheet, tabulated   xlsx, and the formats of the package tabulate
 
-values.py converts single values for all of them. formulas.py keeps a spreadsheet from running a text.
+value_text.py converts single values for all of them. formulas.py keeps a spreadsheet from running a text.
 """

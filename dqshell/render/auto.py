@@ -19,11 +19,11 @@ the widths. A negative width means that the column is aligned to the right.
 from collections.abc import Sequence
 
 from .cell_lines import lines, wrapped
+from .format_settings import Settings
 from .lines import Vertical
 from .renderer import Page, Renderer, Write
-from .settings import Settings
 from .table import Row, TableRenderer
-from .values import are_numbers
+from .value_text import are_numbers
 
 # The sample, which decides the form, ends after this many rows, or after this many seconds.
 _SAMPLE_ROWS = 1000

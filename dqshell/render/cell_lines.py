@@ -14,7 +14,7 @@ import re
 from collections.abc import Callable, Iterator
 from itertools import islice
 
-from .values import is_narrow
+from .value_text import is_narrow
 
 # The width that sqlite3 uses for a column without a limit.
 _UNLIMITED_WIDTH_CHARACTERS = 1_000_000

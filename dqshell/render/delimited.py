@@ -14,10 +14,10 @@ so that a reader which guesses the format from the content guesses right.
 
 from collections.abc import Sequence
 
+from .format_settings import Settings
 from .formulas import marked_for_programs, marked_for_spreadsheets
 from .renderer import Page, Renderer, Write
-from .settings import Settings
-from .values import MIN_ROUNDED_INTEGER, escaped
+from .value_text import MIN_ROUNDED_INTEGER, escaped
 
 
 class List(Renderer):

@@ -13,9 +13,9 @@ import re
 from collections.abc import Sequence
 from json.encoder import encode_basestring as _string
 
+from .format_settings import Settings
 from .renderer import Page, Renderer, Write
-from .settings import Settings
-from .values import Value, is_utf_8, json_escape, sanitize
+from .value_text import Value, is_utf_8, json_escape, sanitize
 
 type Nested = Value | dict[str, Value] | tuple[Value, ...]
 

@@ -16,7 +16,7 @@ from math import isfinite, ulp
 from ..sqltext.quoting import quoted, text_literal
 from .delimited import List
 from .renderer import Page, Renderer
-from .values import Value, blob_literal, escaped, is_utf_8, real_text
+from .value_text import Value, blob_literal, escaped, is_utf_8, real_text
 
 _MAX_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000
 _MIN_PLAIN_REAL = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have

@@ -13,8 +13,8 @@ from functools import cache
 from importlib import import_module
 from typing import Any
 
-from .settings import MODES, Settings
-from .values import MarkedText, Value, blob_text, reals, safe_rows, sanitize, without_nul
+from .format_settings import MODES, Settings
+from .value_text import MarkedText, Value, blob_text, reals, safe_rows, sanitize, without_nul
 
 type Page = Sequence[tuple[Value, ...]]
 type Write = Callable[[str], object]

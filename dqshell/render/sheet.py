@@ -17,7 +17,7 @@ from string import ascii_uppercase
 
 from ..errors import InterfaceError
 from .renderer import Page, Renderer
-from .values import MIN_ROUNDED_INTEGER, escaped
+from .value_text import MIN_ROUNDED_INTEGER, escaped
 
 _MAX_SHEET_ROWS = 1 << 20
 _MAX_SHEET_COLUMNS = 1 << 14

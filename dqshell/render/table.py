@@ -27,9 +27,9 @@ lazy from tempfile import TemporaryFile
 from ..sqltext.quoting import text_literal
 from ..system import clock
 from .cell_lines import lines
+from .format_settings import Settings
 from .renderer import Page, Renderer, Write
-from .settings import Settings
-from .values import are_numbers, is_narrow, markdown_cells
+from .value_text import are_numbers, is_narrow, markdown_cells
 
 type Row = Sequence[str]
 

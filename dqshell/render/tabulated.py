@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 lazy import tabulate
 
 from ..errors import InterfaceError
+from .format_settings import Settings
 from .renderer import Page, Renderer, Write
-from .settings import Settings
-from .values import are_numbers, markdown_cell, without_nul
+from .value_text import are_numbers, markdown_cell, without_nul
 
 MAX_RESULT_ROWS = 10_000
 MAX_RESULT_CHARACTERS = 4_000_000

@@ -32,7 +32,7 @@ from ..driver.routing.database_names import which_databases
 from ..driver.sessions.background import finish_all
 from ..errors.classes import Cancelled
 from ..errors.facts import ExitCode
-from ..output.report import shortened
+from ..output.error_text import shortened
 from ..shell_command import using
 from ..system import clock
 from ..system.deadline import Deadline
@@ -40,13 +40,13 @@ from ..system.interrupts import SAME_SIGNAL_SECONDS, note
 from ..system.keyboard import MAX_LINE_BYTES
 from ..wording import counted, plural
 from .appearance import prompt, state_of_cluster
-from .catalog import matching
+from .dot_writer import PromptWriter
 from .editor import Editor, PlainEditor
 from .input import as_text, command_in_statement, is_quit, items_of, leaves
 from .paste import drop_rest
 from .runner import Runner
-from .writer import PromptWriter
-lazy from .background import Background
+from .schema_names import matching
+lazy from .watchers import Background
 
 # In psql, these mean the unfinished statement. Here they would run the one before it again.
 _ABOUT_LAST_STATEMENT = ("\\e", "\\edit", "\\g", "\\gx", "\\watch")

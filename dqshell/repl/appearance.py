@@ -4,7 +4,7 @@
      leader 10.0.0.1:9001 0.4 ms │ 10.0.0.2 voter 0.6 ms │ 10.0.0.3 voter 0.5 ms
 
 The prompt names the cluster, the database and the node; the `*` shows an open transaction. The toolbar shows a `View`,
-which is the result of the latest probe of all nodes (background.py). On a narrow terminal, both leave out details.
+which is the result of the latest probe of all nodes (watchers.py). On a narrow terminal, both leave out details.
 """
 
 import re
@@ -14,9 +14,9 @@ lazy from prompt_toolkit.formatted_text import StyleAndTextTuples
 
 from ..driver import Session
 from ..driver.sessions.transaction import TransactionState
-from ..output.messages import safe
+from ..output.notices import safe
 from ..wording import counted, plural
-lazy from ..cluster.status.node import Node, View
+lazy from ..cluster.status.cluster_view import Node, View
 
 _INDICATORS = {TransactionState.OPEN: "*", TransactionState.LOST: "!"}
 

@@ -32,13 +32,13 @@ from ..sqltext.splitter import Splitter
 from ..system.interrupts import forget, listen, raise_if_interrupted
 from ..system.keyboard import CTRL_C, TYPED_ENCODING, Keyboard
 from .appearance import text_of, toolbar
-from .colours import InputLexer, style, without_colour
-from .history import SuggestFromHistory, open_history
+from .highlighting import InputLexer, style, without_colour
 from .input import EnterRule, IsCommand, how_to_leave_statement
+from .input_history import SuggestFromHistory, open_history
 from .keys import KeyReader, handle_next_line, handle_waiting_keys, key_bindings
-lazy from .background import Background
 lazy from .completer import ShellCompleter
-lazy from .console import PromptConsole
+lazy from .prompt_console import PromptConsole
+lazy from .watchers import Background
 
 type PromptText = Callable[[int], StyleAndTextTuples]  # returns the prompt for a number of columns
 

@@ -3,9 +3,9 @@
 lazy from ..commands.sql.interpreter import Interpreter
 lazy from ..output.console import Console
 lazy from .app import Prompt
-lazy from .background import Background
-lazy from .colours import style
-lazy from .console import PromptConsole
+lazy from .highlighting import style
+lazy from .prompt_console import PromptConsole
+lazy from .watchers import Background
 
 
 def console_class() -> type[Console]:

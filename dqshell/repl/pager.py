@@ -7,7 +7,7 @@ from ..errors.classes import Cancelled
 from ..output.colours import without_colours
 from ..output.console import SeenEnough
 from ..output.output_file import start_command
-from ..render.values import cell_width
+from ..render.value_text import cell_width
 from ..system import clock, directories
 from ..system.environment import Environment, OutputStream
 from ..system.interrupts import lend_terminal, wait_for_end

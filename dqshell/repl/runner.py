@@ -22,7 +22,7 @@ from ..sql.habits import INSTEAD_OF_SHOW, UNKNOWN_SHOW
 from ..sql.script import DotCommand, Item
 from ..sqltext.tokens import tokens
 from .input import BackslashEnding, as_text, asks_for_help, backslash_ending, is_yes, items_of, unknown_word
-lazy from .background import Background
+lazy from .watchers import Background
 
 # What may change the names that completion offers, or show the user names that another client has made.
 _SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")

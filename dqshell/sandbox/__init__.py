@@ -1,6 +1,6 @@
 """Run a throw-away cluster of real dqlite nodes on this machine.
 
-    local      the sandbox as a whole; config/sandbox.py has the file that describes it
+    local      the sandbox as a whole; config/sandbox_file.py has the file that describes it
     forming    prepares a new one: ports, a certificate, one cluster of the nodes
     starting   starts nodes, and waits until they are ready
     processes  starts, finds and ends the nodes' processes, and cleans up after an owner that was killed

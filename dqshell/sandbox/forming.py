@@ -4,8 +4,8 @@ import socket
 import subprocess
 from collections.abc import Collection, Iterable, Mapping
 
-from ..cluster.status.probe import probe_nodes
-from ..config.sandbox import SandboxRecord
+from ..cluster.status.cluster_probe import probe_nodes
+from ..config.sandbox_file import SandboxRecord
 from ..driver import SPARE, VOTER, Network
 from ..errors import Error
 from ..errors.classes import SandboxError

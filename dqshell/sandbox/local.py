@@ -26,8 +26,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ..cluster.status.probe import once_led, probe_nodes
-from ..config.sandbox import STATE_FILE, SandboxNode, SandboxRecord, read, sandbox_command
+from ..cluster.status.cluster_probe import once_led, probe_nodes
+from ..config.sandbox_file import STATE_FILE, SandboxNode, SandboxRecord, read, sandbox_command
 from ..driver import Network
 from ..driver.transport import Tls, dialer
 from ..errors.classes import SandboxError, reason_of

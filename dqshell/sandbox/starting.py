@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Iterable
 from functools import partial
 
-from ..config.sandbox import SandboxNode, SandboxRecord
+from ..config.sandbox_file import SandboxNode, SandboxRecord
 from ..errors.classes import SandboxError
 from ..system.deadline import Deadline
 from . import node as node_script

@@ -27,15 +27,15 @@ from ..driver.bulk.joining import can_join, schema_of
 from ..driver.bulk.pack import OneRequest
 from ..errors import Error, Interrupted, TransactionLost
 from ..errors.facts import Effect
-from ..sqltext.counters import COUNTERS, counters_called
+from ..sqltext.counter_calls import COUNTERS, counters_called
 from ..sqltext.definition import conflict_actions
 from ..sqltext.forms import form_of
 from ..sqltext.inserts import insert_head, is_upsert, plain_words
-from ..sqltext.parameters import parameter_names
+from ..sqltext.placeholders import parameter_names
 from ..sqltext.quoting import fold
 from ..sqltext.splitter import SplitStatement
 from ..sqltext.statement import Statement
-from ..sqltext.target import StatementTarget, tables_read
+from ..sqltext.statement_target import StatementTarget, tables_read
 from ..sqltext.tokens import spans, tokens
 from ..system import clock
 from ..system.interrupts import note

@@ -14,10 +14,10 @@ from ..render.literals import identifier
 from ..sqltext.definition import Definition, after_keyword, in_parentheses
 from ..sqltext.quoting import fold
 from ..sqltext.schema import MAIN_AND_TEMP, Column, ForeignKey, Index, SchemaObject, Table
-from ..sqltext.target import CHANGING_VERBS, target_of
+from ..sqltext.statement_target import CHANGING_VERBS, target_of
 from ..sqltext.tokens import Token, read_tokens
 from ..wording import did_you_mean, similar
-from .schema import schema_of
+from .listings import schema_of
 
 COLUMNS = ("column", "type", "nullable", "default")
 

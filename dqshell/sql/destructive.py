@@ -20,7 +20,7 @@ from ..sqltext.extent import affected, dropped_column, self_comparison
 from ..sqltext.quoting import fold, quoted, text_literal
 from ..sqltext.schema import CHANGING_ACTIONS, ForeignKey, SchemaReader
 from ..sqltext.statement import Statement
-from ..sqltext.target import StatementTarget
+from ..sqltext.statement_target import StatementTarget
 from ..wording import counted, listed
 
 _MAX_COUNTED_ROWS = 100_000  # rows are counted only up to here, to keep it cheap

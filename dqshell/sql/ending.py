@@ -13,7 +13,7 @@ from ..errors import Error, Interrupted, Outcome
 from ..errors.classes import Cancelled, interrupted, interrupted_behind, partly_done
 from ..errors.facts import ExitCode, Partial
 from ..output.console import Console
-from ..output.report import InputPlace
+from ..output.error_text import InputPlace
 from ..sqltext.statement import COMMIT
 from ..system.environment import OutputFailed
 from .executor import Executor, check_reads

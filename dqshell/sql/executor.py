@@ -27,7 +27,7 @@ from ..errors.facts import CUT_SHORT, Effect
 from ..output.console import Console, SeenEnough
 from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
 from ..render.renderer import Page, Renderer
-from ..sqltext.parameters import parameter_names
+from ..sqltext.placeholders import parameter_names
 from ..sqltext.statement import Statement, parsed
 from ..system import clock
 from ..system.environment import OutputFailed
@@ -36,7 +36,7 @@ from ..wire.values import Value
 from .pipeline import Pipeline
 from .position import InputPosition
 from .script import FAILED_DUMP, FAILED_UNDO, Item
-lazy from ..output.progress import FileProgress
+lazy from ..output.progress_line import FileProgress
 lazy from .batches import CombinedStatements, Combiner
 lazy from .destructive import ask_about
 lazy from .long_statements import ask_if_long

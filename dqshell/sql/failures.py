@@ -22,12 +22,12 @@ from ..errors.classes import reason_of
 from ..errors.facts import Effect, ExitCode, Partial
 from ..output.asking import Declined
 from ..output.console import Console
-from ..output.report import NOWHERE, WHAT_STAYS, InputPlace
+from ..output.error_text import NOWHERE, WHAT_STAYS, InputPlace
 from ..system.environment import OutputFailed
 from ..system.interrupts import forget, note
 from .executor import Executor
 from .position import InputPosition
-lazy from .advice import for_a_script, with_advice
+lazy from .input_advice import for_a_script, with_advice
 
 # Exit codes after which running the rest of the input may help.
 _RESUMABLE = (ExitCode.NO_LEADER, ExitCode.NOT_APPLIED, ExitCode.UNKNOWN, ExitCode.INTERRUPTED)

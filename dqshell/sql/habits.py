@@ -7,7 +7,7 @@ The server only reports an error for such input, which does not tell the user wh
     SHOW PROCESSLIST    near "SHOW": syntax error     .nodes
     SELECT readfile(f)  no such function: readfile    a line for the shell
 
-Nothing here is ever run. advice.py adds these hints to errors, and commands/prompt/psql.py to unknown commands.
+Nothing here is ever run. input_advice.py adds these hints to errors, and commands/prompt/psql.py to unknown commands.
 """
 
 import re

@@ -19,7 +19,7 @@ from ..driver.sessions.retry_rule import Attempts
 from ..errors import Error, InterfaceError, TransactionLost
 from ..errors.facts import Effect, describe
 from ..output.console import Console
-from ..output.report import InputPlace
+from ..output.error_text import InputPlace
 from ..sqltext.pragmas import WRITING_PRAGMAS
 from ..sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement
 from ..wire.values import Value

@@ -17,11 +17,11 @@ from math import isinf
 
 from ..driver import Session
 from ..errors.classes import InterfaceError, NoValue, ProgrammingError
-from ..render.values import real_text
-from ..sqltext.expressions import is_subquery
+from ..render.value_text import real_text
+from ..sqltext.constants import is_subquery
 from ..sqltext.masking import VALUE_COLUMN
-from ..sqltext.parameters import numbered_names, parameter_names
 from ..sqltext.patterns import CLOSED_STRING
+from ..sqltext.placeholders import numbered_names, parameter_names
 from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement
 from ..sqltext.statement import Statement

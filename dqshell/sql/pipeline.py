@@ -19,7 +19,7 @@ from ..driver import Session
 from ..errors import Error
 from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
 from ..render.renderer import Renderer
-from ..sqltext.parameters import parameter_names
+from ..sqltext.placeholders import parameter_names
 from ..sqltext.statement import Statement
 from ..system import clock
 from .script import DotCommand, Item

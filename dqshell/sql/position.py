@@ -10,10 +10,10 @@ from typing import BinaryIO
 
 from ..errors import InterfaceError, Interrupted
 from ..output.console import Console
-from ..output.report import InputPlace
+from ..output.error_text import InputPlace
 from .script_file import MAX_SCRIPT_DEPTH, readable
 lazy from ..output.output_file import OutputFile
-lazy from ..output.progress import ProgressLine, size_of
+lazy from ..output.progress_line import ProgressLine, size_of
 
 
 class InputPosition:

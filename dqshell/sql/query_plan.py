@@ -14,8 +14,8 @@ from ..driver import Session
 from ..sqltext.quoting import quoted
 from ..sqltext.schema import MAIN_AND_TEMP
 from ..wire.values import Value
+from .listings import schema_if_readable
 from .reading import ask
-from .schema import schema_if_readable
 
 _LARGE_TABLE_ROWS = 100_000  # while an old server scans them, it answers nobody, and may lose the leadership
 

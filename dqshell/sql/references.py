@@ -17,7 +17,7 @@ from ..driver import Session
 from ..errors import InterfaceError, ProgrammingError
 from ..sqltext.quoting import fold, quoted, text_literal
 from ..sqltext.schema import ForeignKey, Table
-from .schema import schema_of
+from .listings import schema_of
 
 _ROWS_PER_QUERY = 400  # rows whose references are looked for in one query
 _MAX_SCANS = 16  # so many scans of a table take about as long as fetching all its references once

@@ -16,7 +16,7 @@ from itertools import chain, islice, pairwise, takewhile
 from .conditions import between_ands
 from .quoting import fold, folded_name, quoted, unquoted
 from .statement import Statement
-from .target import StatementTarget
+from .statement_target import StatementTarget
 from .tokens import outside_parentheses, read_tokens, tokens
 from .tree import TreeNode, items, leaves, read_tree, split, written
 

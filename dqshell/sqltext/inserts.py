@@ -11,7 +11,7 @@ from itertools import pairwise, takewhile
 from string import ascii_lowercase, ascii_uppercase, digits, punctuation
 from typing import NamedTuple
 
-from .parameters import parameter_names
+from .placeholders import parameter_names
 from .quoting import folded_name
 from .statement import Statement
 from .tokens import code_spans, tokens

@@ -21,7 +21,7 @@ from ..errors import ProgrammingError
 from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_PRAGMAS, SILENT_PRAGMAS, WRITING_PRAGMAS
 from .quoting import fold, folded_name
 from .splitter import Splitter, skip_plain_text
-from .target import CHANGING_VERBS, StatementTarget, tables_read, target_of
+from .statement_target import CHANGING_VERBS, StatementTarget, tables_read, target_of
 from .tokens import called_functions, code_spans, outside_parentheses, tokens
 
 # A plain first word. It is all that most statements need, so they are not tokenized.

@@ -14,7 +14,7 @@ from itertools import pairwise
 from .quoting import fold, folded_name
 from .schema import ROWID_NAMES, SchemaObject
 from .statement import Statement
-from .target import tables_read
+from .statement_target import tables_read
 from .tokens import tokens
 from .triggers import Trigger
 

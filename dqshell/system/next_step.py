@@ -1,4 +1,4 @@
-"""Define a step that is left to the user. output/steps.py shows such steps."""
+"""Define a step that is left to the user. output/remaining_steps.py shows such steps."""
 
 from typing import NamedTuple
 

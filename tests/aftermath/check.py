@@ -24,7 +24,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.sandbox import processes
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests import snapshots

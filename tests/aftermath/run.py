@@ -11,7 +11,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.driver.node.restart_marker import split_weight
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes

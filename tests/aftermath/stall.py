@@ -10,7 +10,7 @@ The cluster needs three voters or more, with a latency of at most 300 ms, and mu
 import time
 from contextlib import suppress
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.sandbox.local import Sandbox
 
 from .check import leader, on_leader

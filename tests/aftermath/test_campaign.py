@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS, split
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 
 from . import campaign
 from .endings import ENDINGS

@@ -9,10 +9,10 @@ import subprocess
 import pytest
 
 from dqshell import applications
-from dqshell.applications.facts import ListedMember
+from dqshell.applications.member_facts import ListedMember
 from dqshell.cluster.status.application_health import judge
 from dqshell.cluster.status.application_members import Membership
-from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.driver import VOTER, Connection, Session
 from tests.certificates import make
 from tests.cli.program import within

@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from dqshell import applications
-from dqshell.applications.facts import ListedMember, RecoveryFacts
+from dqshell.applications.member_facts import ListedMember, RecoveryFacts
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver.routing import from_settings
 from tests.config.machines import cluster_yaml, lxd, write

@@ -11,7 +11,7 @@ from dqshell.cluster.maintenance import reboot_gate
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.choice import best_leader
 from dqshell.cluster.planning.policy import Policy
-from dqshell.cluster.readiness import application as readiness
+from dqshell.cluster.readiness import application_return as readiness
 from dqshell.cluster.status import application_members
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT

@@ -10,7 +10,7 @@ from dqshell import applications
 from dqshell.config.file import ConfigFile
 from dqshell.config.merged import Configuration
 from dqshell.config.profiles import AccessDenied, NotInstalled
-from dqshell.config.schema import Setting
+from dqshell.config.setting_keys import Setting
 from dqshell.config.settings import ChosenSettings
 from dqshell.driver.routing.from_settings import select
 from dqshell.errors import ConfigurationError

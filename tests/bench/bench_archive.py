@@ -14,9 +14,9 @@ from pathlib import Path
 from time import process_time
 
 from dqshell.data_directory.segments import COMMAND
+from dqshell.node_data.places.data_places import DataPlace
 from dqshell.tools.archive.copying import CopyReport, copy_new
 from dqshell.tools.archive.store import ArchiveStore
-from dqshell.tools.recovery.data_places import DataPlace
 from tests.data_directory.build import SIZE, Home, segment
 from tests.tools.history.recorded import Recorded
 

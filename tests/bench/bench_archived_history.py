@@ -10,9 +10,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+from dqshell.node_data.places.data_places import DataPlace
 from dqshell.tools.archive.copying import CopyReport, copy_new
 from dqshell.tools.archive.store import ArchiveStore
-from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
 from tests.data_directory.build import Home, snapshot_data
 from tests.tools.history.recorded import Recorded

@@ -5,8 +5,8 @@ The baseline looks once at the beginning of each column's name. Times are CPU ti
 
 import time
 
-from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.completer import candidates
+from dqshell.repl.schema_names import SchemaNames
 from tests.bench import big
 
 TABLES, COLUMNS = 5000, 10

@@ -14,9 +14,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from random import Random
 
+from dqshell.node_data.places.data_places import DataPlace
 from dqshell.tools.archive.copying import CopyReport, copy_new
 from dqshell.tools.archive.store import ArchiveStore
-from dqshell.tools.recovery.data_places import DataPlace
 from tests.bench import bare, big
 from tests.bench.bench_archive import EVENTS, KINE, SEGMENT
 from tests.data_directory.build import Home

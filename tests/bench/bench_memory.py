@@ -2,7 +2,7 @@
 
 import sys
 
-from dqshell.render.settings import MODE_NAMES
+from dqshell.render.format_settings import MODE_NAMES
 from tests.bench import big
 
 

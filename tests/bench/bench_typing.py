@@ -19,10 +19,10 @@ from prompt_toolkit.output.vt100 import Vt100_Output
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.render.settings import Settings
+from dqshell.render.format_settings import Settings
 from dqshell.repl.app import Prompt
-from dqshell.repl.background import Background
-from dqshell.repl.console import PromptConsole
+from dqshell.repl.prompt_console import PromptConsole
+from dqshell.repl.watchers import Background
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY
 from tests.bench import big

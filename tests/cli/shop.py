@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.aftermath.client import BUSY, DESCRIBE, VOTER, Client, Failure, Row

@@ -10,13 +10,13 @@ import pytest
 
 from dqshell.cluster.maintenance import catch_up_check
 from dqshell.cluster.readiness import catch_up
-from dqshell.cluster.status.probe import probe_nodes
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.data_directory.tail import LogTail, StoredTransaction
 from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.errors import Error
-from dqshell.tools.recovery import running_directory as finding
-from dqshell.tools.recovery.running_directory import running_directory
+from dqshell.node_data.places import running_directory as finding
+from dqshell.node_data.places.running_directory import running_directory
 from tests import snapshots
 from tests.aftermath import check
 from tests.aftermath.client import STANDBY, VOTER, Client

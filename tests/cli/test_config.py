@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.config.schema import CLUSTER, SHELL
+from dqshell.config.setting_keys import CLUSTER, SHELL
 from dqshell.errors.facts import ExitCode
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, command, dqshell, surroundings, within

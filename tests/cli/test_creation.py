@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
-from dqshell.cluster.status.probe import probe_nodes
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.driver import Connection, Listener, Session
 from dqshell.driver.quirks.refusals import SEVERAL_DATABASES
 from dqshell.driver.quirks.releases import MIXES_DATABASES, identify

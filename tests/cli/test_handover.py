@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from dqshell.config.sandbox import default_directory
+from dqshell.config.sandbox_file import default_directory
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import EXEC_SQL, Failure

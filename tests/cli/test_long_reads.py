@@ -14,9 +14,9 @@ import pytest
 
 from dqshell.driver import Connection, Session
 from dqshell.errors.classes import ConnectionLost
+from dqshell.node_data.copying import by_sql, dump
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
-from dqshell.tools.backups import by_sql, dump
 from dqshell.tools.import_export import consistent_read
 from tests.cli.program import Finished, Running, within
 from tests.cli.test_newer_sqlite import NEWER, NEWER_TABLE
@@ -29,7 +29,7 @@ from tests.limits import AT_ONCE
 pytestmark = pytest.mark.servers(since="1.18.2")
 
 ROWS = 3000
-# Each of these pasts leads to another way of copying (see tools/backups/dump.py).
+# Each of these pasts leads to another way of copying (see node_data/copying/dump.py).
 PASTS = {"new": "", "migrated": "CREATE TABLE x (a); DROP TABLE x;", "auto_vacuum": "PRAGMA auto_vacuum=FULL; VACUUM;"}
 FILL = f"""CREATE TABLE t (n, b); CREATE TABLE u (n); INSERT INTO u VALUES (0); PAST
 WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {ROWS})

@@ -10,7 +10,7 @@ from dqshell.commands.framework.words import split_words
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
 from dqshell.driver.routing.advice.absent import NotAwaited, Replaced
-from dqshell.repl.writer import PromptWriter
+from dqshell.repl.dot_writer import PromptWriter
 from tests.cli.program import within
 from tests.cluster.views import voters
 from tests.conftest import STEADY_LATENCY_MS

@@ -12,9 +12,9 @@ from dqshell.data_directory.segments import COMMAND
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, within
 from tests.facts import Facts
+from tests.node_data.copying.test_backup import fill
 from tests.small_disk import small_disk
 from tests.tools.archive.recorded_node import RecordedNode
-from tests.tools.backups.test_backup import fill
 
 pytestmark = pytest.mark.slow
 

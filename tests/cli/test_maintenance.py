@@ -13,8 +13,8 @@ import pytest
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import Connection, Session
 from dqshell.errors import Error
+from dqshell.node_data.copying.dump import dump
 from dqshell.sandbox.local import Sandbox
-from dqshell.tools.backups.dump import dump
 from tests.cli.program import Finished, Running, within
 from tests.cluster.known import allowing_checks
 from tests.conftest import UNHURRIED_MS, ClusterFactory, server_version

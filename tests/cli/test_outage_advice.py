@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.status.node import View
-from dqshell.tools.recovery.causes import causes
-from dqshell.tools.recovery.data_places import DataPlace
+from dqshell.cluster.status.cluster_view import View
+from dqshell.node_data.inspection.causes import causes
+from dqshell.node_data.places.data_places import DataPlace
 from tests import isolation
 from tests.cli.program import dqshell, within
 from tests.conftest import ClusterFactory

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.commands.framework.dot_command import DotCommandSpec
-from dqshell.commands.prompt.catalog import COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS
 from dqshell.commands.prompt.psql import _COMMANDS as PSQL_COMMANDS
 from dqshell.commands.sql.resumable import ENTRIES
 from dqshell.driver import Session

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from dqshell import applications
-from dqshell.cluster.maintenance.rolling import run as rolling_run
-from dqshell.cluster.maintenance.rolling.run import RollingRestart
+from dqshell.cluster.maintenance.rolling import rolling_restart as rolling_run
+from dqshell.cluster.maintenance.rolling.rolling_restart import RollingRestart
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
-from dqshell.cluster.readiness.application import wait_until_online
+from dqshell.cluster.readiness.application_return import wait_until_online
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.target import Target
 from dqshell.driver import STANDBY, VOTER, Connection, Listener, Network, Session
@@ -248,7 +248,7 @@ def test_the_roles_are_left_to_the_application_and_its_next_heartbeat_is_waited_
 
 @pytest.mark.slow
 def test_no_node_goes_down_while_the_application_misses_another(lxd, monkeypatch):
-    monkeypatch.setattr("dqshell.cluster.readiness.application.APPLICATION_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr("dqshell.cluster.readiness.application_return.APPLICATION_WAIT_SECONDS", 0.0)
     beat(lxd, lxd.cluster.addresses[3], "-1 hour")
     done = lxd.run(*LXD, "rolling-restart", "--yes", "--wait", "1", "--exec", lxd.command, lxd.follower)
     assert (done.code, done.stderr, lxd.asked) == (124, Facts("LXD counts m4 as offline", "--force"), []), done
@@ -316,7 +316,7 @@ def test_a_member_that_never_finished_joining_is_no_sign_of_an_upgrade(lxd):
 @pytest.mark.slow
 @pytest.mark.parametrize("schema", [61, 59])
 def test_the_release_of_an_evacuated_member_counts_only_for_its_own_restart(lxd, schema, monkeypatch):
-    monkeypatch.setattr("dqshell.cluster.readiness.application.APPLICATION_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr("dqshell.cluster.readiness.application_return.APPLICATION_WAIT_SECONDS", 0.0)
     node = lxd.follower
     assert lxd.run("db.bin", f"UPDATE nodes SET state = 2, schema = {schema} WHERE name = 'm4'").code == 0
     for command in "drain", "rolling-restart":
@@ -339,7 +339,7 @@ def test_incus_serves_beside_a_member_with_more_api_extensions(lxd):
 @pytest.mark.slow
 def test_a_drain_that_has_changed_roles_is_reversed_without_giving_a_vote(lxd, monkeypatch):
     """Released versions have drained LXD as they drain a plain cluster."""
-    monkeypatch.setattr("dqshell.cluster.readiness.application.APPLICATION_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr("dqshell.cluster.readiness.application_return.APPLICATION_WAIT_SECONDS", 0.0)
     node = lxd.follower
     assert lxd.run("drain", "--yes", node).code == 0
     done = lxd.run(*LXD, "undrain", "--yes", node)

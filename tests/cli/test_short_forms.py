@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS as DOT_COMMANDS
 from tests.cli.program import within
 
 # For each command with an argument DATABASE: a line without it, and a part of what it prints.

@@ -15,8 +15,9 @@ from dqshell.driver.node.exchange import Exchange
 from dqshell.driver.sessions import padding
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.server_codes import from_failure
+from dqshell.node_data.copying import dump, followers
 from dqshell.sandbox.local import Sandbox
-from dqshell.tools.backups import dump, followers, restore
+from dqshell.tools.backups import restore
 from dqshell.wire import messages
 from tests.aftermath import check
 from tests.aftermath.client import Client
@@ -177,7 +178,7 @@ def test_a_backup_is_whole_if_the_database_shrinks_meanwhile(
             as_a_program(nodes, database, scripts.pop(), "VACUUM")
         return go_on(*arguments)
 
-    monkeypatch.setattr(f"dqshell.tools.backups.dump.{step}", shrink_first)
+    monkeypatch.setattr(f"dqshell.node_data.copying.dump.{step}", shrink_first)
     done = run(nodes, "backup", database, f"{tmp_path}/copy.db")
     assert (done.code, dumps, scripts) == (0, [], []), done
     assert rows(tmp_path / "copy.db") in ([(100,)], [(before,)])

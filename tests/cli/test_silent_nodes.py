@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from dqshell.cluster.status.probe import probe_nodes
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import QuerySql

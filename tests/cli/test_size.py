@@ -13,8 +13,8 @@ import pytest
 from dqshell.commands.data import measuring
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
+from dqshell.node_data.copying import dump
 from dqshell.sql.references import references
-from dqshell.tools.backups import dump
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox, server_version
 from tests.driver.nodes import leader_of

@@ -4,7 +4,7 @@ import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
 from dqshell.cluster.readiness.catch_up import has_version
-from dqshell.cluster.status.probe import probe_nodes
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.driver import Network, Session
 
 LEAP = 1 << 20

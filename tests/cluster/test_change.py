@@ -16,7 +16,7 @@ from dqshell.cluster.status import waiting
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT, Member
 from dqshell.cluster.status.target import Target
 from dqshell.cluster.status.waiting import wait_for_confirmed_leader, wait_until_followed
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, Network
 from dqshell.driver.quirks.releases import KINDS, REFUSES_LARGE_MESSAGES, Releases
 from dqshell.driver.routing.countdown import Countdown

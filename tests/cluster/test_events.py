@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.cluster.status.events import BACK, JOINED, LEADER, LEFT, LOST, ROLE, ClusterEvent, ClusterWatch
-from dqshell.cluster.status.node import Node, View
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.errors import NodeUnreachable
 

@@ -5,9 +5,9 @@ import errno
 import pytest
 
 from dqshell.applications import by_name
+from dqshell.cluster.status.cluster_view import View, why_replaced
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.health_findings import HealthFindings
-from dqshell.cluster.status.node import View, why_replaced
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.driver.node.restart_marker import RestartMark

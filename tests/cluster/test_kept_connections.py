@@ -10,8 +10,8 @@ from dqshell.cluster.leadership.handover import hand_over
 from dqshell.cluster.leadership.transfer import plan
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.cluster.status.poller import probe_quickly
-from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target, reusing_connections
 from dqshell.cluster.status.waiting import wait_for_confirmed_leader
 from dqshell.driver import Connection, Listener, Network

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.applications.facts import MemberPhase, MemberState
 from dqshell.applications.lxd import LXD
+from dqshell.applications.member_facts import MemberPhase, MemberState
+from dqshell.cluster.status.cluster_view import ALONE, LoneVoter, why_replaced
 from dqshell.cluster.status.health import DEGRADED, Health
-from dqshell.cluster.status.node import ALONE, LoneVoter, why_replaced
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, Session
 from tests.cli.program import within
 from tests.cluster.views import Cluster, voters

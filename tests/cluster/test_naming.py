@@ -2,7 +2,7 @@
 
 import pytest
 
-from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.errors import InterfaceError
 from tests.cli.program import within
 from tests.conftest import ClusterFactory

@@ -6,9 +6,9 @@ from unittest.mock import Mock
 import pytest
 
 from dqshell.cluster.status.agreement import disagreements, several_clusters
+from dqshell.cluster.status.cluster_probe import probe_nodes
+from dqshell.cluster.status.cluster_view import BLANK, Node, View
 from dqshell.cluster.status.health import Health
-from dqshell.cluster.status.node import BLANK, Node, View
-from dqshell.cluster.status.probe import probe_nodes
 from dqshell.commands.cluster.membership import _known_identity
 from dqshell.driver import VOTER, ServerInfo, Session
 from dqshell.errors import InterfaceError

@@ -5,16 +5,16 @@ from dataclasses import replace
 import pytest
 
 from dqshell.applications import by_name
-from dqshell.applications.facts import MemberPhase, MemberState
+from dqshell.applications.member_facts import MemberPhase, MemberState
 from dqshell.cluster.leadership import transfer
 from dqshell.cluster.planning import plan
-from dqshell.cluster.planning.differences import differences
+from dqshell.cluster.planning.member_differences import differences
 from dqshell.cluster.status.absences import how_to_end_evacuation
+from dqshell.cluster.status.cluster_view import ALONE, BLANK, LoneVoter
 from dqshell.cluster.status.events import ClusterWatch
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.cluster.status.lookup import why_no_leader
-from dqshell.cluster.status.node import ALONE, BLANK, LoneVoter
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.routing.advice.absent import Replaced
 from dqshell.driver.routing.advice.finding import Fact, Finding

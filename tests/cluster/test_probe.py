@@ -9,9 +9,9 @@ from time import monotonic
 
 import pytest
 
+from dqshell.cluster.status.cluster_probe import probe_nodes
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.cluster.status.lookup import probe_majority
-from dqshell.cluster.status.node import Node, View
-from dqshell.cluster.status.probe import probe_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Listener, Network
 from dqshell.driver.routing.advice.absent import Presence

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from dqshell.applications.facts import Heartbeat, ListedMember, MemberState
 from dqshell.applications.lxd import INCUS
+from dqshell.applications.member_facts import Heartbeat, ListedMember, MemberState
 from dqshell.cluster.status.application_health import judge
 from dqshell.cluster.status.application_members import Membership
 from dqshell.cluster.status.health import Health

@@ -15,7 +15,7 @@ import pytest
 from dqshell import applications
 from dqshell.cluster.readiness.roll_call import call_roll
 from dqshell.cluster.status.target import Target
-from dqshell.data_directory.files import Folder
+from dqshell.data_directory.folders import Folder
 from dqshell.driver import SPARE, Connection, Network, connect
 from dqshell.errors import OperationalError
 from dqshell.errors.classes import LeadershipLost

@@ -5,15 +5,15 @@ from types import SimpleNamespace
 import pytest
 
 from dqshell.applications import by_name
+from dqshell.cluster.status.cluster_view import View
 from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.cluster.status.lookup import why_no_leader
-from dqshell.cluster.status.node import View
 from dqshell.driver import SPARE, STANDBY, VOTER
 from dqshell.driver.routing.advice.finding import Fact, Finding
 from dqshell.errors import NodeUnreachable
 from dqshell.monitoring import health_check, node_table
-from dqshell.output.report import explain
+from dqshell.output.error_text import explain
 from dqshell.output.wrapping import rows_needed
 from tests.cluster.views import Cluster
 from tests.facts import Facts

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from dqshell import applications
-from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.driver.transport import Via
 from dqshell.errors import InterfaceError
 from tests.addresses import NOBODY, NOBODY_ELSE

@@ -9,7 +9,7 @@ import pytest
 from dqshell.cluster.leadership import transfer_guards
 from dqshell.cluster.leadership.handover import TransferPlan, hand_over
 from dqshell.cluster.leadership.transfer import consequences, move, plan
-from dqshell.cluster.status.probe import probe_nodes
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases

@@ -3,7 +3,7 @@
 import pytest
 
 from dqshell.cluster.planning.drain_records import with_recorded_drains
-from dqshell.cluster.status.probe import probe_nodes
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from tests.cluster.verdicts.scene import Scene
 from tests.driver.nodes import wait_until
 from tests.facts import Facts

@@ -1,6 +1,6 @@
 """Views of clusters that do not exist, made of what their nodes could have said."""
 
-from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.driver import VOTER, ServerInfo
 from dqshell.driver.routing.advice.absent import Presence
 from dqshell.errors import NodeUnreachable

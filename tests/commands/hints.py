@@ -100,7 +100,7 @@ def read(node: ast.AST, into: Definition, in_text: bool = False) -> None:
 
 
 class Program:
-    """All definitions by their full names, such as "dqshell.tools.backups.dump.fetch"."""
+    """All definitions by their full names, such as "dqshell.node_data.copying.dump.fetch"."""
 
     def __init__(self) -> None:
         self.definitions: dict[str, Definition] = {}

@@ -3,7 +3,7 @@
 import pytest
 
 from dqshell.commands.framework.dot_command import DotCommandSpec, named
-from dqshell.commands.prompt.catalog import COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS
 from tests.commands.examples import EXAMPLES
 
 # As the releases themselves resolve them. Any part of what is in brackets may be left out. Only ever add to this.

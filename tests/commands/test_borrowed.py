@@ -122,7 +122,7 @@ def test_a_resumed_script_does_not_copy_again(shell: Shell) -> None:
 
 
 def test_a_large_copy_says_how_far_it_came(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.commands.prompt.psql_copy.MAX_BATCH_BYTES", 1)
+    monkeypatch.setattr("dqshell.tools.import_export.commands.psql_copy.MAX_BATCH_BYTES", 1)
     shell.run("\\copy t from short.csv csv\n")
     assert shell.errors == Facts("in batches", "1 row was imported")
     assert shell.run("SELECT count(*) FROM t;\n") == "3\n"

@@ -7,7 +7,7 @@ import pytest
 
 from dqshell.commands.framework.call import Quit
 from dqshell.commands.framework.dot_command import DotCommandSpec, find
-from dqshell.commands.prompt.catalog import COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS
 from dqshell.errors.facts import ExitCode
 from tests.memory import Shell
 from tests.render.oracle import needs_sqlite3

@@ -8,7 +8,7 @@ import pytest
 
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.help import split_text
-from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS as DOT_COMMANDS
 from tests.cli.program import dqshell, within
 
 pytestmark = pytest.mark.slow

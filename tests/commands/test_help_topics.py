@@ -5,7 +5,7 @@ import re
 import pytest
 
 from dqshell.commands.program.sandbox import sandbox_dot_commands
-from dqshell.commands.prompt.catalog import COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS
 from dqshell.commands.prompt.help_topics import TOPICS
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session

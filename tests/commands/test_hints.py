@@ -22,7 +22,7 @@ NOT_OPTIONS_OF_COMMANDS = (
     "commands.framework.catalog._ENTRIES",  # the list of commands
     "commands.framework.options.SQLITE3_CSV",  # of the format
     "commands.framework.options.sqlite3_options",  # belongs to the parser of SQL commands
-    "commands.kube.export._to_etcd",  # of etcd and the API server
+    "tools.kube.commands.export._to_etcd",  # of etcd and the API server
     "commands.prompt.",  # of dot-commands
     "config.sandbox.sandbox_command",  # of the sandbox's command that it writes
     "tools.kube.verdict._clear_text",  # of kubectl
@@ -40,7 +40,7 @@ ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.asking.AskingConsole.confirm", "--yes"),  # see the test below
     ("output.messages.MessageConsole.stuck", "--statement-timeout"),  # likewise
     ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
-    ("commands.sql.offline.open_offline", "--at"),  # only if it was given
+    ("tools.offline.commands.open_offline", "--at"),  # only if it was given
     ("tools.history.selection.uncertain_time", "--at"),  # likewise
     ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given

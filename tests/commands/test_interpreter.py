@@ -380,7 +380,7 @@ def test_the_progress_of_a_script_does_not_count_the_bytes_of_a_nested_one(
     inner.write_text(".print a\n" * 100)
     outer.write_text(f".read {inner}\n")
     sizes: list[int] = []
-    monkeypatch.setattr("dqshell.output.progress.ProgressLine.update", lambda _, size, count: sizes.append(size))
+    monkeypatch.setattr("dqshell.output.progress_line.ProgressLine.update", lambda _, size, count: sizes.append(size))
     with Session(cluster.addresses, database, create=True) as session:
         assert Interpreter(session, console(on_terminal=True), in_script=True).run_file(str(outer))
     assert len(sizes) > 100

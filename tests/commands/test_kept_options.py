@@ -39,11 +39,11 @@ _LITERAL = re.compile(rf"\bdqshell (?:(?:{_NAMES})\b|-(?!-help)|[A-Z]{{2}})")
 # How the texts begin that name a command, but are no advice.
 NOT_ADVICE: dict[str, str | tuple[str, ...]] = {
     "commands/framework/help.py": "",
-    "commands/kube/watch.py": "dqshell kube top, every",  # titles
-    "monitoring/report.py": "# dqshell report,",
+    "tools/kube/commands/top_watch.py": "dqshell kube top, every",  # titles
+    "tools/report/page.py": "# dqshell report,",
     "monitoring/watch.py": "dqshell nodes, every",
     "monitoring/metrics.py": "Whether dqshell health is green",
-    "commands/sql/run.py": "To begin:",  # examples
+    "commands/sql/sql_command.py": "To begin:",  # examples
 }
 
 

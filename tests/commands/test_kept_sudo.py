@@ -76,7 +76,7 @@ def test_an_installation_that_sudo_does_not_find_is_named_by_its_path(monkeypatc
 
 def test_an_anonymous_report_has_no_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "dqshell.monitoring.report.Report.sections", lambda *_: {"Health": [shell_command("dqshell", "nodes")]}
+        "dqshell.tools.report.page.Report.sections", lambda *_: {"Health": [shell_command("dqshell", "nodes")]}
     )
     done = within("report", "--anonymous", "-s", NOBODY, SUDO_COMMAND=TYPED, LXD_DIR="/srv/acme")
     assert done.stdout.endswith("## Health\n\ndqshell nodes\n")

@@ -5,13 +5,13 @@ from time import monotonic
 
 import pytest
 
-from dqshell.cluster.status import probe
+from dqshell.cluster.status import cluster_probe
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
 from dqshell.errors.classes import ConnectionLost, NoLeader, how_to_find_out
-from dqshell.repl.background import SessionKeeper
-from dqshell.repl.console import PromptConsole
-from dqshell.repl.writer import PromptWriter
+from dqshell.repl.dot_writer import PromptWriter
+from dqshell.repl.prompt_console import PromptConsole
+from dqshell.repl.watchers import SessionKeeper
 from dqshell.sandbox.local import Sandbox
 from dqshell.shell_command import using
 from tests.conftest import ClusterFactory
@@ -125,10 +125,10 @@ def test_an_outage_at_the_prompt_gets_one_message(fresh_cluster: ClusterFactory,
             with pytest.raises(NoLeader):
                 session.run("SELECT 1")
         for _ in range(3):
-            keeper.check_connection(probe.probe_nodes(session.addresses, session.network), monotonic())
+            keeper.check_connection(cluster_probe.probe_nodes(session.addresses, session.network), monotonic())
         cluster.start(1)
         leader_of(cluster)
-        keeper.check_connection(probe.probe_nodes(session.addresses, session.network), monotonic())
+        keeper.check_connection(cluster_probe.probe_nodes(session.addresses, session.network), monotonic())
     assert news == ([] if is_told_by_a_statement else [Facts("no node answers", ".health")])
     assert said(output.environment.stderr) == f"notice: reconnected to {cluster.addresses[0]}\n"
 
@@ -143,7 +143,7 @@ def test_a_transaction_that_is_lost_at_the_prompt_gets_one_message(script: Shell
         wire.cut("fin")
 
     def is_noticed() -> bool:
-        keeper.check_connection(probe.probe_nodes(session.addresses, session.network), monotonic())
+        keeper.check_connection(cluster_probe.probe_nodes(session.addresses, session.network), monotonic())
         return bool(news) and session.node is not None
 
     wait_until(is_noticed, "the loss was not noticed")

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.commands.framework.parsing import PathKind
-from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS as DOT_COMMANDS
 from tests.addresses import NOBODY
 from tests.cli.program import within
 

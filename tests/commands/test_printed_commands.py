@@ -28,10 +28,10 @@ _PLACE = re.compile(r"\b(machine|another member|each member|each node|[Hh]ere|[T
 # How the texts begin that are no command to paste, and the functions whose callers name the machine.
 ALLOWED: dict[str, str | tuple[str, ...]] = {
     "commands/framework/help.py": "",  # examples
-    "commands/kube/history.py": "a backup of `microk8s dbctl`",
+    "tools/kube/commands/object_history.py": "a backup of `microk8s dbctl`",
     "cluster/maintenance/rolling/unfinished.py": "sudo ",  # adds an option to the sudo that is there
     "tools/kube/dbctl.py": "Use another backup. `microk8s dbctl backup` can",
-    "tools/backups/companions.py": " into one directory with `cp -L`",
+    "node_data/sqlite_files/companions.py": " into one directory with `cp -L`",
     "tools/import_export/importing/separators.py": "Export the data again",
     "sandbox/forming.py": "",  # a sandbox needs no sudo
     "sandbox/starting.py": "Install it",
@@ -42,7 +42,7 @@ ALLOWED: dict[str, str | tuple[str, ...]] = {
     "tools/recovery/recovery_steps.py": "next_steps",
     "tools/recovery/new_machine.py": "steps",  # the step before them leads to that machine
     "applications/application.py": "steps_for_lost",
-    "tools/recovery/causes.py": "_refill_advice",  # it continues "the node of this machine"
+    "node_data/inspection/causes.py": "_refill_advice",  # it continues "the node of this machine"
 }
 
 # Parts of the texts that only seem to have an unmarked command.
@@ -55,8 +55,8 @@ NO_COMMANDS = {
     "commands/sql/resuming.py": ["the shell command at"],
     "monitoring/local_node.py": ["{cure} {restart}", "{_restart_command("],  # whole sentences
     "monitoring/metrics.py": ["Whether dqshell health"],
-    "monitoring/report.py": ["# dqshell report"],
-    "output/steps.py": ["{indent}"],
+    "tools/report/page.py": ["# dqshell report"],
+    "output/remaining_steps.py": ["{indent}"],
 }
 
 

@@ -254,7 +254,7 @@ def test_a_command_that_ends_first_after_ctrl_c_is_only_interrupted(shell: Shell
         interrupts.note()
         return code
 
-    monkeypatch.setattr("dqshell.commands.prompt.program.wait_for_end", end)
+    monkeypatch.setattr("dqshell.commands.prompt.program_commands.wait_for_end", end)
     with listening():
         shell.run(".shell kill -KILL $$\n")
     errors = shell.errors

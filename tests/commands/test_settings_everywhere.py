@@ -19,9 +19,9 @@ import pytest
 
 from dqshell.commands.framework import command_target
 from dqshell.commands.framework.catalog import COMMANDS, Action
-from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS as DOT_COMMANDS
 from dqshell.config import settings
-from dqshell.config.schema import CLUSTER, Setting
+from dqshell.config.setting_keys import CLUSTER, Setting
 from dqshell.driver import Session, connect
 from dqshell.driver.routing.leader import Search
 from dqshell.errors import NoLeader, Refused
@@ -341,8 +341,8 @@ def test_commands_get_their_sessions_from_the_target() -> None:
     }
     assert {path for path in makers if not path.startswith("driver/")} == {
         "cluster/status/target.py",
-        "tools/history/opened.py",  # on files
-        "repl/catalog.py",  # reads the names for Tab
+        "node_data/replay/opened.py",  # on files
+        "repl/schema_names.py",  # reads the names for Tab
     }
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from dqshell.config.schema import from_directory
+from dqshell.config.setting_keys import from_directory
 
 SHA256 = "ab" * 32
 

@@ -15,14 +15,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
-from dqshell.data_directory.description import DataDirectory, LogPosition
 from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.directory_content import DataDirectory, LogPosition
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
 from dqshell.data_directory.names import ClosedSegment
+from dqshell.data_directory.node_start import PredictedStart, predict_start, sort_as_a_node
 from dqshell.data_directory.pages import Collector
-from dqshell.data_directory.recovery import find_flaw, recover_log
+from dqshell.data_directory.recovered_log import find_flaw, recover_log
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION, encode_segment
-from dqshell.data_directory.start import PredictedStart, predict_start, sort_as_a_node
 from tests.data_directory.build import ONE, Home, command, first_page, flip, page, segment
 from tests.data_directory.test_recovery import MEMBERS, recovered, written
 

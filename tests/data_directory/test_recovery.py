@@ -9,10 +9,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
-from dqshell.data_directory.description import DataDirectory, LogPosition
 from dqshell.data_directory.directory import read_directory
+from dqshell.data_directory.directory_content import DataDirectory, LogPosition
 from dqshell.data_directory.metadata import RaftMetadata, encode_metadata
-from dqshell.data_directory.recovery import RecoveredLog, find_flaw, recover_log
+from dqshell.data_directory.recovered_log import RecoveredLog, find_flaw, recover_log
 from tests.data_directory.build import Home, flip
 
 MEMBERS = (StoredMember(7, "n1.invalid:9001", 0), StoredMember(8, "n2.invalid:9002", 1))

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
-from dqshell.cluster.status.probe import probe_nodes
+from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.driver import Limits, Network, Result, Session
 from dqshell.driver.node.connection import Connection
 from dqshell.driver.routing.link import Link

@@ -9,7 +9,7 @@ import pytest
 from dqshell.driver import Connection, Session
 from dqshell.driver.bound.tables import Tables
 from dqshell.errors.classes import LocalProtocolError, ProgrammingError
-from dqshell.tools.backups.by_sql import copy_rows
+from dqshell.node_data.copying.by_sql import copy_rows
 from dqshell.tools.import_export import consistent_read
 from tests.cli.program import within
 

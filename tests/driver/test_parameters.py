@@ -15,7 +15,7 @@ from dqshell.driver import Session
 from dqshell.driver.sessions.binding import bound
 from dqshell.errors import Outcome, ProgrammingError
 from dqshell.sandbox.local import Sandbox
-from dqshell.sqltext.parameters import parameter_names
+from dqshell.sqltext.placeholders import parameter_names
 from tests.facts import Facts
 
 PIECES = (

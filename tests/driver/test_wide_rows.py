@@ -11,7 +11,7 @@ from dqshell.driver import Connection, Session, connect
 from dqshell.driver.node import wide_rows
 from dqshell.driver.quirks.declared_types import FIRST_LOOK
 from dqshell.errors.classes import ConnectionLost
-from dqshell.tools.backups.by_sql import copy_rows
+from dqshell.node_data.copying.by_sql import copy_rows
 from dqshell.wire.messages import Open, QuerySql
 from tests.cli.program import within
 from tests.conftest import LATENCY_MS, running_sandbox

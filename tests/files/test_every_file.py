@@ -24,7 +24,7 @@ import pytest
 import dqshell
 from dqshell.commands.framework.catalog import COMMANDS
 from dqshell.commands.framework.parsing import PathKind
-from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS as DOT_COMMANDS
 from dqshell.driver.routing.leader import Search
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import Finished, surroundings, within

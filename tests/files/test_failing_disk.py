@@ -21,14 +21,15 @@ import pytest
 from dqshell.applications import by_name
 from dqshell.data_directory import lz4
 from dqshell.data_directory.directory import read_directory
-from dqshell.data_directory.files import Folder
+from dqshell.data_directory.folders import Folder
 from dqshell.data_directory.header import HEADER_SIZE, MAGIC
 from dqshell.data_directory.pages import is_compressed
 from dqshell.driver import Session
 from dqshell.errors import Error
+from dqshell.node_data.places.packed import MEMBER
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.kube.sources import open_source
-from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, SavedMember
+from dqshell.tools.recovery.saved_member import SavedFile, SavedMember
 from tests import snapshots
 from tests.cli.program import Finished, within
 from tests.conftest import UNHURRIED_MS, running_sandbox

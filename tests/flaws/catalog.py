@@ -36,7 +36,8 @@ _UNPROVOKED = [
         Releases("", "1.18.2"),
         "If a newer leader deletes a database, the node crashes at its next snapshot, or cannot start from it.",
         "v1.18.1:src/vfs.c, vfsDatabaseRestore",
-        "It takes two releases. tests/tools/recovery/test_deleted_databases.py provokes it with the packaged ones.",
+        "It takes two releases. tests/node_data/inspection/test_deleted_databases.py provokes it with the "
+        "packaged ones.",
     ),
 ]
 UNPROVOKED = {one.name: one for one in _UNPROVOKED}

@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.driver.quirks import releases
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox.local import Sandbox

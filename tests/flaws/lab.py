@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox

@@ -3,9 +3,9 @@
 These cannot be produced here:
 
 - A database that was deleted during an upgrade needs two releases of dqlite
-  (tests/tools/recovery/test_deleted_databases.py).
+  (tests/node_data/inspection/test_deleted_databases.py).
 - Two voters of which neither leads: both applications go from one voter to three by themselves, at a moment that a test
-  cannot choose (tests/cli/test_recover.py).
+  cannot choose (tests/tools/recovery/commands/test_recover.py).
 - Two transactions with one number need libdqlite 1.11.1 (tests/tools/recovery/test_conflicting_entries.py).
 - A write that is torn by a power cut, because the disks are in memory. A segment is cut short by hand instead.
 """

@@ -12,7 +12,7 @@ from dqshell.driver.routing.advice.finding import Finding
 from dqshell.monitoring import watch
 from dqshell.monitoring.context import CheckScope
 from dqshell.monitoring.examination import ExtraFindings
-from dqshell.render.values import markdown_cell
+from dqshell.render.value_text import markdown_cell
 from tests.cli.program import command, surroundings
 from tests.cli.test_metrics import samples
 from tests.cluster.views import voters

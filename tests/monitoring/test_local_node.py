@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.data_directory.files import Folder
+from dqshell.data_directory.folders import Folder
 from dqshell.data_directory.segments import end_of_batches
 from dqshell.data_directory.source import ByteSource
 from dqshell.driver import Session
@@ -95,8 +95,8 @@ def test_a_dropped_segment_is_a_warning_until_it_is_moved_away(cluster, tmp_path
 
 def test_a_nameless_node_is_not_restarted_because_another_is_down(fresh_cluster, monkeypatch):
     nodes = fresh_cluster(3)
-    monkeypatch.setattr("dqshell.tools.recovery.data_owner._read_sandbox", lambda _: (0, ""))
-    monkeypatch.setattr("dqshell.tools.recovery.data_owner._is_locked", lambda _: True)  # old releases have no lock
+    monkeypatch.setattr("dqshell.node_data.places.data_owner._read_sandbox", lambda _: (0, ""))
+    monkeypatch.setattr("dqshell.node_data.places.data_owner._is_locked", lambda _: True)  # old releases have no lock
     nodes.kill(3)
     done = within("health", "-s", ",".join(nodes.addresses), "--directory", str(nodes.nodes[0].home))
     assert done.stdout == Facts(nodes.addresses[2], "does not answer")
@@ -114,7 +114,7 @@ def test_a_leader_that_only_we_cannot_reach_is_not_restarted(fresh_cluster, monk
         return resolve("127.0.0.2" if f"{name}:{port}" == leader.address else host, port, *rest, **options)
 
     monkeypatch.setattr("socket.getaddrinfo", elsewhere)
-    monkeypatch.setattr("dqshell.tools.recovery.data_owner._is_locked", lambda _: True)
+    monkeypatch.setattr("dqshell.node_data.places.data_owner._is_locked", lambda _: True)
     said = within("health", *servers, "--wait", "0", "--directory", str(leader.home)).stdout
     assert (said, "restart the node" in said) == (Facts("Keep the node running"), False)
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.driver import SPARE, VOTER
 from dqshell.errors import NodeUnreachable
 from dqshell.monitoring.screen import sparkline

@@ -11,7 +11,7 @@ import pytest
 from wcwidth import wcswidth
 
 from dqshell.errors import ProgrammingError
-from dqshell.output.report import InputPlace, explain, explain_as_json
+from dqshell.output.error_text import InputPlace, explain, explain_as_json
 from dqshell.sqltext.syntax_errors import error_offset
 from tests.cli.program import within
 

@@ -11,9 +11,9 @@ from dqshell.errors.classes import ConnectionLost
 from dqshell.errors.facts import ExitCode
 from dqshell.output.colours import PLAIN, RED, without_colours
 from dqshell.output.console import Console
-from dqshell.output.progress import ProgressLine
-from dqshell.output.report import explain
-from dqshell.render.settings import Settings
+from dqshell.output.error_text import explain
+from dqshell.output.progress_line import ProgressLine
+from dqshell.render.format_settings import Settings
 from dqshell.system.environment import Environment
 from tests.clock import Clock
 from tests.facts import Facts

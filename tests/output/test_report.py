@@ -7,7 +7,7 @@ import pytest
 
 from dqshell.errors import Busy, Error, InterfaceError, NoLeader, ProgrammingError, TransactionLost
 from dqshell.errors.classes import ConnectionLost, NotLeader
-from dqshell.output.report import InputPlace, explain, explain_as_json, shortened
+from dqshell.output.error_text import InputPlace, explain, explain_as_json, shortened
 
 
 def searched(message: str, statement: str, report: list[str]) -> NoLeader:

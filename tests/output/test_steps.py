@@ -2,7 +2,7 @@
 
 import pytest
 
-from dqshell.output.steps import step_lines
+from dqshell.output.remaining_steps import step_lines
 from dqshell.system.next_step import NextStep
 from tests.memory import console
 

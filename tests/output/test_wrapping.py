@@ -4,7 +4,7 @@ import pytest
 
 from dqshell.driver.routing.advice.finding import Finding
 from dqshell.errors import NoLeader
-from dqshell.output.report import explain
+from dqshell.output.error_text import explain
 from dqshell.output.wrapping import between_words, wrapped
 
 COMMANDS = ["microceph cluster remove node-3 --force", "dqshell inspect '/srv/a`b c/d. Then e'", "DELETE FROM t, u;"]

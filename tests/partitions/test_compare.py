@@ -5,8 +5,8 @@ import json
 import pytest
 
 from tests.cli.program import within
-from tests.cli.test_compare import SCHEMA, writing
 from tests.partitions.sites import Site, until
+from tests.tools.compare.commands.test_compare import SCHEMA, writing
 
 
 def states(site: Site, *options: str, wait: int = 2) -> dict[str, str]:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from tests.cli.program import Finished, within
 from tests.cluster.known import allowing_checks
 from tests.cluster.reboots import restart, term_of

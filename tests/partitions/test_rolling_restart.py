@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from tests.cli.program import Finished
 from tests.cluster.reboots import Machines, restart
 from tests.facts import Facts

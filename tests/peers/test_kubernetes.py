@@ -12,9 +12,9 @@ import pytest
 import yaml
 
 from dqshell.driver import Session
-from dqshell.tools.kube.changes import differences
+from dqshell.tools.kube.object_changes import differences
+from dqshell.tools.kube.object_values import PROTOBUF, stand_in
 from dqshell.tools.kube.resources import BUILT_IN, split
-from dqshell.tools.kube.values import PROTOBUF, stand_in
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.facts import Facts

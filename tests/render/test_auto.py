@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from wcwidth import wcswidth
 
 from dqshell.render.cell_lines import wrapped
-from dqshell.render.settings import Settings
-from dqshell.render.values import cell_width
+from dqshell.render.format_settings import Settings
+from dqshell.render.value_text import cell_width
 from tests.render.oracle import render
 
 

@@ -7,9 +7,9 @@ from math import inf
 
 import pytest
 
+from dqshell.render.format_settings import Settings
 from dqshell.render.renderer import open_renderer
-from dqshell.render.settings import Settings
-from dqshell.render.values import Value
+from dqshell.render.value_text import Value
 from tests.render.oracle import MODES, render
 
 ROW: tuple[Value, ...] = (1, -2.5, "a\tb\nc\\d\re", None, b"\x00\xff", "é")
@@ -135,7 +135,7 @@ def test_a_mode_imports_nothing_heavy_that_it_does_not_need(mode: str, heavy: se
     program = (
         "import sys\n"
         "from dqshell.render.renderer import open_renderer\n"
-        "from dqshell.render.settings import Settings\n"
+        "from dqshell.render.format_settings import Settings\n"
         f"renderer = open_renderer(Settings({mode!r}), str)\n"
         "renderer.columns(['a']); renderer.rows([(1, ), (2.5, ), ('x', ), (None, ), (b'y', )]); renderer.finish()\n"
         "print(*sys.modules)\n"

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from tabulate import tabulate_formats
 
 from dqshell.render.formulas import marked, marked_for_programs, marked_for_spreadsheets, unmarked
-from dqshell.render.values import Value
+from dqshell.render.value_text import Value
 from tests.render.oracle import render
 
 TABLES = ("markdown", "github", "pipe")

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dqshell.render.values import Value, markdown_cell, markdown_cells
+from dqshell.render.value_text import Value, markdown_cell, markdown_cells
 from tests.render.oracle import MODES, render
 from tests.wire.strategies import I64, TEXT, VALUE
 

@@ -7,7 +7,7 @@ import pytest
 
 from dqshell.commands.framework.options import choose
 from dqshell.errors import InterfaceError
-from dqshell.render.settings import MODE_NAMES, Settings, mode_named
+from dqshell.render.format_settings import MODE_NAMES, Settings, mode_named
 from tests.render.oracle import needs_sqlite3
 
 SQLITE_MODES = MODE_NAMES[: MODE_NAMES.index("json") + 1]

@@ -7,7 +7,7 @@ import pytest
 
 from dqshell.errors.classes import Cancelled
 from dqshell.render.table import SAMPLE_BYTES, BoxRenderer, ColumnRenderer, MarkdownRenderer, TableRenderer
-from dqshell.render.values import Value
+from dqshell.render.value_text import Value
 from tests.clock import Clock
 from tests.interrupt import Interrupt
 from tests.memory import console

@@ -5,8 +5,8 @@ import tabulate
 
 from dqshell.errors import InterfaceError
 from dqshell.render import tabulated
+from dqshell.render.format_settings import MODE_NAMES, TABULATE_MODES, Settings
 from dqshell.render.renderer import open_renderer
-from dqshell.render.settings import MODE_NAMES, TABULATE_MODES, Settings
 from tests.render.oracle import render
 
 

@@ -11,7 +11,7 @@ from math import inf, isfinite, nan, nextafter
 import pytest
 
 from dqshell.render.literals import _KEYWORDS, identifier
-from dqshell.render.values import blob_literal, blob_text, real_text, reals
+from dqshell.render.value_text import blob_literal, blob_text, real_text, reals
 from dqshell.sqltext.quoting import text_literal
 
 

@@ -11,9 +11,9 @@ from prompt_toolkit.output.vt100 import Vt100_Output
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.repl.background import Background
-from dqshell.repl.console import PromptConsole
 from dqshell.repl.editor import Editor
+from dqshell.repl.prompt_console import PromptConsole
+from dqshell.repl.watchers import Background
 from tests.memory import console
 
 pytestmark = pytest.mark.slow
@@ -101,10 +101,10 @@ def test_random_keys_in_a_window_that_changes_its_size(keys, cluster, tmp_path, 
 @pytest.mark.parametrize(
     "broken",
     [
-        "dqshell.repl.colours._highlight_line",
-        "dqshell.repl.colours.InputLexer.lex_document",
+        "dqshell.repl.highlighting._highlight_line",
+        "dqshell.repl.highlighting.InputLexer.lex_document",
         "dqshell.repl.editor.Continuation.text",
-        "dqshell.repl.history.InputHistory.rest_of",
+        "dqshell.repl.input_history.InputHistory.rest_of",
         "prompt_toolkit.layout.processors.TabsProcessor.apply_transformation",
         "prompt_toolkit.document.Document.get_cursor_left_position",
     ],

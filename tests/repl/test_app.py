@@ -17,11 +17,11 @@ from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Limits, Session
 from dqshell.errors.facts import ExitCode
 from dqshell.repl.app import Prompt
-from dqshell.repl.background import Background
-from dqshell.repl.catalog import SchemaNames
-from dqshell.repl.console import PromptConsole
 from dqshell.repl.editor import Editor
+from dqshell.repl.prompt_console import PromptConsole
 from dqshell.repl.runner import Runner
+from dqshell.repl.schema_names import SchemaNames
+from dqshell.repl.watchers import Background
 from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from tests.addresses import NOBODY

@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.repl.catalog import SchemaNames
 from dqshell.repl.completer import candidates
-from dqshell.repl.context import Scanner
+from dqshell.repl.cursor_context import Scanner
+from dqshell.repl.schema_names import SchemaNames
 
 CATALOG = SchemaNames(
     [

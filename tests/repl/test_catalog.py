@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from dqshell.driver import Session
-from dqshell.repl.catalog import fetch
+from dqshell.repl.schema_names import fetch
 from dqshell.sandbox.local import Sandbox
 
 

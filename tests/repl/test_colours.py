@@ -7,11 +7,11 @@ from prompt_toolkit.document import Document
 from prompt_toolkit.output.vt100 import _256_colors
 from prompt_toolkit.styles import default_ui_style, merge_styles
 
-from dqshell.config.schema import CLUSTER
+from dqshell.config.setting_keys import CLUSTER
 from dqshell.errors import Error
 from dqshell.output.recent import RecentStatement
-from dqshell.repl.colours import InputLexer, style
-from dqshell.repl.console import PromptConsole
+from dqshell.repl.highlighting import InputLexer, style
+from dqshell.repl.prompt_console import PromptConsole
 from dqshell.sqltext.statement import Statement
 from tests.memory import console, said
 

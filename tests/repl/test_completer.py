@@ -9,9 +9,9 @@ from prompt_toolkit.document import Document
 
 from dqshell.commands.framework.dot_command import DotCommandSpec
 from dqshell.commands.framework.words import split_words
-from dqshell.commands.prompt.catalog import COMMANDS
-from dqshell.repl.catalog import SchemaNames
+from dqshell.commands.prompt.dot_catalog import COMMANDS
 from dqshell.repl.completer import ShellCompleter
+from dqshell.repl.schema_names import SchemaNames
 
 WATCH = DotCommandSpec("watchful SECONDS STATEMENT", "", lambda shell, arguments: None)
 COMPLETER = ShellCompleter(

@@ -6,7 +6,7 @@ import pytest
 
 from dqshell.driver.sessions.further_rows import MeasuredDelete
 from dqshell.output.recent import RecentStatement
-from dqshell.repl.console import footer
+from dqshell.repl.prompt_console import footer
 from dqshell.sqltext.statement import Statement
 
 

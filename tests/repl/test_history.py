@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from prompt_toolkit.history import FileHistory
 
-from dqshell.repl.history import InputHistory, open_history
+from dqshell.repl.input_history import InputHistory, open_history
 
 
 @pytest.fixture

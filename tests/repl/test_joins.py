@@ -8,9 +8,9 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from dqshell.repl.catalog import SchemaNames
-from dqshell.repl.colours import style
 from dqshell.repl.completer import ShellCompleter, candidates
+from dqshell.repl.highlighting import style
+from dqshell.repl.schema_names import SchemaNames
 from dqshell.sqltext.schema import SchemaReader
 
 SCHEMA = """

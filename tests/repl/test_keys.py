@@ -8,9 +8,9 @@ from prompt_toolkit.output import DummyOutput
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.repl.background import Background
-from dqshell.repl.console import PromptConsole
 from dqshell.repl.editor import Editor
+from dqshell.repl.prompt_console import PromptConsole
+from dqshell.repl.watchers import Background
 from tests.addresses import NOBODY
 from tests.memory import console
 from tests.repl.terminal import CTRL_C, TAB, UP, Terminal

@@ -8,10 +8,10 @@ import pytest
 
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.driver import Session
-from dqshell.repl.background import Background
-from dqshell.repl.console import PromptConsole
 from dqshell.repl.input import EnterRule, how_to_leave_statement, is_complete
+from dqshell.repl.prompt_console import PromptConsole
 from dqshell.repl.runner import Runner
+from dqshell.repl.watchers import Background
 from dqshell.sandbox.local import Sandbox
 from tests.facts import Facts
 from tests.memory import console, said

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.driver import Session
 from dqshell.errors import NodeUnreachable
 from dqshell.repl.appearance import prompt, text_of, toolbar

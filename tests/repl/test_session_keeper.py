@@ -10,7 +10,7 @@ import pytest
 
 from dqshell.driver import Session
 from dqshell.errors.classes import Cancelled
-from dqshell.repl.background import SessionKeeper
+from dqshell.repl.watchers import SessionKeeper
 from dqshell.system import interrupts
 from tests.addresses import NOBODY
 from tests.interrupt import Interrupt, listening

@@ -8,18 +8,18 @@ import pytest
 from prompt_toolkit.input import create_pipe_input
 from prompt_toolkit.output import DummyOutput
 
-from dqshell.cluster.status.node import Node, View
+from dqshell.cluster.status.cluster_view import Node, View
 from dqshell.commands.sql.interpreter import Interpreter
 from dqshell.config import servers
 from dqshell.config.file import ConfigFile
 from dqshell.driver import VOTER, Session
 from dqshell.errors import ConfigurationError, Error
-from dqshell.output.messages import Verbosity
-from dqshell.render.settings import Settings
+from dqshell.output.notices import Verbosity
+from dqshell.render.format_settings import Settings
 from dqshell.repl.app import Prompt
 from dqshell.repl.appearance import state_of_cluster
-from dqshell.repl.background import Background
-from dqshell.repl.console import PromptConsole
+from dqshell.repl.prompt_console import PromptConsole
+from dqshell.repl.watchers import Background
 from dqshell.sandbox.local import Sandbox
 from dqshell.system.environment import Environment
 from tests.addresses import NOBODY

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.repl.colours import style
+from dqshell.repl.highlighting import style
 from dqshell.sandbox.local import Sandbox
 from tests.cli.program import within
 from tests.repl.terminal import CTRL_C, Start, Terminal

@@ -4,9 +4,9 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from dqshell.commands.prompt.catalog import COMMANDS
-from dqshell.repl.catalog import SchemaNames
+from dqshell.commands.prompt.dot_catalog import COMMANDS
 from dqshell.repl.completer import ShellCompleter
+from dqshell.repl.schema_names import SchemaNames
 
 COLUMNS = {
     "users": ("id", "name", "email"),

@@ -9,7 +9,7 @@ import pytest
 from dqshell.applications import by_name
 from dqshell.driver import Limits, Session
 from dqshell.errors import Busy, DatabaseError
-from dqshell.repl.write_lock import WriteLock
+from dqshell.repl.lock_warnings import WriteLock
 from dqshell.sandbox.local import Sandbox
 from tests.facts import Facts
 from tests.repl.terminal import CTRL_D, ENTER, Terminal

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.config import sandbox as record
+from dqshell.config import sandbox_file as record
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import local, node
 from dqshell.sandbox.local import Sandbox

@@ -3,7 +3,7 @@
 import re
 
 from dqshell.commands.framework.catalog import COMMANDS
-from dqshell.commands.prompt.catalog import COMMANDS as DOT_COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS as DOT_COMMANDS
 
 _PROGRAMS = "apt-get|chmod|chown|cp|etcdctl|journalctl|mkdir|mv|openssl|rm|scp|sh|ss|systemctl|tar"
 # These also stand in sentences, so they count only before an option, a path, a quotation, or one of their verbs.

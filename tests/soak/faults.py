@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from random import Random
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath.client import TRANSFER, VOTER, Client, Failure

@@ -32,7 +32,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox.local import LAUNCHER_VARIABLE, Sandbox
 from tests.aftermath import check

@@ -25,7 +25,7 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.driver import Limits, Network, Session
 from dqshell.errors import Busy, Error, Outcome
 from dqshell.errors.facts import ExitCode

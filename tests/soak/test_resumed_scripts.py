@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from dqshell.commands.prompt.catalog import COMMANDS
+from dqshell.commands.prompt.dot_catalog import COMMANDS
 from dqshell.commands.prompt.psql import _COMMANDS as PSQL_COMMANDS
 from tests.conftest import UNHURRIED_MS
 

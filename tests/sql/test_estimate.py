@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from dqshell.driver import Connection
 from dqshell.errors.classes import ConnectionLost, ProgrammingError
-from dqshell.sql.cost.catalog import one_by_one
 from dqshell.sql.cost.estimate import huge_work, may_be_huge
+from dqshell.sql.cost.named_tables import one_by_one
 from dqshell.sql.cost.table_sizes import table_rows
 from dqshell.sqltext.statement import Statement
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox

@@ -18,7 +18,7 @@ from dqshell.driver import Session
 from dqshell.driver.bulk.insert import MAX_BATCH_ROWS
 from dqshell.errors.classes import Cancelled, Interrupted
 from dqshell.errors.facts import ExitCode
-from dqshell.output.progress import ProgressLine
+from dqshell.output.progress_line import ProgressLine
 from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from tests.conftest import ClusterFactory

@@ -3,7 +3,7 @@
 import pytest
 
 from dqshell.sql.resuming.shell_lines import can_be_continued, files_changed, files_printed, replaces_file
-from dqshell.sqltext.expressions import is_constant
+from dqshell.sqltext.constants import is_constant
 
 
 @pytest.mark.parametrize("line", ["zcat a", "gzip -dc a", "/bin/xz -d < a", "cat a | sed 's/x$/y/'"])

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from dqshell.sqltext.masking import masked_failure, masked_sql
-from dqshell.sqltext.parameters import parameter_names
+from dqshell.sqltext.placeholders import parameter_names
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from dqshell.sqltext.statement import Statement, statements
-from dqshell.sqltext.target import tables_read
+from dqshell.sqltext.statement_target import tables_read
 from dqshell.sqltext.tokens import called_functions, tokens
 
 SCHEMA = """

@@ -8,7 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from dqshell.commands.sql import kubernetes
+from dqshell.applications.kine_dangers import unnoticed
+from dqshell.commands.sql import kubernetes_guard
 from dqshell.driver.quirks.refusals import check_statement, holds_anyway, spills
 from dqshell.driver.quirks.releases import KINDS
 from dqshell.driver.sessions import stand_in
@@ -22,7 +23,6 @@ from dqshell.sqltext.side_effects import direct_changes
 from dqshell.sqltext.statement import Statement
 from dqshell.sqltext.tokens import called_functions, spans, tokens
 from dqshell.tools.history.undo.current_schema import CurrentDatabase
-from dqshell.tools.kube.guards import unnoticed
 
 ROUNDS = 25
 
@@ -156,7 +156,7 @@ def verdicts(sql):
         "spills": [spills(statement, kind) for kind in KINDS],
         "destructive": affected(statement) is not None,
         "kubernetes": unnoticed(statement),
-        "uses_kine": kubernetes._uses_kine(statement),
+        "uses_kine": kubernetes_guard._uses_kine(statement),
         "creates_database": obstacle is None,
         "lacks_values": refusal(Parameters().of, sql),
     }

@@ -9,19 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.cluster.maintenance.rolling import state as rolling
+from dqshell.cluster.maintenance.rolling import restart_record as rolling
 from dqshell.cluster.planning import drain_records
 from dqshell.cluster.status.quorum import Member
 from dqshell.commands.framework.journal_location import journal
 from dqshell.commands.program import doctor
 from dqshell.commands.prompt import queries
-from dqshell.config import sandbox
+from dqshell.config import sandbox_file
 from dqshell.config.settings import Preferences
 from dqshell.driver import VOTER
 from dqshell.driver.sessions.exactly_once.journal import Doubt
 from dqshell.driver.sessions.exactly_once.token import CommitToken
 from dqshell.errors import Error, Refused
-from dqshell.repl.history import open_history
+from dqshell.repl.input_history import open_history
 from dqshell.system import directories
 from tests.cli.program import within
 from tests.config.machines import as_another_user, public, write
@@ -94,7 +94,7 @@ def test_all_that_root_stores_in_the_callers_home_is_the_callers(home, cluster, 
     assert within("-s", cluster.addresses[0], database, "CREATE TABLE t(a)").code == 0
     assert {path.lstat().st_uid for path in home.rglob("*")} == {USER}
     assert [path.suffix for path in files(home)] == [".json"] * 3
-    assert not sandbox.default_directory().startswith(str(home))
+    assert not sandbox_file.default_directory().startswith(str(home))
 
 
 def records():

@@ -17,7 +17,7 @@ from pathlib import Path
 from random import Random
 from signal import SIGKILL
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes
 from dqshell.sandbox.local import Sandbox

@@ -12,7 +12,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass
 from functools import partial
 
-from dqshell.config.sandbox import SandboxNode
+from dqshell.config.sandbox_file import SandboxNode
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath import check
 from tests.aftermath.client import ASSIGN, REMOVE, STANDBY, WEIGHT, Client

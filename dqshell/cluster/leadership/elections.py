@@ -27,8 +27,8 @@ from ..planning.choice import leader_class, possible_leaders
 from ..planning.plan import Members
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again
+from ..status.cluster_view import View
 from ..status.elections_result import ElectionsResult, NotAnswering
-from ..status.node import View
 from ..status.quorum import Member
 from ..status.target import Target
 from . import transfer

@@ -27,10 +27,10 @@ from ...errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, 
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
 from ..planning.policy import Policy
+from ..status.cluster_probe import once_led
+from ..status.cluster_view import Node, View
 from ..status.elections_result import CHECK_THE_NETWORK, likely_causes
-from ..status.node import Node, View
 from ..status.poller import probe_quickly
-from ..status.probe import once_led
 from ..status.target import Target, reusing_connections
 from .old_leader import Protection, protecting, report_silence
 

@@ -33,7 +33,7 @@ from ...wire import messages
 from ...wording import listed
 from ..planning.known_databases import about_unprotected, databases_to_lock, listed_or_known
 from ..planning.policy import Policy
-from ..status.node import View
+from ..status.cluster_view import View
 from ..status.target import Target
 from .busy_locks import kept_busy
 from .write_locks import WriteLocks

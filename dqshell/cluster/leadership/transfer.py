@@ -33,7 +33,7 @@ from ..planning.known_databases import databases_to_lock, listed_or_known
 from ..planning.plan import Plan, TransferStep
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again
-from ..status.node import Node, View
+from ..status.cluster_view import Node, View
 from ..status.quorum import QuorumState
 from ..status.target import Target
 from .handover import TransferPlan, hand_over

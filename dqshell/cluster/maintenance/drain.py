@@ -25,8 +25,8 @@ from ...wording import ago, listed
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning.approval import ApprovalLapsed, NotDone
-from ..planning.differences import REACHABILITY_CHANGES, DifferenceKind
 from ..planning.drain_records import DrainRecord
+from ..planning.member_differences import REACHABILITY_CHANGES, DifferenceKind
 from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
 from ..status.quorum import Member, QuorumState, without

@@ -21,7 +21,7 @@ from ...system import clock
 from ...system.deadline import Deadline
 from ...wording import listed
 from ..membership.cluster_admin import ClusterAdmin, still_present
-from ..readiness.application import APPLICATION_WAIT_SECONDS
+from ..readiness.application_return import APPLICATION_WAIT_SECONDS
 from ..status import application_members
 from ..status.quorum import Member
 from .drain import about_shutting_down, perhaps_shutting_down

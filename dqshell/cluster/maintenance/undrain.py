@@ -27,7 +27,7 @@ from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning import plan as plans
 from ..planning.drain_records import DrainRecord
-from ..readiness.application import wait_for_heartbeat, wait_for_voters
+from ..readiness.application_return import wait_for_heartbeat, wait_for_voters
 from ..status.drain_marker import read_marker
 from ..status.quorum import Member
 from ..status.waiting import wait_until_followed

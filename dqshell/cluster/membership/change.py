@@ -30,8 +30,8 @@ from ..planning.plan import AddStep, AssignStep, ElectionsStep, Plan, RollCallCh
 from ..planning.policy import Policy
 from ..planning.recheck import probe_again, under_approval
 from ..readiness.roll_call import remove_leftover
+from ..status.cluster_view import View
 from ..status.elections_result import CHECK_THE_NETWORK, IF_NOT_ELECTED
-from ..status.node import View
 from ..status.poller import ClusterPoller
 from ..status.target import Target
 from .member_change import MemberChange

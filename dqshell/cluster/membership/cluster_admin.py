@@ -30,8 +30,8 @@ from ..planning.approval import Approval
 from ..planning.plan import Plan
 from ..planning.policy import Policy
 from ..readiness.roll_call import remove_leftover
+from ..status.cluster_view import View
 from ..status.drain_marker import DrainMarker, read_marker, this_user
-from ..status.node import View
 from ..status.poller import ClusterPoller
 from ..status.quorum import Member
 from ..status.target import Target

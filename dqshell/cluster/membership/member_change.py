@@ -30,7 +30,7 @@ from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.approval import NotDone
 from ..planning.plan import AddStep, AssignStep
-from ..status.node import Node, View
+from ..status.cluster_view import Node, View
 from ..status.poller import ClusterPoller
 from ..status.stall import probe_for_cure
 from ..status.target import Target

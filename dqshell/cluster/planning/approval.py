@@ -30,9 +30,9 @@ from ...driver.routing.advice.absent import Presence
 from ...errors import Error, Refused
 from ...shell_command import shell_command
 from ...wording import joined
-from ..status.node import View
+from ..status.cluster_view import View
 from ..status.quorum import Member, QuorumState
-from .differences import (
+from .member_differences import (
     MEMBERSHIP_CHANGES,
     REACHABILITY_CHANGES,
     DifferenceKind,

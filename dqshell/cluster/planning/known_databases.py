@@ -32,7 +32,7 @@ from ...driver.routing.member_releases import members_that_may
 from ...errors.classes import DatabaseError, EndangersServer, Interrupted, OperationalError, ProgrammingError
 from ...shell_command import shell_command
 from ...wording import listed
-from ..status.node import View
+from ..status.cluster_view import View
 from .policy import Policy
 lazy from ... import applications
 lazy from ..status.application_members import tables_of, tables_sql

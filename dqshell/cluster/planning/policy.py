@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 
 from ...driver import Listener
 from ...driver.routing.cluster_cache import Databases
+from ..status.cluster_view import Node, View
 from ..status.naming import SELF, named_by
-from ..status.node import Node, View
 from ..status.quorum import NOT_PREFERRED_RANK, Member
 from .approval import Approval
 

@@ -15,7 +15,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from ...driver import VOTER, Connection, Listener, Network
 from ...errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader
 from ...system.deadline import Deadline
-from ..status.node import View
+from ..status.cluster_view import View
 from ..status.poller import ClusterPoller
 from ..status.target import Target
 from .approval import TRY_AGAIN, Approval, ApprovalLapsed

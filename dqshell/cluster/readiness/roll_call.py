@@ -36,8 +36,8 @@ from ...errors.classes import AdministrationFailed, Cancelled
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
+from ..status.cluster_view import View
 from ..status.leftover import how_to_remove, stays
-from ..status.node import View
 from ..status.poller import ClusterPoller
 from ..status.target import Target, reusing_connections
 

@@ -30,7 +30,7 @@ from ...system import clock
 from ..planning.known_databases import is_there
 from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node
-from ..status.node import View
+from ..status.cluster_view import View
 from ..status.target import Target
 
 _log = logging.getLogger(__name__)

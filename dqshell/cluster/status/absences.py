@@ -19,7 +19,7 @@ A list of members is `distinctive` unless it has only a first node, as that of a
 from collections.abc import Iterator, Sequence
 
 from ...applications import Application
-from ...applications.facts import MemberPhase
+from ...applications.member_facts import MemberPhase
 from ...driver import VOTER
 from ...driver.routing.advice.absent import Absent, Presence, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
@@ -27,7 +27,7 @@ from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
 from ...wording import listed, plural
 from .agreement import about
-from .node import ALONE, Node, View
+from .cluster_view import ALONE, Node, View
 
 
 def about_absence(node: Node, view: View) -> Finding:

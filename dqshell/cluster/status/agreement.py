@@ -23,8 +23,8 @@ from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
 from ...wire.messages import SPARE, VOTER, ServerInfo, role_name
+from .cluster_view import Node, View, has_own_majority
 from .naming import id_text
-from .node import Node, View, has_own_majority
 from .stall import with_cure
 
 

@@ -21,14 +21,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ...applications import Application
-from ...applications.facts import Heartbeat, ListedMember, MemberPhase
+from ...applications.member_facts import Heartbeat, ListedMember, MemberPhase
 from ...driver.routing.advice.finding import Fact, Finding
 from ...errors.classes import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
 from .absences import how_to_end_evacuation
 from .application_members import Membership, is_same, on_this_machine
+from .cluster_view import Node, View
 from .health_findings import HealthFindings
-from .node import Node, View
 from .restart_advice import advise_restart
 lazy from ...driver.transport import certificate
 

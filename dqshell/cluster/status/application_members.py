@@ -14,14 +14,14 @@ from typing import Any
 
 from ... import applications
 from ...applications import Application
-from ...applications.facts import ListedMember, Tables
-from ...data_directory.files import Folder
+from ...applications.member_facts import ListedMember, Tables
+from ...data_directory.folders import Folder
 from ...driver import Connection, Network
 from ...errors import DatabaseError, Interrupted
 from ...sqltext.quoting import text_literal
 from ...system import clock
 from ...wire.messages import Open, QuerySql
-from .node import Node, View
+from .cluster_view import Node, View
 from .target import Target
 lazy from ...driver.routing.databases import exists
 

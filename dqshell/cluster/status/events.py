@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from .node import View
+from .cluster_view import View
 
 JOINED, LEFT, ROLE = "node_joined", "node_left", "role_changed"
 LOST, BACK = "node_lost", "node_back"

@@ -43,8 +43,8 @@ from .absences import (
     how_to_wait_for_a_vote,
 )
 from .agreement import about, about_named_leader, about_several_clusters, contradictions, outdated
+from .cluster_view import Node, View
 from .health_findings import HealthFindings
-from .node import Node, View
 from .quorum import Member, QuorumState, without, without_drained
 from .restart_advice import advise_restart, restart_command
 from .stall import with_cure

@@ -6,7 +6,7 @@ from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
-from .node import View
+from .cluster_view import View
 
 _LEFTOVER_SECONDS = 5.0  # no roll call keeps its spare for so long
 _POLL_SECONDS = 0.02

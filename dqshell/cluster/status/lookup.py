@@ -12,9 +12,9 @@ from ...driver.routing.leader import find_leader
 from ...driver.routing.remembered_members import remembered_cluster
 from ...errors import InterfaceError
 from ...shell_command import shell_command
+from .cluster_probe import leader_of, once_led, probe
+from .cluster_view import Node, View, find_member
 from .naming import SELF
-from .node import Node, View, find_member
-from .probe import leader_of, once_led, probe
 from .target import Target
 
 _BRIEF_STEP_SECONDS = 2.0  # for one step with a node; MicroK8s gives a whole command only 4 seconds

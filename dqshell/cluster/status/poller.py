@@ -20,8 +20,8 @@ from ...driver import VOTER, Listener
 from ...driver.routing.countdown import Countdown
 from ...driver.routing.kept_connections import forget_connections
 from ...system.deadline import Deadline
-from .node import Node, View
-from .probe import WaitRule, all_heard, leader_of, once_led, probe
+from .cluster_probe import WaitRule, all_heard, leader_of, once_led, probe
+from .cluster_view import Node, View
 from .target import Target
 lazy from .application_members import add_states, recent_members
 

@@ -12,7 +12,7 @@ For example, a check of `health` wants to say "restart 10.0.0.1:9001", but 10.0.
 from ...driver import VOTER
 from ...driver.routing.advice.absent import health_elsewhere
 from ...wording import listed
-from .node import Node, View
+from .cluster_view import Node, View
 from .quorum import QuorumState, without_drained
 
 

@@ -17,7 +17,7 @@ from dataclasses import replace
 from ...driver.routing.advice.finding import Fact, Finding
 from ...wording import listed_by_role, rank_of_role
 from .absences import absence_of_several, step_for_absences
-from .node import Node, View
+from .cluster_view import Node, View
 
 
 class SameProblems:

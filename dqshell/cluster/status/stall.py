@@ -13,7 +13,7 @@ to a node that has not stalled. Each caller gives the `advice` that holds if a s
 from ...driver import VOTER, Listener
 from ...driver.quirks.releases import STALLS_AFTER_RESTART
 from ...system.deadline import Deadline
-from .node import Node, View
+from .cluster_view import Node, View
 from .poller import ClusterPoller
 from .restart_advice import advise_restart, restart_command
 from .target import Target

@@ -17,7 +17,7 @@ from ...driver.routing.known_cluster import KnownCluster
 from ...driver.routing.probe import NodeReply
 from ...errors import Error
 from ...system.deadline import Deadline
-lazy from ...applications.facts import ListedMember
+lazy from ...applications.member_facts import ListedMember
 lazy from ...driver import Session
 
 # Nodes that have delayed a command, by address, each with the reason and with its latest reply. They are still asked in

@@ -17,10 +17,10 @@ from ...errors import Refused, TimedOut
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
 from .agreement import leaders, several_clusters
+from .cluster_probe import all_heard, probe
+from .cluster_view import Node, View
 from .lookup import missing_majority
-from .node import Node, View
 from .poller import ClusterPoller
-from .probe import all_heard, probe
 from .stall import StallWarning, probe_for_cure
 from .target import Target
 

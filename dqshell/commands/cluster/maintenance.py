@@ -29,8 +29,8 @@ import click
 from ...cluster.maintenance import drain as draining
 from ...cluster.maintenance import reboot_gate
 from ...cluster.maintenance.catch_up_check import not_checked
+from ...cluster.maintenance.rolling.restart_record import RunState, TurnPhase
 from ...cluster.maintenance.rolling.resume import give_up, stopped_at
-from ...cluster.maintenance.rolling.state import RunState, TurnPhase
 from ...cluster.maintenance.undrain import Undrain, wait_until_back
 from ...cluster.membership.cluster_admin import still_present
 from ...cluster.membership.quorum_check import with_elections
@@ -40,7 +40,7 @@ from ...cluster.planning.approval import Assumptions, NotDone
 from ...cluster.planning.drain_records import DrainRecord
 from ...cluster.planning.plan import AssignStep, Members, Plan, about_roll_call
 from ...cluster.readiness import roll_call
-from ...cluster.readiness.upgrade import MemberVersions
+from ...cluster.readiness.half_upgraded import MemberVersions
 from ...cluster.status.drain_marker import DrainMarker
 from ...cluster.status.quorum import Member, QuorumState
 from ...errors import ConfigurationError, Error, Refused

@@ -18,10 +18,10 @@ from ...cluster.planning import drain_records
 from ...cluster.planning import plan as plans
 from ...cluster.readiness.roll_call import confirm_removal
 from ...cluster.status.agreement import possible_former_selves
+from ...cluster.status.cluster_probe import probe_nodes
+from ...cluster.status.cluster_view import Node, View
 from ...cluster.status.lookup import find_node
 from ...cluster.status.naming import id_text
-from ...cluster.status.node import Node, View
-from ...cluster.status.probe import probe_nodes
 from ...cluster.status.quorum import DRAINED_WEIGHT, Member
 from ...cluster.status.waiting import must_be_replaced
 from ...driver.routing.advice.absent import Presence

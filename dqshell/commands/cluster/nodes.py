@@ -6,10 +6,10 @@ cluster/status/. Monitoring runs these commands often, so each imports only the 
 
 import click
 
+from ...cluster.status.cluster_view import Node, View
 from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
-from ...cluster.status.node import Node, View
 from ...cluster.status.target import Target
-from ...config.schema import MILLISECONDS, number
+from ...config.setting_keys import MILLISECONDS, number
 from ...driver.routing.named_servers import check_servers, unlisted
 from ...errors import ConfigurationError, Error, InterfaceError, NoLeader, Refused
 from ...errors.classes import Cancelled

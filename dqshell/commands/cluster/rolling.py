@@ -20,14 +20,14 @@ import click
 
 from ...cluster.leadership.transfer import consequences
 from ...cluster.maintenance.catch_up_check import not_checked
-from ...cluster.maintenance.rolling.options import RollingOptions
+from ...cluster.maintenance.rolling.how_far import NodeReport, NodeState
 from ...cluster.maintenance.rolling.planner import await_members
-from ...cluster.maintenance.rolling.report import NodeReport, NodeState
-from ...cluster.maintenance.rolling.run import RollingRestart
-from ...cluster.maintenance.rolling.state import only_run
+from ...cluster.maintenance.rolling.restart_options import RollingOptions
+from ...cluster.maintenance.rolling.restart_record import only_run
+from ...cluster.maintenance.rolling.rolling_restart import RollingRestart
 from ...cluster.planning.plan import Members, Plan
 from ...cluster.readiness import roll_call
-from ...config.schema import SECONDS
+from ...config.setting_keys import SECONDS
 from ...errors import Error
 from ...errors.classes import Cancelled
 from ...output.wrapping import wrapped

@@ -1,6 +1,5 @@
-"""Commands that copy, compare, import and export data.
+"""Commands about the databases of a cluster, and what the tools' commands for data have in common.
 
-copies.py declares `dump`, `backup` and `restore`, whose work is in fetching.py, backing_up.py and restoring.py.
-importing.py, exporting.py, compare.py, models.py, sessions.py and size.py have the other commands, and
-arguments.py has checks that several of them share.
+models.py, sessions.py and size.py have the commands. arguments.py checks the arguments that name a database, a file or
+a node, and node_to_copy.py chooses the node that a copy comes from.
 """

@@ -12,7 +12,7 @@ import os
 from collections.abc import Sequence
 
 from ...config import settings
-from ...config.schema import CLUSTER
+from ...config.setting_keys import CLUSTER
 from ...driver.routing.cluster_cache import Databases
 from ...driver.transport.dial import check_address
 from ...errors import ConfigurationError, InterfaceError
@@ -20,8 +20,8 @@ from ...shell_command import shell_command
 from ..framework.call import Call
 from ..framework.parsing import ORDER
 lazy from ...driver import Session
-lazy from ...tools.history.log import Log, open_newest
-lazy from ...tools.recovery.data_places import DataPlace, find_data
+lazy from ...node_data.places.data_places import DataPlace, find_data
+lazy from ...node_data.replay.timed_log import Log, open_newest
 
 
 def configured_database(call: Call) -> str | None:

@@ -16,13 +16,13 @@ from ...cluster.status.target import Target
 from ...driver import Session
 from ...driver.quirks.releases import CANNOT_SHRINK
 from ...errors import Error, ProgrammingError
+from ...node_data.copying.backup import back_up
+from ...node_data.copying.dump import CopyOptions, DumpUnsafe, dump
+from ...node_data.sqlite_files.page_file import open_database
+from ...node_data.sqlite_files.unknown_schema import skip_unknown
 from ...output.console import Console
 from ...sql.sizes import DatabaseSizes, can_measure, measure
 from ...system.scratch_folder import scratch_folder
-from ...tools.backups.backup import back_up
-from ...tools.backups.dump import CopyOptions, DumpUnsafe, dump
-from ...tools.recovery.page_file import open_database
-from ...tools.recovery.unknown_schema import skip_unknown
 from ...wording import readable_size
 
 # A smaller database fills no disk: each node reserves 25 MB for its next entries anyway.

@@ -13,7 +13,7 @@ from time import localtime, strftime
 import click
 
 from ...cluster.status.target import Target
-from ...config.schema import number
+from ...config.setting_keys import number
 from ...driver.sessions.exactly_once.in_doubt import describe, settle_later
 from ...driver.sessions.exactly_once.journal import Doubt
 from ...driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS, Fate

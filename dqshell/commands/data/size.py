@@ -3,12 +3,12 @@
 import click
 
 from ...errors.facts import ExitCode
+from ...node_data.replay.opened import session_on
 from ...sql.executor import check_reads
-from ...tools.history.opened import session_on
 from ..framework.call import Call
+from ..framework.catalog import ToolFunction
 from ..framework.options import show_options
 from ..framework.parsing import DIRECTORY, Command, ValueKind
-from ..sql.offline import open_offline
 from .arguments import chosen_database, configured_database
 from .measuring import show_size
 
@@ -45,7 +45,9 @@ def size(call: Call, database: str | None = None, *, directory: str | None) -> E
     is_named = bool(database)
     if directory is not None:
         with (
-            open_offline(console, directory, database or configured_database(call) or "", None) as data,
+            ToolFunction.OPEN_FILES.load()(
+                console, directory, database or configured_database(call) or "", None
+            ) as data,
             session_on(data.node, data.database or "file", console) as session,
         ):
             show_size(session, console, is_on_files=True)

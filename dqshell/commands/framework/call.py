@@ -21,7 +21,7 @@ from functools import cached_property
 from typing import Any, Protocol, cast
 
 from ...config import settings
-from ...config.schema import CLUSTER as KEYS
+from ...config.setting_keys import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
 from ...driver import Limits
 from ...driver.routing.cluster_cache import Databases, Remembered
@@ -31,23 +31,27 @@ from ...driver.routing.network import SILENCE
 from ...errors import ConfigurationError, Error, InterfaceError, Refused
 from ...errors.classes import Cancelled
 from ...output.console import Console
-from ...output.messages import Verbosity
-from ...render.settings import Settings
+from ...output.notices import Verbosity
+from ...render.format_settings import Settings
 from ...shell_command import exact_command, shell_command
 from ...system.environment import Environment
+from .catalog import ToolFunction
 from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 from .result import CommandResult, conclude_dry_run
 lazy from ...applications import PROFILES, data_directories, find_installed
 lazy from ...cluster.planning.policy import Policy
+lazy from ...cluster.status.cluster_view import View
+lazy from ...cluster.status.health_findings import HealthFindings
 lazy from ...cluster.status.target import reusing_connections
 lazy from ...config.merged import Configuration
 lazy from ...driver import Session
+lazy from ...driver.node.connection import Connection
 lazy from ...driver.routing.database_names import names_at, which_databases
 lazy from ...driver.sessions.exactly_once.journal import Journal
 lazy from ...driver.sessions.transaction import Lock
-lazy from ...tools.recovery.all_databases import DatabaseLister
+lazy from ...node_data.places.all_databases import DatabaseLister
 lazy from . import juju_models
 lazy from .dot_command import Shell
 lazy from .interactive_admin import InteractiveAdmin, policy_of
@@ -319,6 +323,12 @@ class Call:
         directory = self.local_directory or self.environment.choices.sandbox
         policy.list_databases = DatabaseLister(directory, self.chosen.text("servers") or "")
         return policy
+
+    def kubernetes_findings(self, connection: Connection, view: View) -> HealthFindings:
+        """What `health` says about the table `kine` in the connection's database. Raises Error."""
+        if not ToolFunction.KINE_FINDINGS.exists:
+            return HealthFindings()
+        return cast(HealthFindings, ToolFunction.KINE_FINDINGS.load()(connection, view))
 
     @property
     def application(self) -> str | None:

@@ -20,7 +20,7 @@ from typing import Any, Protocol
 
 from click import Option
 
-from ...config.schema import FLAG
+from ...config.setting_keys import FLAG
 from ...config.settings import ChosenSettings
 from ...driver import Session
 from ...errors import InterfaceError, Refused
@@ -202,7 +202,7 @@ def _with_home(path: str) -> str:
     return os.path.expanduser(path) if path.startswith("~/") and not os.path.isdir("~") else path
 
 
-DECLARED: dict[str, DotCommandSpec] = {}
+DECLARED: dict[str, list[DotCommandSpec]] = {}  # by the name of their module
 
 
 def dot_command(
@@ -216,7 +216,7 @@ def dot_command(
     def declare(action: Action) -> Action:
         declared = [dot_option(*option) for option in (options or {}).items()]
         command = DotCommandSpec(usage, group, action, options=declared, **more)
-        DECLARED[command.name] = command
+        DECLARED.setdefault(action.__module__, []).append(command)
         return action
 
     return declare

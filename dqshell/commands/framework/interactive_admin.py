@@ -37,13 +37,13 @@ from ...cluster.leadership.transfer import consequences, needing_lock, risk_to_q
 from ...cluster.membership.cluster_admin import ClusterAdmin, still_present
 from ...cluster.membership.quorum_check import certain_failure, with_roll_calls
 from ...cluster.planning.approval import Approval, Assumptions
-from ...cluster.planning.differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.known_databases import about_unprotected, every_database, is_there
+from ...cluster.planning.member_differences import MEMBERSHIP_CHANGES, differences
 from ...cluster.planning.plan import AssignStep, Members, Plan
 from ...cluster.planning.policy import Policy
 from ...cluster.planning.remedy import remedy, repair_of_voters, voters_in_the_way
 from ...cluster.status.absences import how_a_vote_returns, how_to_wait_for_a_vote, if_gone_for_good
-from ...cluster.status.node import Node, View
+from ...cluster.status.cluster_view import Node, View
 from ...cluster.status.quorum import Member, QuorumState, absences
 from ...cluster.status.target import Target
 from ...config.settings import ChosenSettings
@@ -60,7 +60,7 @@ from .parsing import ValueKind
 from .result import CommandResult, Row
 lazy from ...cluster.status import application_members
 lazy from ...cluster.status.application_members import Membership, is_same
-lazy from ...tools.recovery.running_directory import running_directory
+lazy from ...node_data.places.running_directory import running_directory
 
 CHECK_SUCCEEDS = "the quorum check succeeds"
 _BY_ROLL_CALL = "that the other voters can commit, by adding and removing a temporary spare."

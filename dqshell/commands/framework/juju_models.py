@@ -19,9 +19,9 @@ from ...cluster.status.target import Target
 from ...driver import Session
 from ...errors import InterfaceError
 from ...output.console import Console
-lazy from ...tools.history.log import open_newest
-lazy from ...tools.history.opened import open_moment, session_on
-lazy from ...tools.recovery.data_places import find_data
+lazy from ...node_data.places.data_places import find_data
+lazy from ...node_data.replay.opened import open_moment, session_on
+lazy from ...node_data.replay.timed_log import open_newest
 
 
 @dataclass(frozen=True)

@@ -23,7 +23,7 @@ from ...shell_command import UserChoices
 from .catalog import COMMANDS, split
 from .parsing import ORDER, peek
 lazy from ...applications import PROFILES
-lazy from ..kube.options import DATABASE
+lazy from ...applications.kubernetes import Kubernetes
 
 _FILES = ("cert", "key", "ca", "pin")
 _TO_CLUSTER = ("cluster", "servers", "via", "transport", *_FILES, "server_name", "insecure")
@@ -163,7 +163,7 @@ def _reads_same_files(running: str, suggested: str, own: Mapping[str, Any]) -> b
 
 def _database_of_kubernetes(choices: UserChoices) -> str | None:
     """The --database for a `kube` command: the user's, or else the database in use unless it is the default."""
-    return choices.options.get("database") or (None if choices.opened == DATABASE else choices.opened)
+    return choices.options.get("database") or (None if choices.opened == Kubernetes.database else choices.opened)
 
 
 def _words(option: str, value: Any) -> Iterator[str]:

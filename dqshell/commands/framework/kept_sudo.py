@@ -17,7 +17,7 @@ from collections.abc import Mapping
 
 from ... import applications
 from ...config import settings
-from ...config.schema import CLUSTER
+from ...config.setting_keys import CLUSTER
 from ...shell_command import Sudo
 from .kept_options import can_be_shown
 

@@ -2,7 +2,7 @@
 
 A command puts a single option or a whole group above its function: `@yes_option`, or `@show_options` for a command that
 shows something about a cluster. Many options only override a setting of the configuration file. They take their type
-and their help from config/schema.py. Hidden options accept sqlite3's spellings, such as -csv and -header.
+and their help from config/setting_keys.py. Hidden options accept sqlite3's spellings, such as -csv and -header.
 
 --help shows only the first sentence of the help of each of `sql_options`. The man page has all of it.
 """
@@ -13,11 +13,11 @@ from typing import Any
 
 import click
 
-from ...config import schema as setting_types
-from ...config.schema import CLUSTER as SETTINGS
-from ...config.schema import SECONDS
+from ...config import setting_keys as setting_types
+from ...config.setting_keys import CLUSTER as SETTINGS
+from ...config.setting_keys import SECONDS
 from ...errors import InterfaceError
-from ...render.settings import Settings
+from ...render.format_settings import Settings
 from .other_tools import OPTIONS_OF_PSQL
 from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, PathKind, ValueKind, given_options, together
 from .words import split_words
@@ -55,7 +55,7 @@ def dot_option(usage: str, help: str = "") -> click.Option:
 
 
 def _setting_option(usage: str, read: Callable[[str], object] | None = None) -> Decorator:
-    """The option of a setting in config/schema.py. It has no default, because its value may come from elsewhere.
+    """The option of a setting in config/setting_keys.py. It has no default, because its value may come from elsewhere.
 
     `usage` has its flags and the name of its value, as in "-c --cert FILE". The last flag selects the setting. `read`
     replaces the setting's own parser.

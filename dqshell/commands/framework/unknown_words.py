@@ -1,8 +1,8 @@
 """Guess what a word means: SQL, an address, a command of another tool, or a mistyped one of ours.
 
 If the first word of a command line is no command, it is taken for the name of a database. So `dqshell helth` would open
-a prompt on a new database. If there is no such database, commands/sql/run.py asks `mistaken_database` for an error that
-says what the user probably meant:
+a prompt on a new database. If there is no such database, commands/sql/sql_command.py asks `mistaken_database` for an
+error that says what the user probably meant:
 
     helth             Did you mean health?
     failover          Did you mean transfer?      (a command of patronictl; see other_tools.py)
@@ -20,7 +20,7 @@ from collections.abc import Collection, Iterable, Sequence
 import click
 
 from ...errors import ConfigurationError, InterfaceError
-from ...output.report import shortened
+from ...output.error_text import shortened
 from ...shell_command import shell_command
 from ...sqltext.invisible import advice_on_invisible
 from ...wording import similar

@@ -10,7 +10,7 @@ import click
 from ... import applications
 from ...config import settings
 from ...config.profiles import AccessDenied, NotInstalled, Profile
-from ...config.schema import CLUSTER, SHELL, Setting, SettingKey
+from ...config.setting_keys import CLUSTER, SHELL, Setting, SettingKey
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import described
 from ...errors import ConfigurationError

@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 from ...config.file import ConfigFile, Problem, read
 from ...config.merged import Configuration
-from ...config.schema import CLUSTER, fingerprint_in
+from ...config.setting_keys import CLUSTER, fingerprint_in
 from ...driver.routing.from_settings import select
 from ...driver.transport.certificate import text_of
 from ...errors import ConfigurationError, Error, InterfaceError
-from ...render.settings import Settings as Format
+from ...render.format_settings import Settings as Format
 from ...system.interrupts import raise_if_interrupted
 from ..framework.call import Call
 from ..framework.options import choose

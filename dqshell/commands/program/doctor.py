@@ -13,9 +13,9 @@ from typing import NamedTuple
 import click
 
 from ... import applications
+from ...cluster.status.cluster_probe import probe
 from ...cluster.status.health import GREEN
 from ...cluster.status.lookup import patiently
-from ...cluster.status.probe import probe
 from ...config import settings
 from ...data_directory import lz4
 from ...errors import ConfigurationError, Error, Interrupted

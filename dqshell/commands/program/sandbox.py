@@ -11,8 +11,8 @@ import click
 
 from ...cluster.status.naming import id_text
 from ...cluster.status.target import Target
-from ...config.sandbox import default_directory, sandbox_command
-from ...config.schema import number
+from ...config.sandbox_file import default_directory, sandbox_command
+from ...config.setting_keys import number
 from ...errors import InterfaceError, Refused
 from ...sandbox.local import Sandbox
 from ...shell_command import exact_command, shell_command
@@ -25,8 +25,8 @@ from ..framework.dot_command import DotCommandSpec
 from ..framework.options import message_options, output_options, sql_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind, options_of, read, together
 from ..framework.result import CommandResult, Row
-from ..prompt.catalog import COMMANDS, ClusterCommand
-from ..sql import run as sql
+from ..prompt.dot_catalog import COMMANDS, ClusterCommand
+from ..sql.feeding import console_for, feed
 from ..sql.interpreter import Interpreter
 
 DATABASE = "demo"
@@ -91,7 +91,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
     """
     values = {**read(options_of(sql_options), []).params, **call.values}
     sql_call = Call(call.environment, values, prompt=call.prompt)
-    call.console = console = sql.console(sql_call, [])
+    call.console = console = console_for(sql_call, [])
     console.notice(f"starting {counted(nodes + spares, 'dqlite node')} on this machine ...")
     with Sandbox.private(nodes, port=port, latency_ms=LATENCY_MS, spares=spares, tls=tls) as cluster:
         call.environment.choices.options["servers"] = ",".join(cluster.addresses)
@@ -108,7 +108,7 @@ def sandbox(call: Call, *, nodes: int, spares: int, port: int | None, tls: bool)
             f"{they_end} with this shell. Try .nodes, or `.kill 1`"
         )
         console.notice(f"to connect from another terminal:\n  {_words_that_connect(cluster)}")
-        return sql.feed(interpreter, sql_call, [])
+        return feed(interpreter, sql_call, [])
 
 
 def _words_that_connect(cluster: Sandbox) -> str:

@@ -4,10 +4,10 @@ from functools import partial
 
 from ...driver import Session
 from ...driver.routing.database_names import names_at, which_databases
-from ...errors import DatabaseError
+from ...errors import DatabaseError, InterfaceError
 from ...output.console import Cell
+from ...sql.listings import create_statements, indented, index_lines, table_lines
 from ...sql.references import references
-from ...sql.schema import create_statements, indented, index_lines, table_lines
 from ..framework.dot_command import Shell, dot_command
 lazy from ..data.measuring import show_size
 
@@ -158,3 +158,13 @@ def _references(shell: Shell, table: str, *key: str) -> None:
         rows.append([foreign.table, columns, foreign.parent, referrer.is_direct, referrer.rows, foreign.on_delete])
     headers = ("table", "columns", "refers_to", "direct", "rows", "on_delete")
     shell.console.show(headers, rows, names=["table", "refers_to"], optional=["columns", "direct"])
+
+
+def database_in_use(shell: Shell, name: str | None = None) -> str:
+    """The database that was named, or that of the session. Raises InterfaceError if there is none."""
+    if name is None:
+        name = shell.session.database
+    if not name:
+        advice = f"Choose one with `.use DATABASE`. {which_databases(known_names(shell.session))}"
+        raise InterfaceError("no database was chosen", advice=advice)
+    return name

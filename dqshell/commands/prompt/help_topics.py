@@ -3,11 +3,11 @@
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ...config.schema import SHELL
+from ...config.setting_keys import SHELL
 from ...manual import man_command
 from ...output.fitting import aligned
 from ...output.wrapping import wrapped
-from ...render.settings import MODE_NAMES
+from ...render.format_settings import MODE_NAMES
 from ..framework.dot_command import DotCommandSpec
 from ..framework.help import dot_explanation, dot_overview
 

@@ -17,6 +17,7 @@ from ...sql.description import COLUMNS, Description, definition_of, relations
 from ...sql.habits import PSQL_HELP, hint_for_psql
 from ...sqltext.schema import SchemaObject
 from ..framework.call import run_at_prompt
+from ..framework.catalog import ToolFunction
 from ..framework.dot_command import Action, DotCommandSpec, Shell, on_off
 from ..framework.words import on_or_off
 from .help_topics import MANUAL
@@ -25,8 +26,7 @@ from .psql_formats import encoding, expanded, field_separator, set_format, toggl
 from .psql_lists import QUERIES, list_objects, list_rows, show, show_view, tell
 from .psql_words import beside, path_of, plain, psql_words, schema_and_name
 from .watching import watch
-lazy from ..cluster.databases import databases
-lazy from .psql_copy import run_copy
+lazy from ..cluster.databases_command import databases
 
 # The commands that get their suffix, a + or an S. All others ignore it.
 _LISTS = ("d", "dt", "di")
@@ -230,7 +230,7 @@ def _warn(shell: Shell, line: str = "") -> None:
 def _copy(shell: Shell, line: str = "") -> None:
     before = shell.recent.latest
     try:
-        run_copy(shell, line)
+        ToolFunction.PSQL_COPY.load()(shell, line)
     finally:
         last = shell.recent.latest
         if last and last is not before and (last.statement.reads or not last.was_run):

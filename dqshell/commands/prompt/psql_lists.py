@@ -10,7 +10,7 @@ from fnmatch import fnmatchcase
 from ...errors import ProgrammingError
 from ...render.renderer import Page
 from ...sql.description import relations
-from ...sql.schema import closed, in_columns, schema_of
+from ...sql.listings import closed, in_columns, schema_of
 from ...sqltext.quoting import fold
 from ...sqltext.schema import MAIN_AND_TEMP
 from ...wording import readable_size

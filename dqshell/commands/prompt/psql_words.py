@@ -11,6 +11,7 @@ import os
 import re
 
 from ...errors import InterfaceError
+from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import unquoted
 
 _QUOTED = r"""'((?:[^'\\]|''|\\.)*)'(?!')|"[^"]*\""""
@@ -21,6 +22,19 @@ _PROBLEMS = {
     "`": "unlike psql, dqshell does not run commands in backquotes",
     "\\": "unlike psql, dqshell takes only one backslash command in a line",
 }
+
+# The arguments of \copy. Other options do not match, because ignoring them would change the data.
+_COPY = rf"""(?isx)
+    (?P<source> \(.*\) | (?:\w+\.)?"[^"]+" | (?![\w.]+\()\S+ ) \s+ (?P<direction>from|to) \s+
+    (?P<file> {CLOSED_STRING} | \S+ )
+    (?: [\s(),]+ (?: with | format | text | encoding\s+'?utf-?8'? | (?P<csv>csv)
+                   | header\s+(?:false|off|0) | (?P<header>header)(?:\s+(?:true|on|1))?
+                   | delimiter\s+(?:as\s+)?e?'(?P<delimiter>.|\\t)' | quote\s+'"' )
+    )* [\s);]*"""
+
+# As in psql, each of these words means output after "to", and input after "from". \o redirects only the RESULTS.
+RESULTS = ("stdin", "stdout")
+STREAMS = (*RESULTS, "pstdin", "pstdout", "-", "'-'")
 
 
 def psql_words(text: str) -> list[str]:
@@ -68,3 +82,24 @@ def schema_and_name(text: str) -> tuple[str, str]:
         return "", plain(text)
     schema = plain(match[1])
     return "" if schema.lower() == "public" else schema, plain(match[2])
+
+
+def match_copy(arguments: str) -> re.Match[str] | None:
+    r"""The parts of the arguments of \copy, or None if they have another form."""
+    return re.fullmatch(_COPY, arguments.rstrip("; "))
+
+
+def copy_parts(arguments: str) -> tuple[str, bool, str]:
+    """The table or query, whether the rows are written rather than read, and the file; "" for a standard stream.
+
+    Raises InterfaceError.
+    """
+    copy = match_copy(arguments)
+    if copy is None:
+        raise InterfaceError(r"\copy has other arguments")
+    file = "" if copy["file"].lower() in STREAMS else copy_path(copy["file"])
+    return copy["source"], copy["direction"].lower() == "to", file
+
+
+def copy_path(word: str) -> str:
+    return path_of(unquoted(word) if word.startswith("'") else word)

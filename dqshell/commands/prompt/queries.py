@@ -13,7 +13,7 @@ from ...errors.classes import InterfaceError, reason_of
 from ...output.recent import RecentStatement
 from ...render.literals import expression
 from ...sql.parameters import argument
-from ...sqltext.parameters import parameter_names, parameters
+from ...sqltext.placeholders import parameter_names, parameters
 from ...system import directories, small_files
 from ...wire.values import Value
 from ...wording import counted, listed

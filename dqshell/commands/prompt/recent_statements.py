@@ -12,9 +12,9 @@ from textwrap import wrap
 from time import localtime, strftime
 
 from ...output.console import Console
-from ...output.messages import safe
+from ...output.error_text import shortened
+from ...output.notices import safe
 from ...output.recent import RecentStatement
-from ...output.report import shortened
 from .queries import with_values
 
 _MAX_UNABRIDGED_CHARACTERS = 130

@@ -3,15 +3,15 @@
 Statements and dot-commands are both called items, and are numbered from 1. The `Interpreter` runs dot-commands itself,
 and gives statements to an Executor (dqshell/sql/executor.py), which may run several of them together as a batch. Each
 error goes to `Failures`, which reports it, and decides the exit code and whether the input goes on. A parameter
-`behind` has the items that follow the current one, as far as they have been read. run.py and the prompt feed the input
-to `run`, `run_file` or `run_lines`, and call `finish` at its end. What happens then, or after Ctrl-C, is decided by
-`InputEnd` (dqshell/sql/ending.py).
+`behind` has the items that follow the current one, as far as they have been read. sql_command.py and the prompt feed
+the input to `run`, `run_file` or `run_lines`, and call `finish` at its end. What happens then, or after Ctrl-C, is
+decided by `InputEnd` (dqshell/sql/ending.py).
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import BinaryIO
 
-from ...config.schema import CLUSTER
+from ...config.setting_keys import CLUSTER
 from ...config.settings import ChosenSettings
 from ...driver import Session
 from ...errors import Error, Outcome, Refused
@@ -19,7 +19,7 @@ from ...errors.classes import Cancelled
 from ...errors.facts import Effect, ExitCode
 from ...output.asking import Declined
 from ...output.console import Console, SeenEnough
-from ...output.report import InputPlace
+from ...output.error_text import InputPlace
 from ...sql.ending import InputEnd
 from ...sql.executor import Executor
 from ...sql.failures import Failures, not_run
@@ -33,12 +33,12 @@ from ...system.environment import OutputFailed
 from ...system.interrupts import forget, times_interrupted
 from ...wire.values import Value
 from ..framework.call import Quit
-from .kubernetes import KubernetesGuard, Page, labels
+from .kubernetes_guard import KubernetesGuard, Page, labels
 from .resuming import ResumeTracker
 lazy from ...sql.batches import CombinedStatements
 lazy from ...sql.parameters import Parameters
 lazy from ..framework.dot_command import DotCommandSpec
-lazy from ..prompt.catalog import COMMANDS
+lazy from ..prompt.dot_catalog import COMMANDS
 lazy from ..prompt.other_shells import from_mysql, is_of_mysql
 lazy from .resumable import find_command, is_quit, prepare_transaction
 lazy from .shrunk import after_shrinking

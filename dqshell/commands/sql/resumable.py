@@ -34,19 +34,17 @@ from ...sql.parameters import literal
 from ...sql.resuming import shell_lines
 from ...sql.resuming.ledger import Ledger, OutputTarget
 from ...sql.resuming.upcoming import NestedInput
-from ...sqltext.counters import COUNTERS
-from ...sqltext.expressions import is_constant
+from ...sqltext.constants import is_constant
+from ...sqltext.counter_calls import COUNTERS
 from ...sqltext.statement import Statement
 from ..framework.catalog import COMMANDS
 from ..framework.dot_command import DotCommandSpec, Shell, find, on_off
 from ..framework.parsing import Values
 from ..prompt import queries
-from ..prompt.data import destination, send_results
-from ..prompt.psql_words import beside, path_of
+from ..prompt.destinations import destination, send_results
+from ..prompt.psql_words import beside, copy_parts, path_of
 lazy from ...sql.one_transaction import OneTransaction
-lazy from ...tools.import_export.importing.like_sqlite3 import end_rows_with_newline
 lazy from ..prompt.psql import find_psql
-lazy from ..prompt.psql_copy import parts_of
 
 _QUIT_NAMES = r"exit quit \q \quit"
 
@@ -202,14 +200,14 @@ def _import(use: CommandUse) -> Treatment:
     if "v" in options:
         use.ledger.shows()
     if options.keys().isdisjoint(("csv", "ascii", "h", "columns")):
-        use.ledger.repeat(lambda: end_rows_with_newline(use.shell.console.settings))
+        use.ledger.repeat(use.shell.console.settings.end_rows_with_newline)
     use.ledger.names(table, only_reads=False)
     use.ledger.changes(COUNTERS)
     return Treatment.SKIP
 
 
 def _copy(use: CommandUse) -> Treatment:
-    source, is_export, path = parts_of(" ".join(use.words))
+    source, is_export, path = copy_parts(" ".join(use.words))
     if is_export:
         _exports(use, path)
         use.ledger.runs(Statement(source[1:-1] if source.startswith("(") else f"SELECT * FROM {source}"))

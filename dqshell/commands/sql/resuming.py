@@ -26,7 +26,7 @@ from collections.abc import Iterator, Sequence
 from enum import Enum, auto
 
 from ...errors import Error, Refused
-from ...output.report import InputPlace
+from ...output.error_text import InputPlace
 from ...shell_command import shell_command
 from ...sql.failures import BY_HAND
 from ...sql.resuming.ledger import Ledger, OutputTarget, Replay

@@ -18,7 +18,7 @@ from typing import Any
 from ...errors import ProgrammingError
 from ...sqltext.quoting import fold, folded_name, quoted
 from ...sqltext.schema import Query, SchemaObject, SchemaReader
-from ...sqltext.target import tables_read
+from ...sqltext.statement_target import tables_read
 from ...sqltext.tokens import tokens
 from ..quirks.result_columns import MAX_COLUMNS
 from .program import Unbounded

@@ -27,12 +27,12 @@ from typing import NamedTuple
 from ...errors import DatabaseError
 from ...sqltext.assignments import assignments
 from ...sqltext.definition import conflict_actions
-from ...sqltext.parameters import with_literals
+from ...sqltext.placeholders import with_literals
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.reading_part import has_other_subqueries, reading_part
 from ...sqltext.schema import CHANGING_ACTIONS, ROWID_NAMES, ForeignKey, Query, SchemaObject
 from ...sqltext.statement import Statement
-from ...sqltext.target import DEFINING_VERBS, tables_read
+from ...sqltext.statement_target import DEFINING_VERBS, tables_read
 from ...sqltext.tokens import tokens
 from ...sqltext.triggers import Trigger
 from ...wire.values import Value

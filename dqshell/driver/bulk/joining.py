@@ -16,10 +16,10 @@ last row alone, so that changes() tells the same afterwards.
 
 from itertools import pairwise
 
-from ...sqltext.counters import CHANGES, TOTAL_CHANGES, counters_called
+from ...sqltext.counter_calls import CHANGES, TOTAL_CHANGES, counters_called
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.schema import MAIN_AND_TEMP, SchemaObject, SchemaReader
-from ...sqltext.target import StatementTarget
+from ...sqltext.statement_target import StatementTarget
 from ...sqltext.tokens import tokens
 from ..quirks.declared_types import SchemaQuery
 from ..quirks.releases import OUR_NAME_PREFIX

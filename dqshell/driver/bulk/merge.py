@@ -12,7 +12,7 @@ So the rows go into a temporary table, whose trigger does the work for one row a
 
 Only a new row gets past the trigger. So the server's count of inserted rows is that of the new ones.
 
-The statements of the trigger are called "steps", and the importer writes them (importing/conflicts.py).
+The statements of the trigger are called "steps", and the importer writes them (importing/on_conflict.py).
 
 A "place" is the position of a column in a row. A "lookalike" is a second value that a field of a file may stand for:
 `export` writes both the number 1 and the text '1' as 1 in CSV. It is sent in a further column beside the value.

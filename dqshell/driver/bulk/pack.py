@@ -17,7 +17,7 @@ from itertools import chain
 
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.statement import Statement
-from ...sqltext.target import StatementTarget
+from ...sqltext.statement_target import StatementTarget
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Value, decode_params
 from ..node.connection import Connection
 from ..node.exchange import Patience

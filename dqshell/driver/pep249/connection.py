@@ -17,7 +17,7 @@ from typing import Any
 from warnings import warn
 
 from ... import errors
-from ...config.schema import FLAG
+from ...config.setting_keys import FLAG
 from ...errors import BusySnapshot, ConfigurationError, Error, InterfaceError, ProgrammingError, Refused
 from ...errors.facts import Effect
 from ...sqltext.statement import BEGIN, COMMIT, ROLLBACK, Statement, parsed, statements

@@ -23,7 +23,7 @@ lazy from hashlib import sha256
 from ...errors import BusySnapshot, ProgrammingError, Refused, TransactionLost
 from ...errors.facts import Effect
 from ...sqltext.statement import ROLLBACK, Statement, parsed
-from ...sqltext.target import tables_read
+from ...sqltext.statement_target import tables_read
 from ...sqltext.tokens import read_tokens, tokens
 from ...system import clock
 from ...system.deadline import Deadline

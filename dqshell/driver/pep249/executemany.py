@@ -18,7 +18,7 @@ from typing import Any
 from ...errors import Error, NotApplied, OperationalError, Outcome, ProgrammingError, Refused
 from ...errors.classes import LocalProtocolError, PartlyDone
 from ...errors.facts import Effect, Partial
-from ...sqltext.counters import counters_called
+from ...sqltext.counter_calls import counters_called
 from ...sqltext.inserts import ParameterRow, parameter_row
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from math import copysign, isfinite, isinf, isnan
 
 from ...errors.classes import LocalProtocolError
-from ...sqltext.parameters import parameters
+from ...sqltext.placeholders import parameters
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.tokens import Token, read_tokens
 from ...wire.rows import Page

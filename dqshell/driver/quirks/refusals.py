@@ -17,7 +17,7 @@ from ...errors.classes import EndangersServer, how_to_send_anyway
 from ...shell_command import exact_command, shell_command
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
-from ...sqltext.target import tables_read
+from ...sqltext.statement_target import tables_read
 from ...sqltext.tokens import tokens
 from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSES_RETURNING, LOSES_SYNCHRONOUS, Releases
 

@@ -114,7 +114,7 @@ can lead. Later ones have no VACUUM."""
 
 CANNOT_DELETE = Releases("", "1.18.2")
 """They have no PRAGMA delete_database. If a newer leader runs it, they keep a database without pages. They then crash
-at their next snapshot, or cannot start from it (see tools/recovery/deleted_databases.py)."""
+at their next snapshot, or cannot start from it (see node_data/inspection/deleted_databases.py)."""
 
 MIXES_DATABASES = Releases("1.17.0", "1.18.1", but=Releases("1.17.3", "1.17"))
 """At the next snapshot, a node with more than one database crashes, or mixes up their pages (fsm.c, freeSnapshotBufs).

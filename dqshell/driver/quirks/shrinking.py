@@ -14,7 +14,7 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
                     plus a multiple of _VERSIONS_PER_LEAP, which is a "leap" (see sessions/schema_changes.py).
     1,000 pages     The database has at least that many. VACUUM writes every page that remains, and a database grows by
                     writing pages. So there was a checkpoint, unless a reader held it up, and only a leader has readers.
-                    But a follower that lags may not have reached that checkpoint (see tools/backups/followers.py).
+                    But a follower that lags may not have reached that checkpoint (see node_data/copying/followers.py).
 
 Up to 1.18.7, no reader can have held the checkpoint up if the database has _MAX_WAL_PAGES or more. With a WAL that
 long, the leader would have crashed instead of answering us (releases.DIES_OF_READERS). Later releases have no

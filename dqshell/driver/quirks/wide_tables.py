@@ -14,13 +14,13 @@ from itertools import pairwise
 lazy import sqlite3
 
 from ...errors import ProgrammingError
-from ...sqltext.parameters import parameters
+from ...sqltext.placeholders import parameters
 from ...sqltext.quoting import folded_name, quoted, text_literal
 from ...sqltext.tokens import tokens
 from ...wire.rows import Page
 from ..node.wide_rows import BEFORE_STAR, MAX_SAFE_COLUMNS
 from .result_columns import fill_a_page
-lazy from ...sqltext.target import tables_read
+lazy from ...sqltext.statement_target import tables_read
 lazy from .expressions import names_of
 lazy from .many_parameters import with_values
 

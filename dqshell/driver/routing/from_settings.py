@@ -9,8 +9,8 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 
 from ...config import settings
-from ...config.schema import CLUSTER
 from ...config.servers import GivenServers
+from ...config.setting_keys import CLUSTER
 from ...config.settings import ChosenSettings
 from ...errors import ConfigurationError, Refused
 from .. import transport

@@ -7,7 +7,8 @@ in a NodeReply. A node that fails has a reply, too, which holds the error:
         ...  # the fastest node comes first; one that needs longer than 0.3 s is left out
 
 The caller decides whom to ask next, and when it has heard enough. So leader.py asks again until a node leads,
-stale_reads.py asks only as many voters as it needs, and cluster/status/probe.py asks all members that the nodes name.
+stale_reads.py asks only as many voters as it needs, and cluster/status/cluster_probe.py asks all members that the nodes
+name.
 """
 
 from collections.abc import Callable, Iterable, Iterator

@@ -12,7 +12,7 @@ repeated. The subclasses are in bulk/.
 from collections.abc import Callable, Mapping, Sequence
 
 from ...errors import ProgrammingError
-from ...sqltext.parameters import parameter_names
+from ...sqltext.placeholders import parameter_names
 from ...sqltext.statement import Statement
 from ...wire.values import Encoded, Params, Value
 from ...wording import counted, plural

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ...errors import ProgrammingError
-from ...sqltext.parameters import parameter_names
+from ...sqltext.placeholders import parameter_names
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import CHANGING_ACTIONS, MAIN_AND_TEMP, ForeignKey, SchemaReader
 from ...sqltext.statement import Statement

@@ -8,7 +8,7 @@ The schema is read only after a counter was lost. A trigger is missed if it is s
 a foreign key, such as ON DELETE CASCADE.
 """
 
-from ...sqltext.counters import (
+from ...sqltext.counter_calls import (
     CHANGES,
     COUNTERS,
     LAST_INSERT_ROWID,

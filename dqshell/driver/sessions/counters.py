@@ -23,7 +23,14 @@ from functools import partial
 from itertools import takewhile
 
 from ...errors import Error, IntegrityError, Outcome, Refused
-from ...sqltext.counters import CHANGES, COUNTERS, LAST_INSERT_ROWID, TOTAL_CHANGES, called_by, evaluates_expressions
+from ...sqltext.counter_calls import (
+    CHANGES,
+    COUNTERS,
+    LAST_INSERT_ROWID,
+    TOTAL_CHANGES,
+    called_by,
+    evaluates_expressions,
+)
 from ...sqltext.statement import Statement
 from ...wire.rows import Page
 from ..node.connection import Connection

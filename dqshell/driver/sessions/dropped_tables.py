@@ -16,7 +16,7 @@ from itertools import islice
 from ...sqltext.extent import affected
 from ...sqltext.quoting import fold, folded_name, quoted
 from ...sqltext.statement import SAVEPOINT, Statement
-from ...sqltext.target import StatementTarget
+from ...sqltext.statement_target import StatementTarget
 from ...sqltext.tokens import tokens
 
 

@@ -34,7 +34,7 @@ from itertools import islice
 from ...errors import Refused
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.statement import ROLLBACK_TO, Statement
-from ...sqltext.target import tables_read
+from ...sqltext.statement_target import tables_read
 from ...sqltext.tokens import tokens
 from ...wire.values import Params
 from ..node.connection import Connection

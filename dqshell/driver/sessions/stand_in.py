@@ -10,7 +10,7 @@ lazy import sqlite3
 
 from ...errors import ProgrammingError
 from ...errors.server_codes import from_failure
-from ...sqltext.parameters import parameter_names
+from ...sqltext.placeholders import parameter_names
 from ...sqltext.statement import Statement
 from ...wire.values import Value
 from ..quirks.refusals import changes_schema_table

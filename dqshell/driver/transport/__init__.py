@@ -9,7 +9,7 @@
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from ...config.schema import TRANSPORTS
+from ...config.setting_keys import TRANSPORTS
 from ...errors import ConfigurationError
 from .dial import Dial, Tls
 from .via import Via

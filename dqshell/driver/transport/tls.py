@@ -23,7 +23,7 @@ from contextlib import closing, contextmanager, suppress
 from datetime import UTC, datetime
 from select import POLLIN, POLLOUT
 
-from ...config.schema import fingerprint_in
+from ...config.setting_keys import fingerprint_in
 from ...errors.classes import ConfigurationError, NodeUnreachable
 from ...errors.short_form import Mismatch
 from ...system import clock, small_files

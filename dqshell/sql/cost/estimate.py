@@ -16,17 +16,17 @@ from collections.abc import Sequence
 from math import isfinite
 from typing import NamedTuple
 
-from ...sqltext.parameters import with_literals
+from ...sqltext.placeholders import with_literals
 from ...sqltext.quoting import text_literal
 from ...sqltext.reading_part import reading_part
 from ...sqltext.statement import Statement
-from ...sqltext.target import tables_read
+from ...sqltext.statement_target import tables_read
 from ...sqltext.tokens import tokens
 from ...wire.values import Value
-from .catalog import Catalog, Queries
+from .named_tables import Catalog, Queries
 from .nests import CostModel, is_lookup
 from .outline import QueryOutline, TooComplex
-from .plan import read_plan
+from .plan_rows import read_plan
 from .samples import Samples
 from .table_sizes import sizing
 

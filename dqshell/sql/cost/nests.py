@@ -22,9 +22,9 @@ from math import inf, prod, sqrt
 from typing import NamedTuple
 
 from ...sqltext.conditions import ColumnName, Condition
-from .catalog import StoredTable
+from .named_tables import StoredTable
 from .outline import QueryOutline, QuerySource, Select
-from .plan import PlanStep
+from .plan_rows import PlanStep
 from .samples import Samples
 
 _SMALL_TABLES = frozenset("json_each json_tree jsonb_each jsonb_tree sqlite_temp_master sqlite_temp_schema".split())

@@ -32,7 +32,7 @@ from typing import NamedTuple
 
 from ...sqltext.conditions import ColumnName, Condition, column_name, conditions
 from ...sqltext.tree import GROUP, TreeNode, items, read_tree, split, word_at, written
-from .catalog import Catalog, StoredTable
+from .named_tables import Catalog, StoredTable
 
 _CLAUSES = frozenset("SELECT VALUES FROM WHERE GROUP HAVING WINDOW ORDER LIMIT".split())
 _JOIN_KINDS = frozenset("NATURAL LEFT RIGHT FULL OUTER INNER CROSS".split())

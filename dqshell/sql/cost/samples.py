@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from ...sqltext.conditions import Condition
 from ...sqltext.quoting import quoted
-from .catalog import Queries, StoredTable
+from .named_tables import Queries, StoredTable
 from .table_sizes import MAX_COUNTED_ROWS, counting
 
 _COMPARED_ROWS = 1_000  # rows at each end whose values are compared

@@ -11,7 +11,7 @@ query takes the first of these ways that works:
 
 from ...sqltext.quoting import fold, text_literal
 from ...sqltext.schema import Query
-from .catalog import Catalog, StoredTable, one_by_one
+from .named_tables import Catalog, StoredTable, one_by_one
 
 MAX_COUNTED_ROWS = 100_000  # to count them takes a few milliseconds
 _MAX_ROWS_IN_LONG_COUNT = 2_000_000  # where the rowids do not tell the size

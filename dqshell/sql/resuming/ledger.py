@@ -21,8 +21,8 @@ from copy import copy
 from typing import NamedTuple
 
 from ...driver.sessions.counters import set_by
-from ...output.report import InputPlace
-from ...sqltext.counters import COUNTERS, TOTAL_CHANGES, called_by, counters_called
+from ...output.error_text import InputPlace
+from ...sqltext.counter_calls import COUNTERS, TOTAL_CHANGES, called_by, counters_called
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, SAVEPOINT, Statement
 from .needs import ComputedValues, Key, Needs, ProcessState, TemporaryTracker
 

@@ -27,7 +27,7 @@ from subprocess import DEVNULL, PIPE, Popen
 from typing import BinaryIO
 
 from ...errors import Error
-from ...output.report import InputPlace
+from ...output.error_text import InputPlace
 from ...system.environment import InputFile
 from ..script import Item
 from ..script_file import MAX_SCRIPT_DEPTH, open_script, readable

@@ -9,7 +9,7 @@ and temporary objects to `TemporaryTracker`.
 
 from typing import NamedTuple
 
-from ...sqltext.parameters import numbered_names
+from ...sqltext.placeholders import numbered_names
 from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens

@@ -2,8 +2,9 @@
 
 A node deletes old segments, and with them the history. Each run of `dqshell archive` copies what is new before that.
 An archive is a folder with the files of a data directory, compressed: metadata, snapshots, and segments of the log. So
-the code that reads a node's directory reads an archive, too (see recovery/packed.py).
+the code that reads a node's directory reads an archive, too (see node_data/places/packed.py).
 
+    commands       the command
     copying        copies the new entries and snapshots of a node
     member         keeps the application's own files of that node, such as its certificates
     setbacks       decides which of those are damaged, and must not replace the saved ones
@@ -22,7 +23,7 @@ These situations are recognised, because a backup must neither lose nor mix anyt
                                                    after it can be rebuilt
     a file of the archive is lost                  it is copied again if the node still has its entries; otherwise each
                                                    run reports the gap, until it is accepted
-    a clock was wrong                              times that are out of order are not used (recovery/file_times.py)
+    a clock was wrong                              times that are out of order are not used (file_times.py)
     the node dropped uncommitted entries           the archive drops the same entries
     after an election
     the node was wiped, and joined again           like any node: its new log continues the archive, or there is a gap

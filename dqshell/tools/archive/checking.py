@@ -18,11 +18,11 @@ from itertools import pairwise
 from ...applications import PLAIN, Application
 from ...data_directory.damage import entries
 from ...data_directory.names import METADATA, ClosedSegment
+from ...node_data.inspection.diagnosis import UNCHECKED
+from ...node_data.inspection.inspect import read_and_check
+from ...node_data.places.packed import SUFFIX, PackedFolder
+from ...node_data.sqlite_files.database_copies import DatabaseCopies
 from ...system.progress import ReportProgress
-from ..recovery.database_copies import DatabaseCopies
-from ..recovery.diagnosis import UNCHECKED
-from ..recovery.inspect import read_and_check
-from ..recovery.packed import SUFFIX, PackedFolder
 from ..recovery.saved_member import application_in
 from .summary import accepted_among, part_of
 

@@ -14,7 +14,7 @@ store.py writes the files. A *run* is a sequence of the archive's segments witho
 them, and `store.files.bases(run)` are the snapshots from which one can be rebuilt.
 
 "Ours" means the archive's, and "theirs" the node's. `shown` is the name of the node's directory in messages. "Format 1"
-is the older format of the archive's files (see recovery/packed_file.py).
+is the older format of the archive's files (see node_data/places/packed_file.py).
 """
 
 import logging
@@ -26,26 +26,26 @@ from time import time as now
 
 from ...data_directory.chain import Chain, chain
 from ...data_directory.configuration import decode_snapshot_meta
-from ...data_directory.contents import Fingerprint, fingerprint
 from ...data_directory.damage import Damaged, FileFinding, entries
 from ...data_directory.directory import read_directory
-from ...data_directory.files import Folder, HeldFolder
+from ...data_directory.file_entries import Fingerprint, fingerprint
+from ...data_directory.folders import Folder, HeldFolder
 from ...data_directory.log import LogReader
 from ...data_directory.names import LOCK, META, SnapshotName, complete_snapshots
+from ...data_directory.node_start import FIRST_IDS
 from ...data_directory.pages import Collector, read_snapshot
 from ...data_directory.segments import Entry
 from ...data_directory.source import ByteSource
-from ...data_directory.start import FIRST_IDS
 from ...errors import Error
+from ...node_data.places.data_places import DataPlace
+from ...node_data.places.file_times import SLACK_SECONDS
+from ...node_data.places.packed import END_INDEX
+from ...node_data.places.packed_file import TimeMark
+from ...node_data.replay.segment_outline import read_effect
+from ...node_data.replay.timed_log import elections, open_log
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
 from ...system.progress import ByteProgress, ReportProgress, ignore
-from ..history.log import elections, open_log
-from ..history.outline import read_effect
-from ..recovery.data_places import DataPlace
-from ..recovery.file_times import SLACK_SECONDS
-from ..recovery.packed import END_INDEX
-from ..recovery.packed_file import TimeMark
 from .store import ArchiveStore
 
 _log = logging.getLogger(__name__)

@@ -24,16 +24,17 @@ from glob import glob
 from ... import applications
 from ...applications import PLAIN
 from ...applications.member_files import EVERYTHING_BELOW
-from ...data_directory.files import Folder
+from ...data_directory.folders import Folder
 from ...errors import Error
+from ...node_data.places.data_owner import APP, owner_of
+from ...node_data.places.packed import MEMBER
 from ...system import small_files
 from ...system.atomic_file import AtomicFile, explained
 from ...wording import listed, readable_size
-from ..recovery.data_owner import APP, owner_of
 from ..recovery.member_database import copy_database
 from ..recovery.member_flaws import Flaw, Grade
 from ..recovery.placing import is_inside
-from ..recovery.saved_member import MEMBER, SavedFile, SavedMember, UnusableMember, owner_name, read_member
+from ..recovery.saved_member import SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from .setbacks import setbacks, staying
 
 _MAX_FILE_BYTES = 16_000_000  # a folder of settings may also have a program or an image in it

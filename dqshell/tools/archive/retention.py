@@ -7,9 +7,9 @@ The warning allows for twice the present load, so in this case it comes for any 
 import logging
 
 from ...data_directory.damage import entries
-from ...data_directory.files import Folder
+from ...data_directory.folders import Folder
+from ...node_data.replay.reach import reach_of, shown_time
 from ...wording import duration
-from ..history.reach import reach_of, shown_time
 from .store import ArchiveStore
 from .summary import summarize_archive
 

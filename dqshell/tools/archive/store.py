@@ -8,7 +8,7 @@ Each run adds the new entries as a segment, so frequent runs make many small fil
 
 The header of a file has *marks* (`TimeMark`). Each says up to which entry the log went at which time, and has a
 checksum by which the next run recognises the same log. It also has an *outline*, which lists the entries of a segment
-without their pages (history/outline.py).
+without their pages (node_data/replay/segment_outline.py).
 """
 
 import os
@@ -24,13 +24,12 @@ from ...data_directory.names import META, ClosedSegment, closed_name, closed_seg
 from ...data_directory.segments import COMMAND, FIRST_BATCH_OFFSET, Entry, encode_head, read_batches, read_command
 from ...data_directory.source import ByteSource, checksum
 from ...errors import Error
+from ...node_data.places.file_times import SLACK_SECONDS
+from ...node_data.places.packed import END_INDEX, MEMBER, SUFFIX, PackedFolder, is_packed
+from ...node_data.places.packed_file import TimeMark, pack
+from ...node_data.replay.segment_outline import SegmentOutline
 from ...system.atomic_file import AtomicFile, explained, lock
 from ...system.progress import ByteProgress
-from ..history.outline import SegmentOutline
-from ..recovery.file_times import SLACK_SECONDS
-from ..recovery.packed import END_INDEX, SUFFIX, PackedFolder, is_packed
-from ..recovery.packed_file import TimeMark, pack
-from ..recovery.saved_member import MEMBER
 
 _SEGMENTS_PER_MERGE = 64
 _LARGE_SEGMENT_BYTES = 1 << 20  # bytes, uncompressed; a segment of this size stays as it is

@@ -17,8 +17,8 @@ from itertools import pairwise
 from time import time as now
 
 from ...data_directory.names import ClosedSegment
+from ...node_data.places.packed import SUFFIX, PackedFolder
 from ...system.atomic_file import AtomicFile, explained
-from ..recovery.packed import SUFFIX, PackedFolder
 
 type Gap = tuple[int, int]  # its first and its last entry
 

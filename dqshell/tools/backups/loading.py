@@ -1,8 +1,8 @@
 """Run the steps that every restore takes: create the objects of a file, copy its rows, and check the result.
 
 restore.py plans a restore, and BackupLoader runs its SQL. A small file needs only `replace_at_once`. A large one is
-first loaded into "staged" tables with temporary names (see batches.py), and `swap` then puts those in place of the old
-ones.
+first loaded into "staged" tables with temporary names (see batched_restore.py), and `swap` then puts those in place of
+the old ones.
 
 Both end with `finish`, before the COMMIT. If books has 1,000 rows in the file and 999 in the database, that raises
 Error, and the transaction is rolled back.
@@ -21,6 +21,7 @@ from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
 from ...driver.bulk.pack import size_of
 from ...driver.sessions.large_loads import PAGE_BYTES
 from ...errors import Error, ProgrammingError, Refused
+from ...node_data.sqlite_files.unfinished_restore import restore_command
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import Statement
 from ...system.progress import Throttle
@@ -31,7 +32,6 @@ from .row_order import MAX_SORTED_BATCH_BYTES
 from .sqlite_file import FileTable, RowOrder, SqliteFile
 from .staging import Staging
 from .trial import not_made
-from .unfinished import restore_command
 
 _log = logging.getLogger(__name__)
 

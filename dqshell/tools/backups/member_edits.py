@@ -28,7 +28,7 @@ from contextlib import suppress
 from itertools import count
 
 from ...applications import Application
-from ...applications.facts import IdentityColumns, TrustTable
+from ...applications.member_facts import IdentityColumns, TrustTable
 from ...errors import Error
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import ForeignKey, SchemaReader

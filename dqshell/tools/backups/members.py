@@ -35,21 +35,21 @@ from functools import partial
 
 from ... import applications
 from ...applications import Application
-from ...applications.facts import IdentityColumns, ListedMember, Patch
-from ...cluster.readiness.upgrade import not_upgraded
+from ...applications.member_facts import IdentityColumns, ListedMember, Patch
+from ...cluster.readiness.half_upgraded import not_upgraded
 from ...driver import Session
 from ...driver.routing.cluster_identity import FIRST_IDS
 from ...errors import Refused
+from ...node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE
 from ...shell_command import shell_command
+from ...sql.loads import ask
 from ...wording import listed
 from . import member_edits
 from .member_edits import edit_and_check
 from .obstacles import refusal
 from .restore import content_of
-from .restoring_session import ask
 from .roster import Pair, Roster, have_same_address, identity, pair_up, read_roster
 from .sqlite_file import SqliteFile
-from .unfinished import UNFINISHED_TABLE
 
 
 class MemberCheck:

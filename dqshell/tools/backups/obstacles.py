@@ -13,15 +13,15 @@ from contextlib import closing, suppress
 from typing import NamedTuple
 
 from ...errors import Error, Refused
+from ...node_data.sqlite_files.companions import reading_options
+from ...node_data.sqlite_files.page_file import open_database
+from ...node_data.sqlite_files.unfinished_restore import is_incomplete
+from ...node_data.sqlite_files.unknown_schema import THIS_SQLITE
 from ...shell_command import shell_command
 from ...sqltext.schema import SchemaReader
 from ...sqltext.tokens import tokens
 from ...system.compression import ending_of
 from ...system.decoding import encoding_of
-from ..recovery.page_file import open_database
-from ..recovery.unknown_schema import THIS_SQLITE
-from .companions import reading_options
-from .unfinished import is_incomplete
 
 _FIRST_WORDS_OF_SQL = ("PRAGMA", "BEGIN", "CREATE", "INSERT", "DROP", "SET")
 _UNPACKERS = {"gz": "zcat", "zip": "zcat", "zst": "zstdcat", "bz2": "bzcat", "xz": "xzcat"}

@@ -13,8 +13,8 @@ log of every node. If that is too large, the leader loses the leadership. So the
 
 Commit tokens (exactly_once) are numbers that transactions write into a small table. If the session has them, they tell
 whether a COMMIT without an answer was applied, and a transaction that was lost with its leader is repeated. Batches
-need them (see batches.py). The table of tokens is never restored or dropped, because old tokens would give wrong
-answers.
+need them (see batched_restore.py). The table of tokens is never restored or dropped, because old tokens would give
+wrong answers.
 """
 
 import logging
@@ -27,16 +27,17 @@ from ...driver.routing.databases import find, may_confuse
 from ...driver.routing.member_releases import risk_of_another_database
 from ...driver.sessions.exactly_once.token import TABLE_EXISTS
 from ...errors import DatabaseError, Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
+from ...node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE, is_marker
+from ...sql.loads import ask
 from ...system.progress import ReportProgress, ignore
 from ...wording import counted, listed, plural, readable_size
-from .batches import BatchedRestore
+from .batched_restore import BatchedRestore
 from .contents import UTF8, FileValues
 from .loading import BackupLoader
-from .restoring_session import RestoringSession, ask
+from .restoring_session import RestoringSession
 from .sqlite_file import SqliteFile
 from .staging import drop_leftovers
 from .trial import try_schema
-from .unfinished import UNFINISHED_TABLE, is_marker
 
 _log = logging.getLogger(__name__)
 
@@ -121,7 +122,7 @@ class Restore:
     """A planned restore of the file `source` into the database of a session.
 
     replaces    the tables and views that are dropped
-    unfinished  the marker tables of other restores (see unfinished.py), whose tables are dropped, too
+    unfinished  the marker tables of other restores (see unfinished_restore.py), whose tables are dropped, too
     no_swap     why the old content must be dropped first; "" if it stays until the new one is whole
     must_save   the caller must back up the old content first. False if `replaces` has UNFINISHED_TABLE, because
                 the old content is then only what an unfinished restore has left

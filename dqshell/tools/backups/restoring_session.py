@@ -22,12 +22,13 @@ from ...driver.sessions.retry_rule import Attempts
 from ...driver.sessions.schema_changes import keeping_copies_safe
 from ...driver.sessions.transaction import Transaction
 from ...errors import TransactionLost
+from ...node_data.sqlite_files.unfinished_restore import staged_among
+from ...sql.loads import ask
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import SchemaObject, SchemaReader
 from ...sqltext.statement import Statement
 from ...system.progress import ReportProgress, ignore
 from ...wire.values import Value
-from .unfinished import staged_among
 
 _log = logging.getLogger(__name__)
 
@@ -35,11 +36,6 @@ _log = logging.getLogger(__name__)
 _SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")
 # Some builds of SQLite overwrite each freed page, which would make a commit as large as the old data.
 _KEEP_FREED_PAGES = "PRAGMA secure_delete=FAST"
-
-
-def ask(session: Session, sql: str | Statement, params: Sequence[Value] = ()) -> Sequence[Sequence[Value]]:
-    """All rows of a query of the restore. Outside a transaction, it is repeated if the leader is lost."""
-    return with_one_more_leader(lambda: session.run(sql, params).fetchall())
 
 
 class RestoringSession:

@@ -24,7 +24,7 @@ from typing import NamedTuple
 
 from ...applications import Application
 from ...applications.application import has_columns
-from ...applications.facts import ListedMember, Tables, TrustTable
+from ...applications.member_facts import ListedMember, Tables, TrustTable
 from ...cluster.status.application_members import tables_of, tables_sql
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.schema import Query, SchemaReader

@@ -5,8 +5,8 @@ cluster is changed. Then it lists what must be created, and yields the rows.
 
 Not everything in the file is restored. SQLite makes its internal objects again by itself. dqshell's own tables are left
 out, too: that of the commit tokens, and the "staged" ones of a restore that was running when the backup was made (see
-unfinished.py). A virtual table, such as a full-text index, has no rows of its own. They are in ordinary "shadow"
-tables, which are copied.
+unfinished_restore.py). A virtual table, such as a full-text index, has no rows of its own. They are in ordinary
+"shadow" tables, which are copied.
 """
 
 import os
@@ -18,15 +18,21 @@ from typing import Any, NamedTuple
 from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
+from ...node_data.sqlite_files.companions import (
+    beside,
+    check_logs_are_found,
+    check_logs_are_readable,
+    logs_of,
+    reading_options,
+)
+from ...node_data.sqlite_files.page_file import open_database
+from ...node_data.sqlite_files.soundness import check, how_to_save_rows
+from ...node_data.sqlite_files.unfinished_restore import staged_among
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...system.atomic_file import explained
 from ...system.progress import ReportProgress
 from ...wire.values import Value
-from ..recovery.page_file import open_database
-from ..recovery.soundness import check, how_to_save_rows
-from .companions import beside, check_logs_are_found, check_logs_are_readable, logs_of, reading_options
-from .unfinished import staged_among
 
 _SIZE = ("page_count", "freelist_count", "page_size")
 _SETTINGS = ("user_version", "application_id")

@@ -1,7 +1,7 @@
 """Create a file's tables and indexes under temporary names, and rename them all at once at the end of a restore.
 
-A large restore takes many transactions, during which programs go on using the old tables (see batches.py). So the new
-ones are "staged" under a prefix, which is the name of a small marker table:
+A large restore takes many transactions, during which programs go on using the old tables (see batched_restore.py). So
+the new ones are "staged" under a prefix, which is the name of a small marker table:
 
     dqshell_restore_1a2b3c4d           the marker, by which a later run finds what this one has left behind
     dqshell_restore_1a2b3c4d_books     becomes books
@@ -19,14 +19,14 @@ from collections.abc import Collection, Sequence
 from ...driver.quirks.declared_types import SchemaQuery
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
+from ...node_data.sqlite_files.unfinished_restore import is_marker, new_marker, staged_among
 from ...sqltext.quoting import fold, folded_name, quoted, unquoted
 from ...sqltext.schema import SchemaObject
 from ...sqltext.statement import Statement
-from ...sqltext.target import target_of
+from ...sqltext.statement_target import target_of
 from ...sqltext.tokens import read_tokens
 from ...wire.values import Value
 from .restoring_session import RestoringSession
-from .unfinished import is_marker, new_marker, staged_among
 
 _AUTOMATIC = "sqlite_autoindex_"  # begins the name of a constraint's index, as in sqlite_autoindex_books_1
 

@@ -21,7 +21,7 @@ from ...errors import Error, ProgrammingError
 from ...shell_command import shell_command
 from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, folded_name
-from ...sqltext.target import target_of
+from ...sqltext.statement_target import target_of
 from ...sqltext.tokens import read_tokens
 
 

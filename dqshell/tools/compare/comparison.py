@@ -23,16 +23,16 @@ from ...data_directory.source import ByteSource
 from ...driver import STANDBY, VOTER, Connection, ServerInfo
 from ...driver.node.crashes import may_ask_another
 from ...errors import Abandoned, DatabaseError, Error, Interrupted, NoLeader, ProgrammingError, TimedOut
+from ...node_data.copying.dump import CopyOptions, DumpUnsafe, DumpUnsafeNow, FollowerMayLag, fetch
+from ...node_data.copying.followers import leader_for
+from ...node_data.copying.scratch_copy import ScratchWriter
+from ...node_data.replay.btree import free_pages
+from ...node_data.replay.moment import DatabasePages
 from ...system import clock
 from ...system.atomic_file import MachineError, scratch_file, scratch_space
 from ...system.deadline import Deadline
 from ...system.progress import ReportProgress
-from ..backups.dump import CopyOptions, DumpUnsafe, DumpUnsafeNow, FollowerMayLag, fetch
-from ..backups.followers import leader_for
-from ..backups.scratch_copy import ScratchWriter
-from ..history.btree import free_pages
 from ..history.changes import RowChanges
-from ..history.moment import DatabasePages
 from .evidence import MISSING_PAGE_HASH, Evidence, NodeVerdict, WriteOutcome
 from .results import BEHIND, DIFFERS, SAME, UNKNOWN, ComparisonResult, describe_difference
 

@@ -9,9 +9,9 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from struct import error as struct_error
 
+from ...node_data.replay.moment import DatabasePages
+from ...node_data.replay.page_schema import SCHEMA_ROOT_PAGE, UnreadableRows
 from ..history.changes import Change, RowChanges
-from ..history.moment import DatabasePages
-from ..history.schema import SCHEMA_ROOT_PAGE, UnreadableRows
 
 SAME, DIFFERS, BEHIND, UNKNOWN = "same", "differs", "behind", "unknown"
 

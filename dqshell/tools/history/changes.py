@@ -19,12 +19,31 @@ from dataclasses import dataclass, field
 from itertools import zip_longest
 
 from ...data_directory.header import ENCODING_OFFSET, page_count
+from ...node_data.replay.btree import (
+    LEAVES,
+    Cell,
+    OffsetPair,
+    Read,
+    cells,
+    chain,
+    differing_offsets,
+    free_pages,
+    type_of,
+)
+from ...node_data.replay.moment import DatabasePages, Moment, earlier_parents
+from ...node_data.replay.page_schema import (
+    OBJECTS,
+    SCHEMA_ROOT_PAGE,
+    Schema,
+    TableDecoder,
+    TableScan,
+    UnreadableRows,
+    has_rows,
+    version,
+)
 from ...sqltext.schema import SchemaObject
 from ...system.interrupts import raise_if_interrupted
 from ...wire.values import Value
-from .btree import LEAVES, Cell, OffsetPair, Read, cells, chain, differing_offsets, free_pages, type_of
-from .moment import DatabasePages, Moment, earlier_parents
-from .schema import OBJECTS, SCHEMA_ROOT_PAGE, Schema, TableDecoder, TableScan, UnreadableRows, has_rows, version
 from .trees import OverflowOwners, Trees
 
 type Key = Value | tuple[Value, ...]

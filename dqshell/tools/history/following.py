@@ -11,13 +11,13 @@ import re
 from collections.abc import Iterable
 from contextlib import suppress
 
+from ...node_data.replay.btree import Cell, cells, chain, child_with, differing_offsets, is_inner
+from ...node_data.replay.moment import Moment
+from ...node_data.replay.page_schema import SCHEMA_ROOT_PAGE, Schema, UnreadableRows, has_rows, version
+from ...node_data.replay.timed_log import LogEvent
 from ...sqltext.quoting import fold
 from ...sqltext.schema import SchemaObject
-from .btree import Cell, cells, chain, child_with, differing_offsets, is_inner
 from .changes import Change, RowChanges
-from .log import LogEvent
-from .moment import Moment
-from .schema import SCHEMA_ROOT_PAGE, Schema, UnreadableRows, has_rows, version
 from .trees import Trees
 
 _MAX_TREE_DEPTH = 64  # pages from a root to a leaf; a damaged tree may have no end
@@ -71,7 +71,7 @@ class TableTracker:
         """Return the changes of the next transaction. Its pages are read only if they may matter.
 
         `event.version` is the version of the schema, or None if the transaction has not written the page that has it.
-        A table is *swapped* if a large restore has put another one in its place (see schema.py).
+        A table is *swapped* if a large restore has put another one in its place (see page_schema.py).
         """
         assert event.frames
         if event.version not in (None, self._version):  # the transaction has changed the schema

@@ -1,8 +1,8 @@
 """Tell what happened in a cluster, entry by entry, and about when: changed rows, elections, and changes of the members.
 
 This module joins the parts of the package. It rebuilds the databases as they were before the first wanted entry
-(moment.py), finds the changed rows of each entry from there on (changes.py), and estimates its time (clock.py). Each
-result is a `HistoryEntry`, called a *step*:
+(moment.py), finds the changed rows of each entry from there on (changes.py), and estimates its time (entry_times.py).
+Each result is a `HistoryEntry`, called a *step*:
 
     for step in history(log, 10, 12, "shop"):
         step.event.index, step.time, step.changes    # 10, about 02:10, [the update of row 7 in products]
@@ -21,18 +21,18 @@ from struct import error as struct_error
 
 from ...data_directory.configuration import StoredMember
 from ...data_directory.damage import entries
+from ...node_data.places.packed import PackedFolder
+from ...node_data.replay.moment import DamagedSegment, Moment
+from ...node_data.replay.page_schema import UnreadableRows
+from ...node_data.replay.timed_log import Log, LogEvent
 from ...sqltext.quoting import fold
 from ...system.interrupts import raise_if_interrupted
 from ...wire.messages import ROLE_NAMES
 from ...wire.values import Value
 from ...wording import plural
-from ..recovery.packed import PackedFolder
 from .changes import UNKNOWN, UNREADABLE, Change, RowChanges, Sift, rows_at
-from .clock import EntryClock, EntryTime
+from .entry_times import EntryClock, EntryTime
 from .following import TableTracker
-from .log import Log, LogEvent
-from .moment import DamagedSegment, Moment
-from .schema import UnreadableRows
 from .sieve import TIMES, Sieve
 
 ELECTION, MEMBERS = "election", "members"

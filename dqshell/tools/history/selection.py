@@ -1,9 +1,9 @@
 """Choose the entries and changes that `history` shows, by options such as --since, --last, --table and --grep.
 
 Users name entries by their index or by a time. Only the ends of segments have known times, so a time first selects
-whole segments, and then the estimates of clock.py select among their entries. If segments end at 02:00 and 02:30, then
-`--since 02:13` reads from the first entry after 02:00, and shows those whose estimate is 02:13 or later. `entry_of`
-finds the entry for `--at`. It uses no estimate, and refuses a time that the files leave open.
+whole segments, and then the estimates of entry_times.py select among their entries. If segments end at 02:00 and 02:30,
+then `--since 02:13` reads from the first entry after 02:00, and shows those whose estimate is 02:13 or later.
+`entry_of` finds the entry for `--at`. It uses no estimate, and refuses a time that the files leave open.
 
 A *step* is one entry with its changed rows and its time. Two kinds of rows are hidden unless the user asks for them:
 *noise*, which is the heartbeat updates of an application such as LXD, and the commit tokens that dqshell itself writes
@@ -29,15 +29,15 @@ from ...data_directory.names import open_segments
 from ...data_directory.segments import Frames
 from ...driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ...errors import Error, InterfaceError, Refused
+from ...node_data.places.data_places import DataPlace
+from ...node_data.places.packed import END_INDEX, PackedFolder
+from ...node_data.replay.moment import Moment
+from ...node_data.replay.timed_log import Log, open_newest, schema_changes
 from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import fold, text_literal
-from ..recovery.data_places import DataPlace
-from ..recovery.packed import END_INDEX, PackedFolder
 from .changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Change, Key, RowChanges, changed_columns
 from .history import HistoryEntry, ReportEntry, history
-from .log import Log, open_newest, schema_changes
-from .moment import Moment
 from .times import beginning_of, end_of_period, is_now
 
 _KEY_PART = re.compile(rf"(\s*{CLOSED_STRING}\s*|[^,]*),")  # a quoted text may contain commas

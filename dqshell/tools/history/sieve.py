@@ -7,8 +7,8 @@
 Texts and blobs are stored as they are. So if no record of a transaction has the bytes "alice", in any letter case, none
 of its values has. The sieve only saves work: if the bytes do not tell, the rows are decoded and searched as usual.
 
-The estimated time of an entry depends on the times in all rows before it (see clock.py). So the sieve takes the values
-that may be times from the rows that it passes over, and a search shows the same times as the whole list.
+The estimated time of an entry depends on the times in all rows before it (see entry_times.py). So the sieve takes the
+values that may be times from the rows that it passes over, and a search shows the same times as the whole list.
 
 On the logs of `./dev bench grep`, it makes the search for a rare text about 1.8 times as fast if the rows are small, as
 those of LXD are, and 1.3 times as fast if they are as large as those of Kubernetes.
@@ -19,11 +19,11 @@ from functools import lru_cache
 from struct import unpack
 from typing import NamedTuple
 
+from ...node_data.replay.btree import Cell, Read, record_of, varint
+from ...node_data.replay.page_schema import TableDecoder, UnreadableRows
 from ...system.interrupts import raise_if_interrupted
-from .btree import Cell, Read, record_of, varint
 from .changes import Change, RowChanges, Side, TouchedRows
-from .clock import time_of
-from .schema import TableDecoder, UnreadableRows
+from .entry_times import time_of
 
 TIMES = "times"
 """The kind of a Change that is only for the clock: of the columns, it has those that may hold a time."""

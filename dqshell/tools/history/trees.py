@@ -10,7 +10,7 @@ is the table `users`. So changes.py knows how to decode the rows on page 31.
 from array import array
 from collections.abc import Collection, Iterable, Mapping
 
-from .btree import Read, cells, children, differing_offsets, is_inner, next_page
+from ...node_data.replay.btree import Read, cells, children, differing_offsets, is_inner, next_page
 
 _MAX_CACHED_INNER_PAGES = 300  # inner pages whose children are remembered
 _NO_PAGES: frozenset[int] = frozenset()

@@ -1,5 +1,6 @@
 """Read files into tables, and write tables and databases to files.
 
+    commands/        the commands and dot-commands
     importing/       `dqshell import` and `.import`
     exporting        `dqshell export`: a table or a query, as csv, JSON and other formats
     dumping          `.dump`: a database as SQL

@@ -7,7 +7,7 @@ table that fits decides:
 
     the server has neither flaw, or the user has a transaction  read in a transaction
     the tables are small                                        read in a transaction, and hold the output until it ends
-    the database can be copied, and our SQLite can read it      read the copy (see backups/dump.py)
+    the database can be copied, and our SQLite can read it      read the copy (see node_data/copying/dump.py)
     otherwise                                                   read in a transaction; warn if the node may crash
 
 If the leader changes after the output has begun, the command fails. If that node has died, the exit code is 4.
@@ -34,8 +34,8 @@ from ...sqltext.subquery import Subquery
 from ...system.atomic_file import MachineError, close, scratch_directory, scratch_space
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted
-lazy from ..backups.dump import CopyOptions, DumpUnsafe
-lazy from ..backups.scratch_copy import UnreadableCopy, scratch_copy
+lazy from ...node_data.copying.dump import CopyOptions, DumpUnsafe
+lazy from ...node_data.copying.scratch_copy import UnreadableCopy, scratch_copy
 
 # The tables are small if together they have at most an eighth of the database's size, kept within these two bounds.
 ALWAYS_SMALL_BYTES = 4 << 20

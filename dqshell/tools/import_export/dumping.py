@@ -26,13 +26,14 @@ from ...driver import Session
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error, InterfaceError, ProgrammingError
 from ...errors.server_codes import CORRUPT_VTAB
+from ...node_data.sqlite_files.unfinished_restore import is_marker, staged_among
 from ...output.console import Console
-from ...output.messages import safe
-from ...output.progress import FileProgress, with_progress
+from ...output.notices import safe
+from ...output.progress_line import FileProgress, with_progress
+from ...render.format_settings import Settings
 from ...render.literals import Insert
 from ...render.renderer import Write
-from ...render.settings import Settings
-from ...sql.schema import closed
+from ...sql.listings import closed
 from ...sqltext.chains import joined
 from ...sqltext.definition import Definition
 from ...sqltext.quoting import fold, folded_name, quoted, text_literal
@@ -41,7 +42,6 @@ from ...sqltext.subquery import Subquery
 from ...sqltext.tokens import has_open_comment, tokens
 from ...sqltext.virtual_tables import feeding_steps, module_of, option, shadow_names, tables_with_indexed_rowids
 from ...wording import counted, listed, plural
-from ..backups.unfinished import is_marker, staged_among
 from .consistent_read import Queryable, read_consistently
 from .nul_texts import WholeTexts
 
@@ -383,7 +383,8 @@ def _like(pattern: str) -> str:
 
 def _is_damage(error: Error) -> bool:
     """Whether a query has met damage, and other queries may still succeed."""
-    # history/opened.py, which serves databases in files, reports damage with this code, which keeps the connection.
+    # node_data/replay/opened.py, which serves databases in files, reports damage with this code, which keeps the
+    # connection.
     return error.code == CORRUPT_VTAB
 
 

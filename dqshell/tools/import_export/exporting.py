@@ -19,9 +19,9 @@ from ...errors import Error, InterfaceError, Interrupted
 from ...errors.classes import Cancelled
 from ...output.console import Console
 from ...output.output_file import is_regular_file, kind_of, packer
-from ...output.progress import FileProgress, with_progress
+from ...output.progress_line import FileProgress, with_progress
+from ...render.format_settings import Settings
 from ...render.renderer import Write, open_renderer
-from ...render.settings import Settings
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
@@ -31,7 +31,7 @@ from ...system.environment import OutputStream
 from ...system.interrupts import raise_if_interrupted
 from .column_kinds import converts_nothing
 from .consistent_read import Queryable, read_consistently
-from .importing.table import TargetTable
+from .importing.target_table import TargetTable
 from .lossy_values import lossy_values, named_columns, report
 from .marked_texts import ExportedColumns
 from .nul_texts import ColumnFindings, WholeTexts, check_query

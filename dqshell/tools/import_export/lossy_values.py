@@ -14,8 +14,8 @@ from collections.abc import Collection
 
 from ...driver.quirks.typed_values import needs_fitting
 from ...output.console import Console
-from ...render.settings import Settings
-from ...render.values import MIN_ROUNDED_INTEGER
+from ...render.format_settings import Settings
+from ...render.value_text import MIN_ROUNDED_INTEGER
 from ...wording import listed, plural
 from .column_kinds import converts_nothing, is_for_numbers
 from .marked_texts import IMPORTED_MODES

@@ -16,9 +16,9 @@ import re
 from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
+from ...render.format_settings import Settings
 from ...render.renderer import Page
-from ...render.settings import Settings
-from ...render.values import MarkedText, is_utf_8
+from ...render.value_text import MarkedText, is_utf_8
 
 IMPORTED_MODES = ("csv", "tsv", "json", "jsonl", "xlsx")
 

@@ -15,7 +15,7 @@ from ...driver import Result, Session
 from ...driver.quirks.releases import RUNS_ALONE, needs_cleanup
 from ...errors import Error, ProgrammingError
 from ...sqltext.chains import joined
-from ...sqltext.parameters import parameter_names
+from ...sqltext.placeholders import parameter_names
 from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
 from ...wire.values import Value

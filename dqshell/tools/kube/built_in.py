@@ -6,9 +6,9 @@ them. Defaults, such as the ClusterRole `admin`, are not exported either. But pe
 set them back.
 """
 
+from .object_values import dig
 from .protobuf import Object
 from .resources import ObjectKey
-from .values import dig
 
 # Paths of the resources that describe a cluster's present machines and addresses, apart from the nodes themselves.
 OF_MACHINES = frozenset(

@@ -1,7 +1,7 @@
 """Decode the CBOR (RFC 8949), a binary form of JSON, in which Kubernetes may store custom resources.
 
-values.py calls this for a stored value that begins with MAGIC. Only what JSON can express is accepted. Kubernetes
-writes texts as byte strings, so those are decoded as texts, too:
+object_values.py calls this for a stored value that begins with MAGIC. Only what JSON can express is accepted.
+Kubernetes writes texts as byte strings, so those are decoded as texts, too:
 
     d9d9f7   a1             44 6b696e64   43 466f6f
     MAGIC    a map of one   "kind"        "Foo"         is {"kind": "Foo"}

@@ -7,7 +7,7 @@ usage.py has collected the keys from the table `kine`, and verdict.py puts the f
     clear text in a resource that is encrypted, as when a Secret was written before encryption was turned on
 
 There may be hundreds of thousands of objects. So values are fetched in batches, and most are not decoded at all:
-soundness.py tells quickly that a value is undamaged, and the phase of a pod is read directly from its protobuf bytes.
+value_check.py tells quickly that a value is undamaged, and the phase of a pod is read directly from its protobuf bytes.
 """
 
 from array import array
@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
 from .kine import END, Kine, NewestRow, batches
+from .object_values import ENCRYPTED, MAX_VALUE_BYTES, PROTOBUF, Encrypted, decode, dig, too_large
 from .protobuf import SIZED, Undecodable, encode_field, varint
 from .resources import BUILT_IN, ObjectKey, Resource, split
-from .soundness import Soundness
-from .values import ENCRYPTED, MAX_VALUE_BYTES, PROTOBUF, Encrypted, decode, dig, too_large
+from .value_check import Soundness
 
 _BATCH_KEYS, _BATCH_BYTES = 250, 1_000_000  # old servers take 255 parameters
 _ROWS_PER_QUERY = 2_000  # rows in which one query looks for clear text

@@ -19,7 +19,7 @@ from ...errors import Error
 from ...errors.classes import reason_of
 from ...system.interrupts import raise_if_interrupted
 from ...wording import readable_size
-from .values import MAX_VALUE_BYTES
+from .object_values import MAX_VALUE_BYTES
 
 _FILE = re.compile(r"(0|[1-9]\d{0,8})\.(key|data)")
 _DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError)

@@ -13,10 +13,10 @@ with `kind` and `name`. Objects of other namespaces are not exported, but refere
 from collections.abc import Iterator
 from typing import Any
 
-from .catalog import ObjectCatalog, StoredObject
+from .object_values import dig
 from .protobuf import Object
 from .resources import DEFINITIONS, SHORT_LIVED_RESOURCES, ObjectKey
-from .values import dig
+from .served_resources import ObjectCatalog, StoredObject
 
 # The fields that have only the name of a cluster-wide object, and its kind.
 _NAMING_FIELDS = {

@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from ...shell_command import shell_command
 from ...wording import listed, plural
 from .kine import Kine
+from .object_values import ValueDecoder, dig, is_being_deleted, records
 from .protobuf import Object
 from .resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, Resource, split
-from .stall import Cause
-from .values import ValueDecoder, dig, is_being_deleted, records
+from .stalled_watch import Cause
 
 
 @dataclass(frozen=True)

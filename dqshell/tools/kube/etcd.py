@@ -28,7 +28,7 @@ from ...errors.facts import Partial
 from ...system.interrupts import raise_if_interrupted
 from ...wording import counted, listed, readable_size
 from .kine import Kine, NewestRow, batches
-from .values import MAX_VALUE_BYTES, dig, too_large
+from .object_values import MAX_VALUE_BYTES, dig, too_large
 
 # The limits for one transaction. By default, etcd takes 128 operations and 1.5 MiB.
 _MAX_BATCH_KEYS, _MAX_BATCH_BYTES = 100, 700_000

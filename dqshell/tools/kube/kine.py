@@ -18,14 +18,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ...applications import Application
+from ...applications.kine_dangers import is_kine
 from ...driver import Session
 from ...driver.routing.database_names import which_databases
 from ...errors import Error, ProgrammingError
 from ...system.interrupts import raise_if_interrupted
 from ...wire.values import Value
-from .values import MAX_VALUE_BYTES
+from .object_values import MAX_VALUE_BYTES
 
-COLUMNS = ("id", "name", "created", "deleted", "create_revision", "prev_revision", "lease", "value", "old_value")
 MARK_KEY = "compact_rev_key"
 
 _ROWS_PER_QUERY = 10_000  # the rows that one query reads if it leaves their values out
@@ -77,11 +77,6 @@ _ROW = (
     "id, name, ifnull(created, 0), ifnull(deleted, 0), ifnull(prev_revision, 0), ifnull(lease, 0), "
     f"{_value_sql('value')}, {_value_sql('old_value')}"
 )
-
-
-def is_kine(table: str, columns: Iterable[str]) -> bool:
-    """Whether this is Kubernetes' table."""
-    return table.lower() == "kine" and {name.lower() for name in columns} >= set(COLUMNS)
 
 
 def has_kine(session: Session) -> bool:

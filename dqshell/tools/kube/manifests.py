@@ -27,11 +27,11 @@ from ...errors.classes import reason_of
 from ...system.scratch_folder import temporary_folder
 from ...wording import listed
 from .built_in import OF_MACHINES, is_default, is_kept_by_control_plane
-from .catalog import LAST_APPLIED, StoredObject
+from .object_values import dig, is_being_deleted, job_has_finished, records
 from .printing import as_yaml
 from .protobuf import Object
 from .resources import BUILT_IN, DEFINITIONS, MAX_NAMED_OBJECTS, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey
-from .values import dig, is_being_deleted, job_has_finished, records
+from .served_resources import LAST_APPLIED, StoredObject
 
 DEFINITIONS_FILE = f"1-{DEFINITIONS.plural}.yaml"
 

@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from ...render.values import INVISIBLE, json_escape, unicode_escape
+from ...render.value_text import INVISIBLE, json_escape, unicode_escape
 from .protobuf import Object
 
 # Texts that some reader of YAML takes for something else. Go's reader knows more of them than PyYAML.

@@ -1,4 +1,4 @@
-"""Decode Kubernetes' protobuf messages to what their JSON would be. values.py uses this for built-in objects.
+"""Decode Kubernetes' protobuf messages to what their JSON would be. object_values.py uses this for built-in objects.
 
 A protobuf message has only numbered fields, without names. As an ObjectMeta, the bytes
 

@@ -7,7 +7,7 @@ GROUP/PLURAL for custom ones, whose group always has a dot:
     /registry/minions/node-1                     nodes node-1; a few resources have another path than their plural
     /registry/cert-manager.io/issuers/shop/ca    issuers.cert-manager.io shop/ca
 
-This module knows the built-in resources. catalog.py adds the custom ones of a cluster.
+This module knows the built-in resources. served_resources.py adds the custom ones of a cluster.
 """
 
 from dataclasses import dataclass

@@ -14,8 +14,8 @@ If the object itself has a time that fits between the two, that time is used. `k
 from dataclasses import dataclass
 
 from .kine import Kine
+from .object_values import dig, peek, seconds
 from .resources import LEASES
-from .values import dig, peek, seconds
 
 LEASE_SEARCH_REVISIONS = 10_000
 _MAX_TRIED_LEASE_ROWS = 5  # a row of a lease need not renew it, so a search tries several

@@ -17,23 +17,24 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from ...applications.kine_dangers import COLUMNS, is_kine
 from ...driver import Listener
 from ...errors import ConfigurationError, Error, InterfaceError
+from ...node_data.places.data_places import DataPlace, find_data
+from ...node_data.places.packed import PackedFolder
+from ...node_data.replay.opened import FileNode, open_file, open_moment, session_on
+from ...node_data.replay.reach import shown_time
+from ...node_data.replay.timed_log import Log, open_newest
+from ...node_data.sqlite_files.compressed import check_head, is_sqlite_file
+from ...node_data.sqlite_files.page_file import is_machine_failure, scratch_database
 from ...system.atomic_file import scratch_error
 from ...system.progress import ignore
-from ..backups.compressed import check_head, is_sqlite_file
 from ..history.changes import INSERT, Change
 from ..history.history import history
-from ..history.log import Log, open_newest
-from ..history.opened import FileNode, open_file, open_moment, session_on
-from ..history.reach import shown_time
 from ..history.selection import during, entry_of, uncertain_time
 from ..history.times import beginning_of
-from ..recovery.data_places import DataPlace, find_data
-from ..recovery.packed import PackedFolder
-from ..recovery.page_file import is_machine_failure, scratch_database
 from . import dbctl
-from .kine import COLUMNS, MARK_KEY, Kine, SessionKine, is_kine
+from .kine import MARK_KEY, Kine, SessionKine
 from .resources import LEASES
 from .revision_times import renewal
 

@@ -18,13 +18,13 @@ from time import time
 
 from ...system import clock
 from ...system.deadline import Deadline
-from .changes import writer
 from .compaction import Compaction, compaction_of
 from .current_values import CurrentKeys
 from .kine import Kine, NewestRow, Row
+from .object_changes import writer
+from .object_values import ValueDecoder
 from .resources import split
 from .revision_times import nearest_renewal
-from .values import ValueDecoder
 
 MAX_SHOWN_KEYS = 10  # keys, by rows and by bytes
 UNNAMED, DELETIONS = "(not recorded)", "(deletions)"

@@ -1,7 +1,7 @@
 """Say in words why Kubernetes is stuck, or its database large or busy, and what to do.
 
 This is the conclusion of `kube top`. usage.py has measured Kubernetes' table `kine`, and current_values.py has checked
-its values. `judge` compares their numbers with the thresholds below, and adds the checks of stall.py and
+its values. `judge` compares their numbers with the thresholds below, and adds the checks of stalled_watch.py and
 ending_claims.py. Each problem becomes a Cause, which has a finding, a cure, and perhaps a command:
 
     pods shop/web-1 cannot be decoded: it is cut off. One damaged value makes every list of pods fail.
@@ -23,10 +23,10 @@ from .current_values import ValueFindings
 from .ending_claims import ending_claims, objects_of, rescues
 from .kine import Kine
 from .kubectl import kubectl
+from .object_values import dig, is_being_deleted, records, seconds
 from .resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, split
-from .stall import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
+from .stalled_watch import NO_MANAGER, Cause, LeaseActivity, lease_activity, stalled_watch
 from .usage import DELETIONS, UNNAMED, Usage
-from .values import dig, is_being_deleted, records, seconds
 
 MAX_SINGLE_FINDINGS = 3  # undecodable values that get a finding each
 

@@ -10,9 +10,9 @@ The file may have secrets, so every copy is in memory, or in a temporary file th
 import sqlite3
 from contextlib import closing
 
+from ...node_data.sqlite_files.page_file import PageFile, open_database, scratch_database
+from ...node_data.sqlite_files.soundness import check
 from ...system.atomic_file import scratch_error
-from .page_file import PageFile, open_database, scratch_database
-from .soundness import check
 
 _BUSY_SECONDS = 5.0  # to wait while the application writes to the database
 _WITH_WAL, _WITHOUT_WAL = b"\2\2", b"\1\1"  # the bytes 18 and 19 of the header

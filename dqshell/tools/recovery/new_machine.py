@@ -19,14 +19,15 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 
 from ...applications import PLAIN, Application
-from ...applications.facts import RecoveryFacts
+from ...applications.member_facts import RecoveryFacts
+from ...node_data.places.data_owner import CLUSTER, INFO
+from ...node_data.places.packed import MEMBER
 from ...system.atomic_file import explained
 from ...system.next_step import NextStep
 from ...system.scratch_folder import scratch_folder
 from ...wording import listed
 from . import placing
-from .data_owner import CLUSTER, INFO
-from .saved_member import MEMBER, SavedFile, SavedMember, lacking_files
+from .saved_member import SavedFile, SavedMember, lacking_files
 
 _OLD_SUFFIX = ".before-recovery"
 

@@ -13,23 +13,23 @@ from dataclasses import dataclass, field, replace
 
 from ... import applications
 from ...applications import PLAIN, Application
-from ...applications.facts import Tables
+from ...applications.member_facts import Tables
 from ...cluster.status.application_members import tables_of, tables_sql
 from ...data_directory.configuration import StoredMember
-from ...data_directory.description import DataDirectory
-from ...data_directory.recovery import find_flaw, recover_log
+from ...data_directory.directory_content import DataDirectory
+from ...data_directory.recovered_log import find_flaw, recover_log
 from ...errors import Refused
+from ...node_data.inspection.diagnosis import ODD_ENTRY, WRONG_PAGES
+from ...node_data.inspection.inspect import own_member, read_and_check
+from ...node_data.places.data_owner import Owner, owner_of, why_running
+from ...node_data.places.data_places import DataPlace
+from ...node_data.places.packed import MEMBER, PackedFolder, is_packed
+from ...node_data.places.set_aside import copies_before
+from ...node_data.places.spares import why_left_behind
+from ...node_data.sqlite_files.database_copies import DatabaseCopies
 from ...system.atomic_file import explained
 from ...system.progress import ReportProgress, ignore
-from . import recover_directory
-from .data_owner import Owner, owner_of, why_running
-from .data_places import DataPlace
-from .database_copies import DatabaseCopies
-from .diagnosis import ODD_ENTRY, WRONG_PAGES
-from .inspect import own_member, read_and_check
-from .packed import PackedFolder, is_packed
-from .saved_member import MEMBER, SavedFolder, SavedMember, UnusableMember, application_in, read_member
-from .spares import why_left_behind
+from .saved_member import SavedFolder, SavedMember, UnusableMember, application_in, read_member
 
 _log = logging.getLogger(__name__)
 
@@ -111,7 +111,7 @@ def as_before_its_recovery(home: NodeDirectory, progress: ReportProgress = ignor
     present = home.directory
     if not home.path or isinstance(present.files, PackedFolder):
         return home
-    kept = next(filter(is_packed, recover_directory.copies_before(home.path)), None)
+    kept = next(filter(is_packed, copies_before(home.path)), None)
     if not kept:
         return home
     archive = read_node_directory(DataPlace(kept, kept), progress)

@@ -20,8 +20,8 @@ not work. The user must then stop it, or give --force.
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ...cluster.status.node import Node
-from ...cluster.status.probe import probe_nodes
+from ...cluster.status.cluster_probe import probe_nodes
+from ...cluster.status.cluster_view import Node
 from ...cluster.status.quorum import majority
 from ...data_directory.configuration import StoredMember
 from ...driver import VOTER, Network

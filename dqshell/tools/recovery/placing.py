@@ -18,11 +18,8 @@ If a command is run again after it has finished, it does nothing, because the no
 import os
 from pathlib import Path
 
+from ...node_data.places.set_aside import COPIED, REPLACED
 from ...shell_command import shell_command
-
-REPLACED = ".replaced"
-COPIED = "dqshell-copied"
-"""Marks a recovered directory whose files are all in their place."""
 
 # The copy is repeated if the data directory has no metadata file: a disk may have been mounted there since.
 _COPY_DATA = (

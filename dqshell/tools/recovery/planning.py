@@ -21,19 +21,19 @@ from dataclasses import replace
 from enum import Enum, auto
 
 from ...applications import PLAIN
-from ...cluster.status.node import find_member
+from ...cluster.status.cluster_view import find_member
 from ...data_directory.configuration import StoredMember
-from ...data_directory.description import LogPosition
+from ...data_directory.directory_content import LogPosition
 from ...errors import Error, InterfaceError
+from ...node_data.inspection.app_files import JOIN
+from ...node_data.inspection.deleted_databases import check_deletions
+from ...node_data.inspection.diagnosis import WRONG_PAGES
+from ...node_data.inspection.inspect import check_format, election_rank, find_odd_entries
+from ...node_data.inspection.losses import describe_losses
+from ...node_data.places.data_owner import APP, INFO, application_of
 from ...shell_command import shell_command
 from ...wire.messages import ROLE_NAMES, SPARE, STANDBY, VOTER
 from ...wording import listed
-from .app_files import JOIN
-from .data_owner import APP, INFO, application_of
-from .deleted_databases import check_deletions
-from .diagnosis import WRONG_PAGES
-from .inspect import check_format, election_rank, find_odd_entries
-from .losses import describe_losses
 from .new_machine import NewMachine
 from .node_directory import NodeDirectory
 from .recovery import Recovery

@@ -1,13 +1,8 @@
 """Replace a data directory by a recovered one in a single step, and keep the old one beside it.
 
 This is the part of `recover` that writes: `replace` carries out the plan, and `undo` takes it back. The directory may
-be the last copy of the data, so a kill or a power cut at any moment must leave it whole. These names are used:
-
-    DIR                    the directory that the node uses
-    DIR.new-TIME           the new directory while it is being made; worthless if that was killed
-    DIR.before-TIME        DIR as it was before a recovery
-    DIR.undone-TIME        a recovery that was undone
-    DIR.before-TIME.aside  DIR for a moment, where the file system cannot exchange two names at once
+be the last copy of the data, so a kill or a power cut at any moment must leave it whole. The names that
+it uses are in node_data/places/set_aside.py.
 
 Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
 RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until the exchange, a file
@@ -36,27 +31,38 @@ from time import gmtime, strftime
 from typing import BinaryIO
 
 from ...data_directory.directory import read_directory
-from ...data_directory.files import Folder
+from ...data_directory.folders import Folder
 from ...data_directory.names import INCOMPLETE, LOCK, PUT_ASIDE, segment_in, snapshot_in
-from ...data_directory.recovery import RecoveredLog, find_flaw
+from ...data_directory.recovered_log import RecoveredLog, find_flaw
 from ...data_directory.source import PIECE_BYTES
 from ...errors import Error, Interrupted, Refused
 from ...errors.classes import Cancelled, reason_of
 from ...errors.facts import Effect
+from ...node_data.places.packed import SUFFIX, is_packed
+from ...node_data.places.set_aside import (
+    ASIDE,
+    BEFORE,
+    COPIED,
+    COPY,
+    NEW,
+    REPLACED,
+    UNDOING,
+    UNDONE,
+    UNFINISHED,
+    UNREPORTED,
+    directories_beside,
+    is_undone,
+    suffix_of,
+)
 from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import cannot, explained, lock, sync_directory
 from ...system.interrupts import raise_if_interrupted
-from .packed import SUFFIX, is_packed
-from .placing import COPIED, REPLACED, copy_data, folder_for_replaced
+from .placing import copy_data, folder_for_replaced
 
 _log = logging.getLogger(__name__)
 
-UNFINISHED, UNREPORTED, UNDOING = "dqshell-unfinished", "dqshell-unreported", "dqshell-undoing"
 _MARKER_FILES = (UNFINISHED, UNREPORTED, UNDOING, COPIED)  # they describe one directory, so a new one gets no copies
-NEW, BEFORE, UNDONE = ".new-", ".before-", ".undone-"
-ASIDE = ".aside"
-COPY = ".copy-"  # of a mount point; the user makes it
 
 type Texts = Mapping[str, str | bytes | None]
 """New contents of files, by name. Bytes may be secret, so only the owner can read their file."""
@@ -104,7 +110,7 @@ def replace(directory: str, source: Folder, log: RecoveredLog, texts: Texts) -> 
 def put_back(directory: str) -> None:
     """Repair the names of the directories if a process was killed in `_exchange_in_steps`. Raises Error."""
     directory = os.path.realpath(directory)
-    for path in _directories_beside(directory, BEFORE, ASIDE)[:1]:
+    for path in directories_beside(directory, BEFORE, ASIDE)[:1]:
         # If DIR is missing, the kill came after the first rename, so DIR gets its name back. Otherwise, the kill came
         # after the second rename, and only the third is left to do.
         name = path.removesuffix(ASIDE) if os.path.lexists(directory) else directory
@@ -116,7 +122,7 @@ def put_back(directory: str) -> None:
 
 def is_half_exchanged(directory: str) -> bool:
     """Whether `put_back` has something to do."""
-    return bool(_directories_beside(directory, BEFORE, ASIDE))
+    return bool(directories_beside(directory, BEFORE, ASIDE))
 
 
 def _clean_up(directory: str) -> None:
@@ -125,13 +131,13 @@ def _clean_up(directory: str) -> None:
     Failures do no harm, and are ignored.
     """
     with suppress(OSError):
-        for path in _directories_beside(directory, BEFORE):
-            if _is_undone(path):
+        for path in directories_beside(directory, BEFORE):
+            if is_undone(path):
                 os.rename(path, _unused_name(directory, UNDONE))
             elif os.path.exists(os.path.join(path, UNFINISHED)):
                 # It is renamed first: half removed and without its marker, it would pass for an old directory.
                 os.rename(path, _unused_name(directory, NEW))
-        for path in _directories_beside(directory, NEW):
+        for path in directories_beside(directory, NEW):
             shutil.rmtree(path, ignore_errors=True)
         os.unlink(os.path.join(directory, UNFINISHED))
 
@@ -172,7 +178,7 @@ def undo(directory: str, before: str, restore_others: Callable[[], None] = lambd
     with _locked(directory):
         undone = _unused_name(directory, UNDONE)
         try:
-            if not _is_undone(before):
+            if not is_undone(before):
                 _create_marker(directory, marker)
                 exchange(directory, before)
             restore_others()
@@ -210,14 +216,9 @@ def _remove_marker(directory: str, marker: str) -> None:
         os.unlink(os.path.join(directory, marker))
 
 
-def _is_undone(before: str) -> bool:
-    """Whether this DIR.before-TIME is in fact the recovered directory, because an undo has exchanged the two."""
-    return os.path.exists(os.path.join(before, UNDOING + suffix_of(before)))
-
-
 def interrupted_undo(directory: str) -> str | None:
     """The path of the recovered directory, if an undo has put the old one back, but has not finished."""
-    return next(filter(_is_undone, _directories_beside(directory, BEFORE)), None)
+    return next(filter(is_undone, directories_beside(directory, BEFORE)), None)
 
 
 def unreported(directory: str) -> str | None:
@@ -281,38 +282,6 @@ def _locked(directory: str) -> Iterator[None]:
             except OSError as error:
                 raise cannot("lock", path, error) from None
         yield
-
-
-def suffix_of(before: str) -> str:
-    """The end of an old directory's name, from BEFORE on."""
-    return before[before.rindex(BEFORE) :]
-
-
-def copies_before(directory: str) -> list[str]:
-    """The old versions of a directory, the latest first."""
-    paths = _directories_beside(directory, BEFORE)
-    return [path for path in paths if not (os.path.exists(os.path.join(path, UNFINISHED)) or _is_undone(path))]
-
-
-def copies_replaced(directory: str) -> list[str]:
-    """The old content of a mount point into which a recovered copy was copied back, the latest first."""
-    return [os.path.join(path, "data") for path in _directories_beside(directory, COPY, REPLACED)]
-
-
-def is_put_aside(name: str) -> bool:
-    """Whether a recovery has given the directory this name."""
-    return any(infix in name for infix in (NEW, BEFORE, UNDONE)) or name.endswith(REPLACED)
-
-
-def _directories_beside(directory: str, infix: str, end: str = "") -> list[str]:
-    """The directories beside it whose names have this `infix` before the time, the latest first."""
-    parent, name = os.path.split(os.path.realpath(directory))
-    pattern = re.compile(re.escape(name + infix) + r"\d{8}-\d{6}(-\d+)?" + re.escape(end))
-    try:
-        neighbours = sorted(filter(pattern.fullmatch, os.listdir(parent)), reverse=True)
-    except OSError:
-        return []
-    return [os.path.join(parent, neighbour) for neighbour in neighbours]
 
 
 def exchange(path: str, other: str) -> None:

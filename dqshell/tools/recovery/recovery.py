@@ -18,22 +18,21 @@ from dataclasses import dataclass, field
 from glob import glob
 
 from ...applications import Application
-from ...applications.facts import RecoveryFacts
+from ...applications.member_facts import RecoveryFacts
 from ...data_directory.configuration import StoredMember
 from ...data_directory.names import LOCK
-from ...data_directory.recovery import recover_log
+from ...data_directory.recovered_log import recover_log
+from ...node_data.inspection.app_files import belongs_to_app, new_app_files
+from ...node_data.inspection.losses import Losses
+from ...node_data.places.data_owner import INFO, is_of_this_machine, why_running
+from ...node_data.places.packed import MEMBER, PackedFolder
+from ...node_data.places.set_aside import UNREPORTED, copies_before, suffix_of
 from ...system.atomic_file import explained
 from ...wire.messages import SPARE
 from . import recover_directory
-from .app_files import belongs_to_app, new_app_files
-from .data_owner import INFO, is_of_this_machine, why_running
-from .losses import Losses
 from .new_machine import NewMachine
 from .node_directory import NodeDirectory, running
 from .other_members import MemberAnswers
-from .packed import PackedFolder
-from .recover_directory import UNREPORTED, suffix_of
-from .saved_member import MEMBER
 
 _log = logging.getLogger(__name__)
 
@@ -197,7 +196,7 @@ class Recovery:
         """Where the newest data stays as it was. That is known only once the target is written."""
         if self.source is not self.target:
             return os.path.abspath(self.source.shown)
-        return next(iter(recover_directory.copies_before(self.target.path)), "")
+        return next(iter(copies_before(self.target.path)), "")
 
     def texts(self) -> dict[str, str | None]:
         """The new content of the files of go-dqlite's app that change, by name; None for one that is removed."""

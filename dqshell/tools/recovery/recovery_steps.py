@@ -28,13 +28,13 @@ from shlex import quote
 
 from ...applications import PLAIN
 from ...applications.services import Service
+from ...node_data.inspection.app_files import address_line
+from ...node_data.places.data_owner import APP, BARE, CLUSTER, INFO, is_of_this_machine
+from ...node_data.places.packed import MEMBER
 from ...shell_command import shell_command
 from ...system.next_step import NextStep
 from ...wording import listed, plural
-from .app_files import address_line
-from .data_owner import APP, BARE, CLUSTER, INFO, is_of_this_machine
 from .recovery import Recovery
-from .saved_member import MEMBER
 
 
 def next_steps(recovery: Recovery) -> Iterator[NextStep]:

@@ -26,11 +26,10 @@ from typing import BinaryIO, cast
 
 from ... import applications
 from ...applications import PLAIN, Application
-from ...data_directory.files import Folder
-from .database_copies import DatabaseCopies
+from ...data_directory.folders import Folder
+from ...node_data.places.packed import MEMBER
+from ...node_data.sqlite_files.database_copies import DatabaseCopies
 from .member_flaws import Flaw, Grade, flaw_of, has_known_form, misfits, partner_of
-
-MEMBER = "member.tar.gz"
 
 _FORMAT_VERSION = 1
 _TEXTS = ("application", "address", "root", "owner")

@@ -4,7 +4,7 @@ import pytest
 
 from dqshell.cluster.membership.quorum_check import with_roll_calls
 from dqshell.cluster.planning.approval import Approval, ApprovalLapsed
-from dqshell.cluster.planning.differences import signs_of_another_cluster
+from dqshell.cluster.planning.member_differences import signs_of_another_cluster
 from dqshell.cluster.planning.plan import drain
 from dqshell.cluster.status.quorum import Member
 from dqshell.driver import SPARE, STANDBY, VOTER

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from dqshell import errors
-from dqshell.cluster.maintenance.rolling import state
-from dqshell.cluster.maintenance.rolling.run import RollingRestart
+from dqshell.cluster.maintenance.rolling import restart_record
+from dqshell.cluster.maintenance.rolling.rolling_restart import RollingRestart
 from dqshell.cluster.membership import change
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.plan import AssignStep, Plan
@@ -46,9 +46,9 @@ def test_a_resumed_run_waits_until_its_restarted_voter_follows(sim, monkeypatch,
     cluster = Lagging(sim, monkeypatch)
     admin = ClusterAdmin(cluster.target, sim.told, cluster.policy)
     _, members = admin.members()
-    earlier = state.new(members, [])
+    earlier = restart_record.new(members, [])
     earlier.restarted = [N2]
-    monkeypatch.setattr("dqshell.cluster.maintenance.rolling.run.resume", lambda *_: earlier)
+    monkeypatch.setattr("dqshell.cluster.maintenance.rolling.rolling_restart.resume", lambda *_: earlier)
     options = SimpleNamespace(wait=wait, is_dry_run=is_dry_run, checks=True, skips_absent=False)
     if seconds == cluster.seconds:
         assert set(RollingRestart(admin, members, [], options).schedule.drains) == {N1, N3}

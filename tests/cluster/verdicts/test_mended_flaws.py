@@ -24,9 +24,9 @@ from dqshell.driver.routing.member_releases import check_members, risk_of_anothe
 from dqshell.driver.sessions import large_loads
 from dqshell.errors import Error, Outcome
 from dqshell.errors.classes import EndangersServer
+from dqshell.node_data.inspection.inspect import check_format
 from dqshell.sqltext.statement import Statement
 from dqshell.tools.import_export.nul_texts import WholeTexts
-from dqshell.tools.recovery.inspect import check_format
 from dqshell.wire.messages import Failure
 from tests.cluster.views import voters
 from tests.driver.kinds import FLAWS

@@ -10,8 +10,8 @@ from dqshell.cluster.leadership.handover import TransferPlan
 from dqshell.cluster.membership.quorum_check import check_by_elections, with_elections
 from dqshell.cluster.planning.plan import ElectionsStep, Plan
 from dqshell.cluster.planning.policy import Policy
+from dqshell.cluster.status.cluster_view import View
 from dqshell.cluster.status.elections_result import ElectionsResult
-from dqshell.cluster.status.node import View
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target

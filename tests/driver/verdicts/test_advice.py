@@ -12,8 +12,8 @@ from dqshell.driver.quirks.releases import identify
 from dqshell.driver.quirks.write_lock import take_write_lock
 from dqshell.errors import Busy, Error
 from dqshell.errors.classes import interrupted
-from dqshell.output.report import explain_as_json
-from dqshell.sql.advice import for_a_script
+from dqshell.output.error_text import explain_as_json
+from dqshell.sql.input_advice import for_a_script
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
     BUSY,

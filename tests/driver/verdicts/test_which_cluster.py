@@ -4,7 +4,7 @@ from contextlib import closing, nullcontext
 
 import pytest
 
-from dqshell.cluster.status.probe import probe
+from dqshell.cluster.status.cluster_probe import probe
 from dqshell.cluster.status.target import Target
 from dqshell.commands.framework.kept_options import missing_options
 from dqshell.driver import SPARE, Connection, Limits, Listener, ServerInfo, Session

@@ -19,10 +19,10 @@ from typing import Any
 
 from dqshell.driver import Session
 from dqshell.errors import Error
+from dqshell.node_data.places.packed import PackedFolder
+from dqshell.node_data.replay.opened import open_moment
 from dqshell.sandbox.local import Sandbox
-from dqshell.tools.history.opened import open_moment
 from dqshell.tools.history.selection import entry_of
-from dqshell.tools.recovery.packed import PackedFolder
 from tests.conftest import LATENCY_MS, ROOT, running_sandbox
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.archive.recorded_node import log_at

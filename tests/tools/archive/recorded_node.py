@@ -8,10 +8,10 @@ from typing import Any
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.tools.history.log import Log, open_newest
-from dqshell.tools.history.opened import open_moment
+from dqshell.node_data.places.data_places import find_data
+from dqshell.node_data.replay.opened import open_moment
+from dqshell.node_data.replay.timed_log import Log, open_newest
 from dqshell.tools.history.selection import during
-from dqshell.tools.recovery.data_places import find_data
 from tests.data_directory.build import SIZE, Home, command, compress, segment, snapshot_data
 from tests.tools.history.recorded import Recorded, rows_of
 

@@ -16,8 +16,8 @@ import pytest
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.errors.classes import Cancelled
+from dqshell.node_data.places.packed import PackedFolder
 from dqshell.tools.archive.store import ArchiveStore
-from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.conftest import ROOT
 from tests.data_directory.build import flip
@@ -269,7 +269,7 @@ def test_what_is_older_is_removed_but_not_what_kept_moments_need(
     snapshots = files.snapshots()
     assert len(snapshots) > 2
     time = files.modified(snapshots[1].file)
-    monkeypatch.setattr("dqshell.commands.history.archive.time", lambda: time + 3600.0)
+    monkeypatch.setattr("dqshell.tools.archive.commands.time", lambda: time + 3600.0)
     assert copy(node, to, "--keep", "1h").code == 0
     assert files.snapshots() == snapshots[1:]
     check(node, to, first=snapshots[1].index)
@@ -395,7 +395,7 @@ def test_the_oldest_kept_moment_opens_if_a_segment_ends_with_it(
 ) -> None:
     node.fill(19)
     node.save(14)
-    monkeypatch.setattr("dqshell.commands.history.archive.time", lambda: 1e11)
+    monkeypatch.setattr("dqshell.tools.archive.commands.time", lambda: 1e11)
     assert copy(node, to, "--keep", "1h").code == 0
     assert rows_at(to, 20) == node.states[20]
 
@@ -440,7 +440,7 @@ def test_a_damaged_snapshot_does_not_replace_a_sound_one(
     node.save(21)
     path = node.path / f"{max(node.path.glob('snapshot*meta')).stem}{ending}"
     flip(path, path.stat().st_size // 2)
-    monkeypatch.setattr("dqshell.commands.history.archive.time", lambda: 1e11)
+    monkeypatch.setattr("dqshell.tools.archive.commands.time", lambda: 1e11)
     done = copy(node, to, "--keep", "1h")
     assert (done.code, done.stderr) == (1, Facts("damaged", path.name))
     check(node, to, first=20)

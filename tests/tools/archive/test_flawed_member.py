@@ -13,8 +13,9 @@ import pytest
 import yaml
 
 from dqshell import applications
+from dqshell.node_data.places.packed import MEMBER
 from dqshell.tools.recovery.member_flaws import flaw_of, misfits
-from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, lacking_files, read_member
+from dqshell.tools.recovery.saved_member import SavedFile, lacking_files, read_member
 from tests.config.machines import cluster_yaml, write
 from tests.facts import Facts
 from tests.tools.archive.test_member import ADDRESSES, ONE, TWO, Machine, pem_pair, sound_content, write_pair

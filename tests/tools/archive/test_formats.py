@@ -16,8 +16,8 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from dqshell.tools.recovery.packed import PackedFolder
-from dqshell.tools.recovery.packed_file import TimeMark, pack, read_head, unpack, unpack_as_needed
+from dqshell.node_data.places.packed import PackedFolder
+from dqshell.node_data.places.packed_file import TimeMark, pack, read_head, unpack, unpack_as_needed
 from tests.cli.program import within
 from tests.conftest import ROOT
 from tests.facts import Facts
@@ -137,7 +137,7 @@ def test_a_wrong_first_line_of_format_1_neither_ends_the_archive_nor_removes_it(
     last.write_bytes(last.read_bytes().replace(b" 2740419774\n", b" 2640419774\n"))
     snapshot.write_bytes(snapshot.read_bytes().replace(b" 1798267559.", b" 1098267559."))
     with pytest.MonkeyPatch.context() as patch:
-        for name in "commands.history.archive.time", "tools.archive.store.now":
+        for name in "tools.archive.commands.time", "tools.archive.store.now":
             patch.setattr(f"dqshell.{name}", lambda: 1798267600.0)
         assert within("archive", str(its_node), str(old), "--keep", "30d").code == 0
     assert [n_at(old, one) for one in ("500", "1036")] == ["497", "1031"]

@@ -15,11 +15,12 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from dqshell import applications
-from dqshell.commands.history.archive import _directory_state
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
+from dqshell.node_data.places.packed import MEMBER
+from dqshell.tools.archive.commands import _directory_state
 from dqshell.tools.recovery.other_members import MemberAnswers
-from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, read_member
+from dqshell.tools.recovery.saved_member import SavedFile, read_member
 from tests import certificates
 from tests.cli.program import Finished, within
 from tests.config import machines
@@ -111,7 +112,7 @@ class Machine:
 
 @pytest.fixture(autouse=True)
 def nobody_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.commands.recovery.recovery.ask_members", lambda *_: MemberAnswers())
+    monkeypatch.setattr("dqshell.tools.recovery.commands.recover_command.ask_members", lambda *_: MemberAnswers())
 
 
 @pytest.fixture

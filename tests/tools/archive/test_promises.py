@@ -9,9 +9,9 @@ from time import time
 
 import pytest
 
-from dqshell.data_directory.files import Folder
+from dqshell.data_directory.folders import Folder
+from dqshell.node_data.places.file_times import plausible
 from dqshell.tools.archive.retention import why_too_seldom
-from dqshell.tools.recovery.file_times import plausible
 from tests.cli.program import within
 from tests.data_directory.build import flip
 from tests.facts import Facts

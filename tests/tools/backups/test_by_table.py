@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.applications.kine_dangers import COLUMNS
 from dqshell.errors.classes import Cancelled, NoLeader
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.by_table.restore import TableLoader
-from dqshell.tools.kube.kine import COLUMNS
+from dqshell.tools.backups.by_table.table_restore import TableLoader
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.tools.backups.awkward import everything_in
@@ -171,7 +171,7 @@ def test_what_a_program_does_during_the_question_is_noticed(live, both_ways, mon
         live.change(sql)
         states.append(live.everything())
 
-    monkeypatch.setattr("dqshell.commands.data.restoring.confirm_for_database", answer_late)
+    monkeypatch.setattr("dqshell.tools.backups.commands.restoring.confirm_for_database", answer_late)
     assert live.restore("books").code == 7
     assert [live.everything()] == states
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from dqshell.driver.routing.leader import Search
+from dqshell.node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.unfinished import UNFINISHED_TABLE
 from tests.cli.program import within
 from tests.conftest import ClusterFactory
 from tests.facts import Facts

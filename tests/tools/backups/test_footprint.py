@@ -149,7 +149,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def site(nodes: Sandbox, files: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Site:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(second_look, "REACTION_WAIT_SECONDS", 0.0)
-    monkeypatch.setattr("dqshell.tools.backups.followers.ELECTION_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr("dqshell.node_data.copying.followers.ELECTION_TIMEOUT_SECONDS", 0.0)
     monkeypatch.setattr("dqshell.applications.DATABASES", ())  # or the name would be taken for that of Juju's
     check.readmit(nodes)
     check.on_leader(nodes, DATABASE, shop.fill, "make the tables")

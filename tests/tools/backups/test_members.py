@@ -6,10 +6,10 @@ from contextlib import closing
 import pytest
 
 from dqshell.driver import Connection, Session
+from dqshell.node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE
 from dqshell.output.console import Console
 from dqshell.output.wrapping import between_words
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.unfinished import UNFINISHED_TABLE
 from tests.cli.program import within
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.facts import Facts

@@ -14,15 +14,15 @@ from dqshell.driver.sessions.exactly_once.token import TABLE
 from dqshell.errors import Busy, Error, Outcome, Refused, TransactionLost
 from dqshell.errors.classes import LeadershipLost
 from dqshell.errors.facts import ExitCode
+from dqshell.node_data.copying.backup import back_up
+from dqshell.node_data.copying.dump import dump
 from dqshell.sandbox.local import Sandbox
+from dqshell.sql.loads import UsingTokens
 from dqshell.system.progress import ignore
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.backup import back_up
-from dqshell.tools.backups.dump import dump
 from dqshell.tools.backups.obstacles import check_restorable
 from dqshell.tools.backups.restore import plan
 from dqshell.tools.backups.sqlite_file import SqliteFile
-from dqshell.tools.import_export.importing.tokens import UsingTokens
 from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS, ClusterFactory
 from tests.driver.nodes import leader_of, leads, wait_until

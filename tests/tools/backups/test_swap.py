@@ -6,8 +6,8 @@ import pytest
 
 from dqshell.errors import Error
 from dqshell.errors.classes import Cancelled
-from dqshell.tools.backups import batches, loading, restore, row_order, staging
-from dqshell.tools.import_export.importing.tokens import UsingTokens
+from dqshell.sql.loads import UsingTokens
+from dqshell.tools.backups import batched_restore, loading, restore, row_order, staging
 from tests.aftermath.client import Client
 from tests.cli.program import within
 from tests.facts import Facts
@@ -56,7 +56,7 @@ def stop(node, *, cleans_up: bool):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(loading.BackupLoader, "finish", interrupt)
         if not cleans_up:
-            patch.setattr(batches.BatchedRestore, "_drop_staged", interrupt)
+            patch.setattr(batched_restore.BatchedRestore, "_drop_staged", interrupt)
             patch.setattr(UsingTokens, "__exit__", lambda *_: None)
             patch.setattr("dqshell.driver.Session._end_once", lambda *_: None)
         return dqshell(node, *FORCE, "new.db", "library")

@@ -11,9 +11,9 @@ from random import Random
 
 import pytest
 
+from dqshell.node_data.copying.backup import publish
 from dqshell.system.atomic_file import AtomicFile
 from dqshell.tools.backups import restore
-from dqshell.tools.backups.backup import publish
 from tests.cli.program import within
 from tests.conftest import ClusterFactory
 from tests.tools.backups.awkward import everything_in, make_awkward

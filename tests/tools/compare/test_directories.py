@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 from dqshell.errors import ProgrammingError
-from dqshell.tools.compare.directories import compare_directories
+from dqshell.node_data.places.data_places import DataPlace
+from dqshell.node_data.replay.timed_log import open_newest
 from dqshell.tools.compare.results import DIFFERS, SAME, UNKNOWN
-from dqshell.tools.history.log import open_newest
-from dqshell.tools.recovery.data_places import DataPlace
+from dqshell.tools.compare.stopped_nodes import compare_directories
 from tests.data_directory.build import Home, command, first_page
-from tests.tools.recovery.test_inspect import THREE, homes
+from tests.node_data.inspection.test_inspect import THREE, homes
 
 
 @pytest.fixture

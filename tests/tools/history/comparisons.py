@@ -24,8 +24,8 @@ from dqshell.cluster.status.lookup import connect_to_leader
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Network, Session
 from dqshell.errors import Error
+from dqshell.node_data.copying.dump import CopyOptions
 from dqshell.sandbox.local import Sandbox
-from dqshell.tools.backups.dump import CopyOptions
 from dqshell.tools.compare.comparison import NodeComparison
 from dqshell.tools.compare.results import DIFFERS, SAME
 from tests.conftest import UNHURRIED_MS, running_sandbox

@@ -8,8 +8,8 @@ from random import Random
 from struct import unpack_from
 from typing import Any
 
-from dqshell.tools.history.log import Log, open_log
-from dqshell.tools.recovery.data_places import DataPlace
+from dqshell.node_data.places.data_places import DataPlace
+from dqshell.node_data.replay.timed_log import Log, open_log
 from tests.data_directory.build import SIZE, Home, command, compress, snapshot_data
 
 type Rows = dict[str, dict[Any, dict[str, Any]]]

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from dqshell.tools.history.clock import EntryTime
+from dqshell.tools.history.entry_times import EntryTime
 from dqshell.tools.history.history import history
 from tests.cli.program import within
 from tests.conftest import ClusterFactory

@@ -12,12 +12,12 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from dqshell.data_directory.segments import Frames
+from dqshell.node_data.places.data_places import DataPlace
+from dqshell.node_data.places.packed import PackedFolder
+from dqshell.node_data.replay.moment import DatabasePages
+from dqshell.node_data.replay.timed_log import LogEvent, open_log
 from dqshell.tools.history.changes import SCHEMA, UNREADABLE
 from dqshell.tools.history.history import history
-from dqshell.tools.history.log import LogEvent, open_log
-from dqshell.tools.history.moment import DatabasePages
-from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, page
 from tests.tools.history.recorded import log_of, record, recorded_home
@@ -71,7 +71,7 @@ def test_an_index_with_long_keys_may_get_the_root_of_a_table(tmp_path: Path) -> 
 
 
 def test_a_page_that_was_skipped_replaces_one_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("dqshell.tools.history.moment._MAX_DIRTY_PAGES", 1)
+    monkeypatch.setattr("dqshell.node_data.replay.moment._MAX_DIRTY_PAGES", 1)
     with closing(DatabasePages()) as pages:
         pages.keep({2: page(1)})
         pages.defer(LogEvent(2, 1, Frames("library", SIZE, [2], 0)), lambda *_: page(2))

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from dqshell.errors.classes import Cancelled
+from dqshell.node_data.replay.btree import Cell
+from dqshell.node_data.replay.page_schema import TableDecoder
 from dqshell.system import interrupts
-from dqshell.tools.history.btree import Cell
 from dqshell.tools.history.changes import SCHEMA, UNKNOWN, UNREADABLE
 from dqshell.tools.history.history import HistoryEntry, history
-from dqshell.tools.history.schema import TableDecoder
 from tests.data_directory.build import Home, compress, snapshot_data
 from tests.facts import Facts
 from tests.tools.history.recorded import Rows, log_of, record, recorded_home

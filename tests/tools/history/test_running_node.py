@@ -8,12 +8,12 @@ import pytest
 
 from dqshell.driver import Listener, Session
 from dqshell.errors import Error
+from dqshell.node_data.places.data_places import DataPlace
+from dqshell.node_data.replay.opened import open_moment, session_on
+from dqshell.node_data.replay.timed_log import Log, open_log
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.history.changes import UNKNOWN
 from dqshell.tools.history.history import history
-from dqshell.tools.history.log import Log, open_log
-from dqshell.tools.history.opened import open_moment, session_on
-from dqshell.tools.recovery.data_places import DataPlace
 from tests.conftest import LATENCY_MS, reserved_ports
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.history.recorded import SCHEMA, random_transaction

@@ -15,11 +15,11 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from dqshell.node_data.places.data_places import find_data
+from dqshell.node_data.replay.page_schema import TableDecoder
 from dqshell.tools.history.changes import UNREADABLE
 from dqshell.tools.history.history import HistoryEntry
-from dqshell.tools.history.schema import TableDecoder
 from dqshell.tools.history.selection import HiddenEntries, Selection
-from dqshell.tools.recovery.data_places import find_data
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, compress, snapshot_data
 from tests.tools.history.recorded import SCHEMA, Recorded, on_an_extra_table, random_transaction
@@ -177,7 +177,7 @@ def compare(path: Path, seed: int, most_texts: int) -> int:
 def use_small_limits(patch: pytest.MonkeyPatch) -> None:
     patch.setattr("dqshell.tools.history.history._PAGES_PER_ENTRY", 10**6)  # follow each table
     patch.setattr("dqshell.tools.history.history._LARGE_STEP_CHANGES", 4)
-    patch.setattr("dqshell.tools.history.moment._MAX_DIRTY_PAGES", 20)
+    patch.setattr("dqshell.node_data.replay.moment._MAX_DIRTY_PAGES", 20)
 
 
 @pytest.mark.slow

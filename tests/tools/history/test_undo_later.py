@@ -5,13 +5,13 @@ from unittest.mock import Mock
 
 import pytest
 
+from dqshell.node_data.places.data_places import DataPlace
+from dqshell.node_data.places.packed import PackedFolder
+from dqshell.node_data.replay.timed_log import open_log
 from dqshell.tools.history import changes
 from dqshell.tools.history.changes import Change
 from dqshell.tools.history.history import history
-from dqshell.tools.history.log import open_log
 from dqshell.tools.history.undo import checks, later
-from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.packed import PackedFolder
 from tests.cli.program import within
 from tests.data_directory.build import command, compress, first_page, snapshot_data
 from tests.facts import Facts

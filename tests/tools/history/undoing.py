@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from dqshell.data_directory.configuration import encode_configuration
 from dqshell.data_directory.segments import BARRIER, COMMAND, CONFIGURATION
-from dqshell.tools.history.opened import write_moment
+from dqshell.node_data.replay.opened import write_moment
+from dqshell.tools.history.undo.net_changes import read_undone
 from dqshell.tools.history.undo.rehearsal import partial_undo
-from dqshell.tools.history.undo.rows import read_undone
-from dqshell.tools.history.undo.script import write_script
+from dqshell.tools.history.undo.undo_script import write_script
 from tests.cli.program import within
 from tests.data_directory.build import ONE, SIZE, command, compress, segment, snapshot_data
 from tests.facts import Facts

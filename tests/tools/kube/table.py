@@ -8,8 +8,8 @@ from datetime import UTC, datetime
 from functools import cache
 from typing import Any
 
+from dqshell.tools.kube.object_values import decode
 from dqshell.tools.kube.protobuf import encode_field
-from dqshell.tools.kube.values import decode
 from tests.tools.kube.generate_types import TABLE
 
 SCHEMA = (

@@ -9,10 +9,10 @@ import shlex
 
 import pytest
 
-from dqshell.cluster.status.node import View
+from dqshell.cluster.status.cluster_view import View
 from dqshell.errors.classes import Cancelled
-from dqshell.tools.kube.health import health_findings
-from dqshell.tools.kube.values import decode
+from dqshell.tools.kube.kine_findings import health_findings
+from dqshell.tools.kube.object_values import decode
 from dqshell.tools.kube.writing import plans, second_look
 from dqshell.tools.kube.writing.restoration import restoration
 from dqshell.tools.kube.writing.volumes import policy_advice

@@ -10,8 +10,8 @@ import pytest
 
 from dqshell.errors.classes import Cancelled
 from dqshell.output.console import Console
+from dqshell.tools.kube.object_values import decode, dig
 from dqshell.tools.kube.protobuf import encode_field
-from dqshell.tools.kube.values import decode, dig
 from dqshell.tools.kube.writing import second_look, statements
 from tests.facts import Facts
 from tests.tools.kube.memory import with_json

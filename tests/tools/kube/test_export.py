@@ -12,8 +12,8 @@ import pytest
 import yaml
 
 from dqshell.cli.main import run
-from dqshell.tools.kube.catalog import LAST_APPLIED
 from dqshell.tools.kube.etcd import Etcd
+from dqshell.tools.kube.served_resources import LAST_APPLIED
 from tests.certificates import make
 from tests.facts import Facts
 from tests.limits import LIMIT

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.applications import kine_dangers
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from dqshell.sql.script import FAILED_UNDO
 from dqshell.sqltext.statement import Statement
-from dqshell.tools.kube import guards
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory
 from tests.repl.terminal import ENTER, Terminal
@@ -25,14 +25,14 @@ def _sql(live: Running, *words: str, stdin: str = "") -> Finished:
 @pytest.mark.parametrize(
     ("sql", "danger"),
     [
-        ("DELETE FROM kine WHERE name LIKE 'gap-%'", guards.DELETES),
-        ('with old as (select 1) delete /* x */ from main."KINE" where id in old', guards.DELETES),
-        ("DROP TABLE IF EXISTS [kine]", guards.DELETES),
-        ("UPDATE OR IGNORE kine SET value = NULL", guards.REWRITES),
-        ("REPLACE INTO kine SELECT * FROM saved", guards.REWRITES),
-        ("INSERT OR REPLACE INTO kine(id) VALUES (1)", guards.REWRITES),
-        ("INSERT INTO kine(id) VALUES (1) ON CONFLICT DO UPDATE SET lease = 1", guards.REWRITES),
-        ("ALTER TABLE kine RENAME TO old", guards.REWRITES),
+        ("DELETE FROM kine WHERE name LIKE 'gap-%'", kine_dangers.DELETES),
+        ('with old as (select 1) delete /* x */ from main."KINE" where id in old', kine_dangers.DELETES),
+        ("DROP TABLE IF EXISTS [kine]", kine_dangers.DELETES),
+        ("UPDATE OR IGNORE kine SET value = NULL", kine_dangers.REWRITES),
+        ("REPLACE INTO kine SELECT * FROM saved", kine_dangers.REWRITES),
+        ("INSERT OR REPLACE INTO kine(id) VALUES (1)", kine_dangers.REWRITES),
+        ("INSERT INTO kine(id) VALUES (1) ON CONFLICT DO UPDATE SET lease = 1", kine_dangers.REWRITES),
+        ("ALTER TABLE kine RENAME TO old", kine_dangers.REWRITES),
         ("INSERT INTO kine(name) VALUES ('UPDATE')", None),
         ("DELETE FROM saved WHERE id IN (SELECT id FROM kine)", None),
         ("CREATE TABLE saved AS SELECT * FROM kine", None),
@@ -40,8 +40,8 @@ def _sql(live: Running, *words: str, stdin: str = "") -> Finished:
         ("DELETE", None),
     ],
 )
-def test_statements_that_kubernetes_does_not_notice(sql: str, danger: guards.Danger | None) -> None:
-    assert guards.unnoticed(Statement(sql)) is danger
+def test_statements_that_kubernetes_does_not_notice(sql: str, danger: kine_dangers.Danger | None) -> None:
+    assert kine_dangers.unnoticed(Statement(sql)) is danger
 
 
 def test_a_script_that_deletes_rows_is_warned_once_and_goes_on(live: Running) -> None:
@@ -61,7 +61,7 @@ def test_a_script_that_deletes_rows_is_warned_once_and_goes_on(live: Running) ->
     ],
 )
 def test_a_write_transaction_is_warned_of(live: Running, words: list[str]) -> None:
-    assert _sql(live, *words).stderr.count(guards.LOCKS.what) == 1
+    assert _sql(live, *words).stderr.count(kine_dangers.LOCKS.what) == 1
 
 
 def test_reading_and_new_rows_get_no_warning_and_scripts_get_the_bytes(live: Running) -> None:
@@ -89,7 +89,7 @@ def test_restore_over_kubernetes_warns_before_it_asks(live: Running, file: File)
 
 def test_an_import_is_warned_of(live: Running) -> None:
     words = ["import", live.session.database, "-", "--table", "kine", "-f", "csv", "-H"]
-    assert guards.LOCKS.what in within(*live.servers, *words, stdin="name,create_revision\nx,0\n").stderr
+    assert kine_dangers.LOCKS.what in within(*live.servers, *words, stdin="name,create_revision\nx,0\n").stderr
 
 
 @pytest.mark.slow

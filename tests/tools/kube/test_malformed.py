@@ -7,7 +7,7 @@ import pytest
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
 from dqshell.tools.kube.writing.draft import Draft
-from dqshell.tools.kube.writing.references import claim_of, references_of, volume_of
+from dqshell.tools.kube.writing.object_references import claim_of, references_of, volume_of
 from dqshell.tools.kube.writing.restoration import restoration
 from dqshell.tools.kube.writing.steps import policy_of
 from tests.facts import Facts

@@ -8,7 +8,7 @@ import pytest
 from dqshell.errors import Refused
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
-from dqshell.tools.kube.writing.references import references_of
+from dqshell.tools.kube.writing.object_references import references_of
 from dqshell.tools.kube.writing.steps import WriteAction
 from dqshell.tools.kube.writing.volumes import policy_advice
 from tests.facts import Facts

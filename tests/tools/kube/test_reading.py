@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from dqshell.cluster.status.node import View
-from dqshell.commands.kube.history import _old_and_new
+from dqshell.cluster.status.cluster_view import View
 from dqshell.driver import Session
 from dqshell.tools.kube import kine
-from dqshell.tools.kube.changes import FieldDifference
-from dqshell.tools.kube.health import health_findings
+from dqshell.tools.kube.commands.object_history import _old_and_new
+from dqshell.tools.kube.kine_findings import health_findings
+from dqshell.tools.kube.object_changes import FieldDifference
 from dqshell.tools.kube.protobuf import encode_field
 from tests.cli.program import Running as Program
 from tests.cli.program import command, surroundings, within

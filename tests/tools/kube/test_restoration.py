@@ -3,8 +3,8 @@
 import pytest
 
 from dqshell.errors import Error, Refused
+from dqshell.tools.kube.object_values import decode
 from dqshell.tools.kube.protobuf import encode_field
-from dqshell.tools.kube.values import decode
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState, is_derived
 from dqshell.tools.kube.writing.draft import deletion

@@ -9,7 +9,7 @@ import pytest
 from dqshell import applications
 from dqshell.tools.kube.kine import Kine, SessionKine
 from dqshell.tools.kube.sources import open_source
-from dqshell.tools.kube.stall import stalled_watch
+from dqshell.tools.kube.stalled_watch import stalled_watch
 from tests.cli.program import within
 from tests.facts import Facts
 from tests.tools.kube.conftest import File, Running

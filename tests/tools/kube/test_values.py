@@ -10,11 +10,11 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from dqshell.tools.kube import printing, values
-from dqshell.tools.kube.changes import differences, writer
+from dqshell.tools.kube import object_values, printing
+from dqshell.tools.kube.object_changes import differences, writer
+from dqshell.tools.kube.object_values import Encrypted, decode, label
 from dqshell.tools.kube.protobuf import Undecodable, encode_field
-from dqshell.tools.kube.soundness import Soundness
-from dqshell.tools.kube.values import Encrypted, decode, label
+from dqshell.tools.kube.value_check import Soundness
 from dqshell.tools.kube.writing.declared import POLICY, ObjectState
 from dqshell.tools.kube.writing.editing import FINALIZERS, with_field, with_field_of, without_deletion
 from tests.tools.kube.memory import as_json
@@ -51,7 +51,7 @@ HEAD = b'{"apiVersion":"v","kind":"W","metadata":{},"spec":'
 
 @pytest.mark.parametrize("found", [POD, WIDGET])
 def test_an_object_comes_out_as_it_was(found: dict[str, Any]) -> None:
-    assert decode(encode(found)) == values.DecodedObject(found, "")
+    assert decode(encode(found)) == object_values.DecodedObject(found, "")
 
 
 def test_cbor() -> None:
@@ -59,7 +59,7 @@ def test_cbor() -> None:
 
 
 def test_unknown_fields_and_kinds_are_reported_each_time() -> None:
-    reader = values.ValueDecoder()
+    reader = object_values.ValueDecoder()
     for _ in range(2):
         assert "field number 99 of Pod" in reader.decode(encode(POD, encode_field(99, b"new"))).lacks
     found = decode(envelope("new.k8s.io/v1", "Thing", encode_field(1, encode_field(1, b"a")) + encode_field(2, b"")))

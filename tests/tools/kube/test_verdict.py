@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from dqshell.commands.kube import top
 from dqshell.errors import Error
 from dqshell.tools.kube import current_values, verdict
+from dqshell.tools.kube.commands import top
+from dqshell.tools.kube.object_values import decode
 from dqshell.tools.kube.protobuf import encode_field
-from dqshell.tools.kube.soundness import Soundness
-from dqshell.tools.kube.values import decode
+from dqshell.tools.kube.value_check import Soundness
 from tests.facts import Facts
 from tests.tools.kube.conftest import File, Kubernetes, Running
 from tests.tools.kube.table import BEGUN, ENCRYPTED, encode, envelope, lease, managed, stamp, terminating, thing

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from dqshell.commands.kube import write
 from dqshell.driver import Session
 from dqshell.errors.classes import ConnectionLost, NotLeader
 from dqshell.output.console import Console
 from dqshell.sandbox.local import Sandbox
+from dqshell.tools.kube.commands import write
 from dqshell.tools.kube.writing import statements
 from tests.cli.program import Finished, within
 from tests.conftest import STEADY_LATENCY_MS, ClusterFactory

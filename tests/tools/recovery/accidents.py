@@ -10,8 +10,8 @@ import shutil
 from pathlib import Path
 from random import Random
 
-from dqshell.data_directory.contents import read_contents
-from dqshell.data_directory.files import Folder
+from dqshell.data_directory.file_entries import read_contents
+from dqshell.data_directory.folders import Folder
 from dqshell.data_directory.segments import encode_frames, encode_segment, read_command
 from tests.tools.recovery.real_directories import DATABASE, Directories
 

@@ -19,8 +19,8 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory, mkdtemp
 
-from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.inspect import Inspection, inspect
+from dqshell.node_data.inspection.inspect import Inspection, inspect
+from dqshell.node_data.places.data_places import DataPlace
 from tests.cli.program import within
 from tests.conftest import reserved_ports
 from tests.tools.recovery.accidents import DETECTABLE, HARMLESS, KINDS, TRACEABLE, Accidents

@@ -2,12 +2,12 @@
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
 from dqshell.data_directory.damage import FileFinding, LeftOut, LostEntries
-from dqshell.data_directory.description import DataDirectory, LogPosition, Snapshot
-from dqshell.data_directory.files import Folder
+from dqshell.data_directory.directory_content import DataDirectory, LogPosition, Snapshot
+from dqshell.data_directory.folders import Folder
 from dqshell.data_directory.log import Segment
 from dqshell.data_directory.misplaced import NEWER
 from dqshell.driver import VOTER
-from dqshell.tools.recovery.diagnosis import ODD_ENTRY, WRONG_PAGES
+from dqshell.node_data.inspection.diagnosis import ODD_ENTRY, WRONG_PAGES
 
 
 def address(id):

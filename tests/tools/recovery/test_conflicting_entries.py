@@ -3,10 +3,10 @@ from pathlib import Path
 import pytest
 
 from dqshell.data_directory.configuration import encode_configuration
-from dqshell.data_directory.description import DataDirectory
+from dqshell.data_directory.directory_content import DataDirectory
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION
-from dqshell.tools.recovery.data_places import DataPlace
-from dqshell.tools.recovery.inspect import compare, find_odd_entries, inspect
+from dqshell.node_data.inspection.inspect import compare, find_odd_entries, inspect
+from dqshell.node_data.places.data_places import DataPlace
 from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from tests.data_directory.build import Database, Home, segment

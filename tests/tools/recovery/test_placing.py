@@ -12,10 +12,11 @@ from unittest.mock import patch
 
 import pytest
 
-from dqshell.tools.recovery.data_places import find_data
+from dqshell.node_data.places.data_places import find_data
+from dqshell.node_data.places.packed import MEMBER
 from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.other_members import MemberAnswers
-from dqshell.tools.recovery.saved_member import MEMBER, SavedFile, SavedMember
+from dqshell.tools.recovery.saved_member import SavedFile, SavedMember
 from tests.cli.program import Finished, within
 from tests.config.machines import write
 from tests.conftest import ClusterFactory
@@ -45,7 +46,7 @@ def own_mounts() -> Iterator[None]:
 @pytest.fixture
 def lxd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
     """An archive with the keys, and a machine on which LXD was installed again."""
-    monkeypatch.setattr("dqshell.commands.recovery.recovery.ask_members", lambda *_: MemberAnswers())
+    monkeypatch.setattr("dqshell.tools.recovery.commands.recover_command.ask_members", lambda *_: MemberAnswers())
     (top := tmp_path / "it's [a] $path").mkdir()
     machine = Machine(top, "lxd", "nodes", "nodes_roles")
     write(machine.home, "server.key", "former")

@@ -13,18 +13,12 @@ import pytest
 
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.data_directory.directory import read_directory
-from dqshell.data_directory.recovery import recover_log
+from dqshell.data_directory.recovered_log import recover_log
 from dqshell.errors import Error, Interrupted, Outcome, Refused
 from dqshell.errors.classes import Cancelled
+from dqshell.node_data.places.set_aside import UNFINISHED, copies_before
 from dqshell.tools.recovery import recover_directory
-from dqshell.tools.recovery.recover_directory import (
-    UNFINISHED,
-    copies_before,
-    interrupted_undo,
-    put_back,
-    replace,
-    undo,
-)
+from dqshell.tools.recovery.recover_directory import interrupted_undo, put_back, replace, undo
 from tests.data_directory.build import Home
 from tests.small_disk import small_disk
 

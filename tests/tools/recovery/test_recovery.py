@@ -10,7 +10,7 @@ import yaml
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION, encode_frames
-from dqshell.tools.recovery.data_places import DataPlace
+from dqshell.node_data.places.data_places import DataPlace
 from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from tests.cli.program import within

@@ -7,19 +7,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from dqshell.cluster.status.node import Node
+from dqshell.cluster.status.cluster_view import Node
 from dqshell.data_directory.configuration import StoredMember
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
 from dqshell.errors import Error
 from dqshell.errors.facts import ExitCode
+from dqshell.node_data.places.data_owner import APP, BARE, Owner
+from dqshell.node_data.places.packed import MEMBER, PackedFolder
 from dqshell.tools.recovery import node_directory, planning, recovery
-from dqshell.tools.recovery.data_owner import APP, BARE, Owner
 from dqshell.tools.recovery.node_directory import NodeDirectory
 from dqshell.tools.recovery.other_members import MemberAnswers
-from dqshell.tools.recovery.packed import PackedFolder
 from dqshell.tools.recovery.planning import plan_lines
 from dqshell.tools.recovery.recovery_steps import next_steps
-from dqshell.tools.recovery.saved_member import MEMBER
 from tests.config.machines import MICROK8S
 from tests.facts import Facts
 from tests.tools.recovery.described import BAD_PAGES, address, damaged, log, members, snapshot, unreadable_until

@@ -31,18 +31,18 @@ from ...planning import drain_records
 from ...planning import plan as plans
 from ...planning.approval import Approval, Assumptions
 from ...planning.choice import best_leader, leader_class, possible_leaders
-from ...planning.differences import DifferenceKind
+from ...planning.member_differences import DifferenceKind
 from ...planning.plan import Members, Plan, TransferStep
 from ...planning.policy import FORMER_LEADER
 from ...planning.remedy import remedy
-from ...readiness.application import wait_until_online
+from ...readiness.application_return import wait_until_online
 from ...status.absences import how_a_vote_returns
 from ...status.elections_result import IF_CUT_OFF
 from ...status.quorum import Member, QuorumState
 from ...status.stall import probe_for_cure
 from ..drain import check_certain, perhaps_shutting_down
 from ..undrain import Undrain, has_lent_vote
-from .state import RunState, TurnPhase
+from .restart_record import RunState, TurnPhase
 
 # Seconds for a new stand-by to get its first data; until then, it looks like a wiped node.
 _FIRST_DATA_WAIT_SECONDS = 3.0

@@ -1,8 +1,8 @@
 """Restart one node, or ask the user to, and wait for the restart. Each step is recorded in the state file.
 
-This is the middle of a node's turn in a rolling restart (see run.py). The node is drained, so it has a drain marker: a
-special weight, which it forgets when it restarts. The exit code of a command such as `ssh ... reboot` says little, so
-the loss of that marker is what proves the restart (see RestartWatch):
+This is the middle of a node's turn in a rolling restart (see rolling_restart.py). The node is drained, so it has a
+drain marker: a special weight, which it forgets when it restarts. The exit code of a command such as `ssh ... reboot`
+says little, so the loss of that marker is what proves the restart (see RestartWatch):
 
     begin        checks that the marker is there, and saves the phase RESTARTING
     run_command  starts the user's command, if there is one
@@ -26,7 +26,7 @@ from ....system.deadline import Deadline
 from ...planning.drain_records import DrainRecord
 from ...status.drain_marker import DrainMarker, read_marker
 from .command import may_have_worked, process_identity, running_pid, start_command
-from .state import RunState, Turn, TurnPhase
+from .restart_record import RunState, Turn, TurnPhase
 
 _log = logging.getLogger(__name__)
 

@@ -33,10 +33,10 @@ from ....wording import ago, listed
 from ...planning import drain_records
 from ...planning.plan import Members
 from ...status.quorum import Member
-from . import state as states
+from . import restart_record as states
 from .command import running_pid
-from .options import RollingOptions
-from .state import AGENT, RunState, Turn, TurnPhase, why_start_over
+from .restart_options import RollingOptions
+from .restart_record import AGENT, RunState, Turn, TurnPhase, why_start_over
 
 _RECENT_RUN_SECONDS = 600.0  # for which a run that starts over relies on what the earlier one knew about the leaders
 

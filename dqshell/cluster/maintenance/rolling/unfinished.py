@@ -14,7 +14,7 @@ from ....wording import ago
 from ...planning import drain_records
 from ...planning.drain_records import DrainRecord
 from ...status.quorum import DRAINED_WEIGHT, Member
-from .state import AGENT, RunState, is_running, readable, why_start_over
+from .restart_record import AGENT, RunState, is_running, readable, why_start_over
 
 _SUDO_WITH_AGENT = f"sudo --preserve-env={AGENT}"
 _MAX_REBOOT_SECONDS = 3600.0  # a drained node that is down for longer may be gone for good

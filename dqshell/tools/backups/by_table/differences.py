@@ -21,8 +21,8 @@ from typing import Any, NamedTuple
 
 from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import CHANGING_ACTIONS, ForeignKey, Query, SchemaReader
-from .choice import count_rows
-from .references import VALUES_PER_QUERY, FoldedReference, Values, literal
+from .chosen_tables import count_rows
+from .dangling_keys import VALUES_PER_QUERY, FoldedReference, Values, literal
 
 _MIN_ROWS_PER_QUERY = 1000
 _MAX_QUERIES_PER_TABLE = 50  # with OFFSET, each query steps over the rows of all earlier queries

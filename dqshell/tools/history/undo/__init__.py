@@ -12,16 +12,16 @@ line of its own, ending with "-- in doubt", which a user who knows better can re
 A partial undo can also *merge* a row: if a later entry has changed only the email of user 7, the role is set back, and
 the new email stays.
 
-    rows            the net changes of the undone transactions
+    net_changes     the net changes of the undone transactions
     current_schema  the tables as they are at the end of the log: keys, foreign keys, and what triggers write to
     later           what the other entries have changed, up to the end of the log, and which of them are undos
     identity        whether a key still means the same row
     merges          which rows a partial undo may merge
     terms           the SQL for one row: its name, its key, its values
     checks          the conditions under which a row cannot be undone, also because of its parent rows
-    plan            what the script creates, drops and changes, and in which order
-    script          the statements
-    result          the statements that check that the rows have their old values, and that no others have changed
+    undo_plan       what the script creates, drops and changes, and in which order
+    undo_script     the statements
+    result_checks   the statements that check that the rows have their old values, and that no others have changed
     findings        the statements that record failed checks, and commit or roll back
     rehearsal       tries a script on a copy of the database, to know what to advise if it fails
 """

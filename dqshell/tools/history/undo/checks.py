@@ -17,26 +17,25 @@ then. A row `is_replaced` if they deleted it, and gave its key to another row. A
 
 A `Check` with the condition "1", which is the default, always applies. A check is *uncertain* if the log cannot tell
 whether an id still means the same row (identity.py). A row is *merged* if a partial undo sets back only some of its
-columns, and keeps later changes of the others (merges.py). script.py turns the checks into statements.
+columns, and keeps later changes of the others (merges.py). undo_script.py turns the checks into statements.
 """
 
 import re
 from collections.abc import Iterator, Sequence
 
 from ....render.literals import expression, identifier
-from ....render.values import sanitize
+from ....render.value_text import sanitize
 from ....sqltext.quoting import fold
 from ....wire.values import Value
 from ....wording import plural
 from ..changes import Fields
-from ..clock import time_of
+from ..entry_times import time_of
 from ..selection import application_of
 from .current_schema import CurrentTable, Reference
 from .findings import Check
 from .identity import may_be_another, possible_id_reuse
 from .merges import MergeFinder, is_merged
-from .plan import UndoPlan
-from .rows import UndoneRow
+from .net_changes import UndoneRow
 from .terms import (
     exists,
     has_key,
@@ -51,6 +50,7 @@ from .terms import (
     matches,
     values_of,
 )
+from .undo_plan import UndoPlan
 
 _REFERRING = re.compile(r"(id|key|ref|_by|owner|parent)$")  # names of columns that probably refer to a row
 
@@ -169,7 +169,7 @@ class Checks:
             is_key = tuple(unique) == table.keys and set(unique.values()) == {"BINARY"}  # see `_check_as_left`
             if values is None or is_key or values == values_of(row.after, unique):
                 continue
-            # If a row that is undone has the value now, it gives it up in time (see plan.py).
+            # If a row that is undone has the value now, it gives it up in time (see undo_plan.py).
             if holders := self._rows_with(table.name, tuple(unique), values, after=True):
                 self._depend(row, holders)
                 continue

@@ -16,6 +16,10 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from ....errors import Error
+from ....node_data.replay.opened import FileNode, open_moment
+from ....node_data.replay.page_schema import OLD_SQLITE
+from ....node_data.replay.timed_log import Log
+from ....node_data.sqlite_files.soundness import is_damaged_page
 from ....render.literals import expression
 from ....sqltext.assignments import assignments
 from ....sqltext.definition import Definition, conflict_actions
@@ -23,11 +27,7 @@ from ....sqltext.quoting import fold, quoted
 from ....sqltext.schema import SchemaReader
 from ....sqltext.triggers import Trigger
 from ....wire.values import Value
-from ...recovery.soundness import is_damaged_page
 from ..changes import Fields
-from ..log import Log
-from ..opened import FileNode, open_moment
-from ..schema import OLD_SQLITE
 
 _WRITES = sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE, sqlite3.SQLITE_DELETE
 # The first of these that a declared type contains decides its affinity (https://sqlite.org/datatype3.html).

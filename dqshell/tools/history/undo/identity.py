@@ -30,11 +30,11 @@ from collections.abc import Iterable, Sequence
 from ....render.literals import identifier
 from ....wire.values import Value
 from ..changes import Change, Fields
-from ..clock import time_of
+from ..entry_times import time_of
 from .current_schema import CurrentDatabase, CurrentTable, Reference
 from .findings import Check
 from .later import LaterEntries, LaterTable
-from .rows import UndoneRow
+from .net_changes import UndoneRow
 from .terms import key_of, loosely, values_of, without
 
 

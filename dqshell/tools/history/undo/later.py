@@ -23,17 +23,17 @@ from collections.abc import Callable, Container, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from ....data_directory.header import AUTO_VACUUM_OFFSET, CHANGE_COUNTER_OFFSET, FREE_LIST_OFFSET
+from ....node_data.places.packed import PackedFolder
+from ....node_data.replay.moment import Moment
+from ....node_data.replay.opened import FileNode
+from ....node_data.replay.timed_log import Log, LogEvent, schema_changes
+from ....node_data.sqlite_files.unfinished_restore import staged_among
 from ....wire.values import Value
-from ...backups.unfinished import staged_among
-from ...recovery.packed import PackedFolder
 from ..changes import DELETE, INSERT, SCHEMA, UNKNOWN, UNREADABLE, Change, Fields, Key, changed_columns
 from ..history import history
-from ..log import Log, LogEvent, schema_changes
-from ..moment import Moment
-from ..opened import FileNode
 from ..trees import Trees
 from .current_schema import CurrentDatabase, Reference, find_trigger_columns, open_copy
-from .rows import UndoneChanges, UndoneRow, identity_of
+from .net_changes import UndoneChanges, UndoneRow, identity_of
 from .terms import loosely, values_of
 
 type _Step = tuple[int, Change]  # with its entry

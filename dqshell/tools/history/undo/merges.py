@@ -25,15 +25,15 @@ from typing import NamedTuple
 
 from ....render.literals import identifier
 from ....wording import counted
+from ..change_lines import masked, shown_value
 from ..changes import UPDATE, Change, changed_columns
-from ..lines import masked, shown_value
 from ..selection import application_of
 from .current_schema import CurrentTable
 from .findings import Check
 from .identity import natural_keys
-from .plan import UndoPlan
-from .rows import UndoneRow
+from .net_changes import UndoneRow
 from .terms import exists, has_key, has_values, is_as_left, is_row, key_of, label, only, values_of
+from .undo_plan import UndoPlan
 
 _MAX_SHOWN_VALUES = 4  # of the columns that would be set back, and again of the others
 

@@ -16,12 +16,12 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
+from ....node_data.replay.timed_log import Log, open_rest
 from ....sqltext.statement import statements
 from ....system.interrupts import raise_if_interrupted
-from ..log import Log, open_rest
 from .current_schema import open_copy
-from .rows import UndoneChanges
-from .script import IN_DOUBT, UndoScript, write_script
+from .net_changes import UndoneChanges
+from .undo_script import IN_DOUBT, UndoScript, write_script
 
 _OUTDATED = "If the database has changed since the SQL was generated, generate it again from the leader's directory."
 # It names no command that removes all these lines, because each row needs its own decision.

@@ -18,7 +18,7 @@ from ....sqltext.quoting import text_literal
 from ....wire.values import Value
 from ..changes import Fields
 from .current_schema import CurrentTable
-from .rows import UndoneRow
+from .net_changes import UndoneRow
 
 _TYPES: dict[type, str] = {int: "integer", float: "real", str: "text"}  # as SQL's typeof() names them
 

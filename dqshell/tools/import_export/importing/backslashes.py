@@ -21,11 +21,11 @@ from itertools import repeat
 
 from ....driver.bulk.pack import Pack
 from ....errors import DataError, InterfaceError
-from ....render.values import MarkedText
-from .delimited import DelimitedRecords, Separators
-from .plan import FileForm
-from .records import Readable, Record, RecordsInLines, blocks, count_misfits, text_of
-from .source import Text
+from ....render.value_text import MarkedText
+from .delimited_records import DelimitedRecords, Separators
+from .file_records import Readable, Record, RecordsInLines, blocks, count_misfits, text_of
+from .import_plan import FileForm
+from .import_source import Text
 
 type Reader = Callable[[Readable], RecordsInLines]
 

@@ -19,7 +19,7 @@ from ....sql.cost.table_sizes import MAX_COUNTED_ROWS, counting, table_rows
 from ....sqltext.quoting import quoted, text_literal
 from ....system import clock
 from ....wire.values import Value
-from .table import TargetTable
+from .target_table import TargetTable
 
 _MIN_ROWS = 1000  # fewer rows are not worth the queries about the table
 _MAX_GROWN_ROWS, _MAX_GROWN_BYTES = 250_000, 12 << 20  # a batch stays in our memory until it is committed

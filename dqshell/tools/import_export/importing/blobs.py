@@ -9,10 +9,10 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from ....errors import DataError, InterfaceError
-from ....render.values import MarkedText
+from ....render.value_text import MarkedText
 from ....wire.values import Value
-from .plan import ImportPlan
-from .table import TargetColumn, TargetTable
+from .import_plan import ImportPlan
+from .target_table import TargetColumn, TargetTable
 
 
 class BlobInDoubt(DataError):

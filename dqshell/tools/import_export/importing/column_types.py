@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from ....driver.quirks.typed_values import needs_fitting
 from ....errors import InterfaceError
 from ....output.console import Console
-from ....render.values import MarkedText
+from ....render.value_text import MarkedText
 from ....sqltext.quoting import fold
 from ....wording import listed
 from ..column_kinds import converts_nothing, takes_blobs
@@ -25,9 +25,9 @@ from ..lossy_values import named_columns
 from ..marked_texts import is_like_a_blob
 from .column_names import names_a_quantity, names_an_identifier
 from .column_values import ColumnValues, Surveyed
+from .import_plan import DETECTED, FileForm, ImportPlan
 from .numbers import COMMA, PLAIN, POINT, ColumnNumbers, FileNumbers, Style
-from .plan import DETECTED, FileForm, ImportPlan
-from .table import TargetColumn, TargetTable
+from .target_table import TargetColumn, TargetTable
 
 _STYLES = {"decimal-point": POINT, "decimal-comma": COMMA}
 # The type of a new column for the values of an export. Other mixtures get no type, so that each value keeps its own.

@@ -13,10 +13,10 @@ from typing import Any
 
 from ....errors import DataError
 from ....system.interrupts import raise_if_interrupted
-from .delimited import Field
+from .delimited_records import Field
+from .file_records import RECORDS_AT_ONCE, Record, Records, fields_in_bulk, why_no_row
+from .import_plan import ImportPlan
 from .numbers import COMMA, POINT, ColumnNumbers
-from .plan import ImportPlan
-from .records import RECORDS_AT_ONCE, Record, Records, fields_in_bulk, why_no_row
 
 # Opens the records, as far as they can be read in advance.
 type Surveyed = Callable[[], AbstractContextManager[Records]]

@@ -25,12 +25,12 @@ from typing import Any
 from ....driver import Listener
 from ....driver.bulk.batch import DEFAULT
 from ....errors import DataError, InterfaceError
-from ....render.values import MarkedText
+from ....render.value_text import MarkedText
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold
 from ....wire.values import Value
 from ....wording import counted
-from .records import MAX_RECORD_BYTES, Readable, Record, Records, RecordsInLines, text_of
+from .file_records import MAX_RECORD_BYTES, Readable, Record, Records, RecordsInLines, text_of
 
 _READ_BYTES = 1 << 18
 _BLANKS = " \t\r\n"

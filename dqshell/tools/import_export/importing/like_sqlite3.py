@@ -1,8 +1,8 @@
 """Import files as `.import` does in sqlite3, so that scripts for sqlite3 get the same rows and messages.
 
-Unlike `dqshell import` (see run.py), this detects nothing: the separators come from the output mode or an option. All
-fields are text. A short record is padded with NULL, with a warning, and a row that cannot be inserted is left out. A
-missing table is created from the first record.
+Unlike `dqshell import` (see file_import.py), this detects nothing: the separators come from the output mode or an
+option. All fields are text. A short record is padded with NULL, with a warning, and a row that cannot be inserted is
+left out. A missing table is created from the first record.
 
 There are four differences from sqlite3. A file in another format is refused. A record that would lose something,
 because it has too many fields or a stray quote, is left out as well. The apostrophe that an export puts before a
@@ -20,31 +20,25 @@ from ....errors import DataError, Error, InterfaceError, Interrupted
 from ....errors.classes import Cancelled, interrupted_behind
 from ....output.console import Console
 from ....render.delimited import c_literal
+from ....render.format_settings import Settings
 from ....render.formulas import unmarked
-from ....render.settings import Settings
 from ....sqltext.quoting import quoted
 from ....system.compression import ending_of, is_compressed
 from ....wire.values import Value
 from ....wording import counted
-from .delimited import ASCII, CSV, DelimitedRecords, Field, Separators
-from .loading import FileLoader
-from .plan import FileForm
-from .records import Readable, Record, Records, as_lines
-from .rows import RowMaker
-from .source import ImportSource
+from .delimited_records import ASCII, CSV, DelimitedRecords, Field, Separators
+from .file_loader import FileLoader
+from .file_records import Readable, Record, Records, as_lines
+from .import_plan import FileForm
+from .import_source import ImportSource
+from .row_maker import RowMaker
 from .survey import JSON_RECORDS
-from .table import TargetColumn, TargetTable, column_names, create_table
-
-
-def end_rows_with_newline(settings: Settings) -> None:
-    """Change the row separator of the mode csv from CR LF to the newline of most files, also for later output."""
-    if settings.mode == "csv" and settings.row_separator == "\r\n":
-        settings.row_separator = "\n"
+from .target_table import TargetColumn, TargetTable, column_names, create_table
 
 
 def _separators_of_mode(settings: Settings) -> Separators:
     """Return the separators of the output mode, which `.import` uses by default. Raises InterfaceError."""
-    end_rows_with_newline(settings)
+    settings.end_rows_with_newline()
     for separator, kind in ((settings.separator, "column"), (settings.row_separator, "row")):
         if len(separator) != 1 or not separator.isascii():
             raise InterfaceError(f"the {kind} separator must be one character for .import, and is {separator!r}")
@@ -61,7 +55,8 @@ def _separators_of_mode(settings: Settings) -> Separators:
 class DotImport:
     """One run of `.import`. `run` raises Error if rows were left out, or if the import ended early.
 
-    `_loader` (loading.py) inserts the rows. Its `read` counts all records so far, including the `skipped` ones, which
+    `_loader` (file_loader.py) inserts the rows. Its `read` counts all records so far, including the `skipped` ones,
+    which
     --skip or the header take. It `is_complete` once every record is inserted or rejected.
     """
 

@@ -5,7 +5,7 @@ choose one of the two. The other is the field's lookalike. Most fields have none
 
 Suppose that a column without a type holds numbers and the text '1', and its export was saved by a spreadsheet. That
 field becomes the number 1, which would overwrite the text, or as a key would find no row. So the lookalike '1' is sent
-beside the value. A row that has the lookalike is found by it, and keeps it. conflicts.py builds that SQL,
+beside the value. A row that has the lookalike is found by it, and keeps it. on_conflict.py builds that SQL,
 with the functions at the end of this module.
 """
 
@@ -14,15 +14,15 @@ from collections.abc import Mapping, Sequence
 
 from ....driver.bulk.pack import Pack
 from ....driver.quirks.typed_values import needs_fitting
-from ....render.values import MIN_ROUNDED_INTEGER
+from ....render.value_text import MIN_ROUNDED_INTEGER
 from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
 from ....wire.values import Value
 from ..column_kinds import converts_nothing, is_for_numbers
 from .blobs import blob_of
+from .file_records import as_lines
+from .import_plan import FileForm
 from .numbers import exported_as
-from .plan import FileForm
-from .records import as_lines
 
 _NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
 _LINES_OF_NUMBERS = re.compile(r"\n(?:-?[0-9]+(?:\.[0-9]+)?\n)*").fullmatch

@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from math import isfinite
 
-from ....render.values import real_text
+from ....render.value_text import real_text
 
 _EXACT_DIGITS = 15  # a float keeps any number of so many digits
 _EXPONENT = r"(?:[eE][-+]?[0-9]+)?"

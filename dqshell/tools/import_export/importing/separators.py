@@ -19,9 +19,9 @@ from contextlib import suppress
 from ....driver import Listener
 from ....errors import InterfaceError
 from ..marked_texts import is_lookalike
-from .delimited import Separators
+from .delimited_records import Separators
+from .import_plan import FileForm
 from .numbers import POINT
-from .plan import FileForm
 
 _NAMES = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 _SAMPLE_LINES = 200

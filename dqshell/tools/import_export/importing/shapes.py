@@ -14,10 +14,10 @@ from typing import Any
 from ....errors import DataError
 from ....system.interrupts import raise_if_interrupted
 from .blobs import may_be_blob
-from .delimited import Separators
-from .records import Readable, Record, blocks
-from .rows import RowMaker
-from .table import TargetColumn
+from .delimited_records import Separators
+from .file_records import Readable, Record, blocks
+from .row_maker import RowMaker
+from .target_table import TargetColumn
 
 _BLOB = b"\0"  # stands for \x in an outline
 

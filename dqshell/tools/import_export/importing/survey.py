@@ -29,21 +29,21 @@ from ....render.formulas import unmarked
 from ....sqltext.quoting import fold
 from ....wording import counted, plural
 from ..marks import EXACT, HEADERLESS, has_mark, types_of
-from . import header
+from . import header_row
 from .backslashes import ONLY_SEPARATORS, Reader, Signs, choose_reader
 from .blobs import settle_blobs
 from .column_types import choose_types
-from .delimited import Separators
-from .header import Sampled
+from .delimited_records import Separators
+from .file_records import BehindMargin, Readable, Record, Records, fields_in_bulk
+from .header_row import Sampled
+from .import_plan import ImportPlan
+from .import_source import ImportSource, Text
 from .json_records import JsonRecords, JsonValues, keys_in
-from .plan import ImportPlan
-from .records import BehindMargin, Readable, Record, Records, fields_in_bulk
-from .rows import RowMaker
+from .row_maker import RowMaker
 from .separators import find_separators, quotes_needlessly
 from .shapes import WrongShape, columns_with_blobs, is_regular, rehearsed
-from .sheet import SheetRecords, is_sheet
-from .source import ImportSource, Text
-from .table import TargetColumn, TargetTable, column_names
+from .target_table import TargetColumn, TargetTable, column_names
+from .workbooks import SheetRecords, is_sheet
 
 JSON_RECORDS = re.compile(rb'\s*(?:\[\s*\{|\{\s*")')  # the beginning of an object, or of an array of objects
 _SAMPLE_RECORDS = 1000
@@ -210,7 +210,7 @@ class Survey:
         plan = self._plan
         rows = RowMaker(layout.records, layout.columns, self._form, plan.null, is_new=self._is_new)
         fields_of = partial(rehearsed, rows, self._stops)
-        skipped = max(plan.skip - (layout.found_header and not self._is_new), 0)  # as in run.py
+        skipped = max(plan.skip - (layout.found_header and not self._is_new), 0)  # as in file_import.py
         if first is None:
             rows.skip(skipped)
             batches = fields_in_bulk(layout.records, rows.width, fields_of)
@@ -292,7 +292,7 @@ class Survey:
     def _without_title(self, sample: list[Sampled]) -> list[Sampled]:
         if self._form.is_export:
             return sample
-        count = header.count_above_table(sample, self._names, self._needs_header)
+        count = header_row.count_above_table(sample, self._names, self._needs_header)
         if count:
             above = counted(sample[count].line - 1, "line")
             self._console.caveat(f"the table begins in line {sample[count].line}, so dqshell leaves out {above}")
@@ -328,10 +328,10 @@ class Survey:
         if plan.header:
             return self._columns(names), True
         if self._is_new:
-            header.refuse_row_as_header(sample)
-        elif not header.columns_named(names, self._names):
+            header_row.refuse_row_as_header(sample)
+        elif not header_row.columns_named(names, self._names):
             if not plan.skip:  # with --skip, this record is not imported, so a header does no harm
-                header.refuse_header_as_row(sample[0], self._names, self._table.shown, plan.updates)
+                header_row.refuse_header_as_row(sample[0], self._names, self._table.shown, plan.updates)
             return self._columns(()), False
         self._console.caveat(
             f"line {sample[0].line} is taken as the header, as if you had given -H, and is not imported"
@@ -344,7 +344,7 @@ class Survey:
             return [TargetColumn(name, "") for name in column_names(names)[0]]
         if not names:
             return self._known
-        meant = header.columns_like(names, self._names)
+        meant = header_row.columns_like(names, self._names)
         if missing := [name for name, column in zip(names, meant, strict=True) if column is None]:
             raise InterfaceError(
                 f"the table {self._table.shown} has no column {', '.join(map(repr, missing))}",

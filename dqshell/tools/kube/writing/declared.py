@@ -23,9 +23,9 @@ from hashlib import sha256
 
 from ..built_in import OF_MACHINES, is_kept_by_control_plane
 from ..kine import Kine, NewestRow, Row
+from ..object_values import DecodedObject, decode, dig, is_being_deleted, peek, records
 from ..protobuf import Object, Undecodable
 from ..resources import BUILT_IN, CONTAINERS, INTERNAL, ROOT, SERVICES, SHORT_LIVED_RESOURCES, ObjectKey, split
-from ..values import DecodedObject, decode, dig, is_being_deleted, peek, records
 from .editing import FINALIZERS, STATUS, Path, with_field
 
 CLAIMS, VOLUMES = BUILT_IN["persistentvolumeclaims"], BUILT_IN["persistentvolumes"]

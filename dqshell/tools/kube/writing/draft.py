@@ -20,15 +20,15 @@ from ....applications.kubernetes import Kubernetes
 from ....applications.services import Service
 from ....errors import Error
 from ....wording import counted
-from ..catalog import ObjectCatalog
 from ..ending_claims import EndingClaim, ending_claims
 from ..kine import Kine
+from ..object_values import Encrypted, decode, dig, encryption, finalizers_of, stand_in
 from ..protobuf import Object, Undecodable
 from ..resources import SERVICES, ObjectKey, split
-from ..values import Encrypted, decode, dig, encryption, finalizers_of, stand_in
+from ..served_resources import ObjectCatalog
 from .declared import CLAIMS, PODS, VOLUMES, ObjectState, contents_of
 from .editing import Path, without_deletion
-from .references import references_of
+from .object_references import references_of
 from .steps import CREATING, WriteAction, WriteStep, retained
 
 type Edit = Callable[[bytes], bytes]  # returns the new value, given the present one

@@ -18,8 +18,8 @@ reads both.
 import json
 from typing import Any
 
+from ..object_values import PROTOBUF, decode, dig, envelope, records, type_name
 from ..protobuf import Object, encode_field, fields, fields_of, parts
-from ..values import PROTOBUF, decode, dig, envelope, records, type_name
 
 type Path = tuple[str, ...]  # the names of nested fields, as in JSON
 

@@ -16,15 +16,15 @@ from functools import partial
 from ....shell_command import shell_command
 from ....wording import listed, plural
 from ..kine import Kine
+from ..object_values import dig, job_has_finished, peek, records
 from ..protobuf import Object
 from ..resources import BUILT_IN, CONTAINERS, DEFINITIONS, MAX_NAMED_OBJECTS, NAMESPACES, SERVICES, ObjectKey, split
-from ..stall import stalled_watch
-from ..values import dig, job_has_finished, peek, records
+from ..stalled_watch import stalled_watch
 from .declared import CLAIMS, REVISIONS, VOLUMES, ObjectState, states
 from .draft import Draft
 from .editing import OWNERS, with_field_of
+from .object_references import claim_of, volume_of
 from .pods import pods_with_other_volume
-from .references import claim_of, volume_of
 from .steps import CREATING, RETAIN, Group, WriteAction, WriteStep, in_order, policy_of
 from .volumes import RetainedVolume, named_volumes, protection
 

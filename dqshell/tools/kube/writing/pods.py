@@ -14,11 +14,11 @@ from collections.abc import Iterator
 
 from ....wording import listed, plural
 from ..kubectl import kubectl
+from ..object_values import dig, records
 from ..resources import split
-from ..values import dig, records
 from .declared import PODS, ObjectState, states
 from .draft import Draft
-from .references import references_of
+from .object_references import references_of
 
 
 def _pods(draft: Draft, namespace: str) -> Iterator[ObjectState]:

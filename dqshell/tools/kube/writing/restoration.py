@@ -28,13 +28,13 @@ from ....errors import Refused
 from ....wording import listed
 from ..built_in import is_default
 from ..kine import Kine, NewestRow
+from ..object_values import dig, peek
 from ..resources import BUILT_IN, MAX_NAMED_OBJECTS, NAMESPACES, ROOT, ObjectKey
-from ..values import dig, peek
 from .declared import CLAIMS, NODES, PODS, REVISIONS, VOLUMES, ObjectState, is_derived, lasting, states
 from .draft import Draft, Edit
 from .editing import OWNERS, STATUS, Path, with_field, with_field_of
+from .object_references import claim_of
 from .pods import stuck_pods
-from .references import claim_of
 from .steps import RETAIN, policy_of
 
 _AUTOSCALERS = BUILT_IN["horizontalpodautoscalers"]

@@ -13,9 +13,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from ..kine import Kine
-from ..values import dig
+from ..object_values import dig
 from .declared import CLAIMS, ObjectState
-from .references import volume_of
+from .object_references import volume_of
 from .statements import WrittenStep
 from .steps import RETAIN, WriteAction, WriteStep, policy_of
 

@@ -27,10 +27,10 @@ from ....errors.facts import Partial
 from ....system import clock
 from ....wire.values import Value
 from ..kine import SessionKine
-from ..values import stand_in
+from ..object_values import stand_in
 from .declared import ObjectState
 from .editing import OWNERS, with_field
-from .references import stem_of
+from .object_references import stem_of
 from .steps import Conflict, Group, NewRow, WriteAction, WriteStep
 
 _log = logging.getLogger(__name__)

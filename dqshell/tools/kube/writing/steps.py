@@ -20,11 +20,11 @@ from typing import NamedTuple
 
 from ....system.ordering import sort_topologically
 from ..kine import Kine
+from ..object_values import dig
 from ..resources import NAMESPACES, ObjectKey
-from ..values import dig
 from .declared import CLAIMS, POLICY, ObjectState, is_derived
 from .editing import Path, with_field
-from .references import ACCOUNTS, ObjectReferences, stem_of
+from .object_references import ACCOUNTS, ObjectReferences, stem_of
 
 RETAIN = "Retain"  # the only policy under which Kubernetes keeps the data of a volume that has lost its claim
 

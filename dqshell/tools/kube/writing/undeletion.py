@@ -29,14 +29,14 @@ from ....errors import Error, Refused
 from ....shell_command import shell_command
 from ....wording import listed
 from ..kine import Kine, NewestRow, Row
+from ..object_values import dig, is_being_deleted, peek
 from ..resources import CONTAINERS, NAMESPACES, ROOT, ObjectKey, split
 from ..revision_times import RevisionClock
 from ..sources import KineSource, Removal
-from ..values import dig, is_being_deleted, peek
 from .declared import CLAIMS, PODS, ObjectState, contents_of, is_derived, lasting, states
 from .draft import Draft
 from .editing import FINALIZERS, with_field_of, without_deletion
-from .references import references_of, stem_of, volume_of
+from .object_references import references_of, stem_of, volume_of
 from .restoration import restore_declared
 from .steps import WriteAction
 

@@ -28,12 +28,12 @@ from ....wording import listed, plural
 from ..ending_claims import EndingClaim, rescues
 from ..kine import Kine
 from ..kubectl import kubectl
+from ..object_values import dig, encryption
 from ..resources import MAX_NAMED_OBJECTS, NAMESPACES, ObjectKey, split
-from ..values import dig, encryption
 from .declared import CLAIMS, POLICY, VOLUMES, ObjectState, states
 from .draft import Draft
+from .object_references import claim_of, references_of, stem_of, volume_of
 from .pods import may_be_mounted
-from .references import claim_of, references_of, stem_of, volume_of
 from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
 _REMOVING = (WriteAction.DELETE, WriteAction.REPLACE)

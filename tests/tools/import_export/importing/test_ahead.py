@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from dqshell.errors import Error, InterfaceError
-from dqshell.tools.import_export.importing.delimited import CSV, DelimitedRecords
-from dqshell.tools.import_export.importing.loading import ReadAhead
-from dqshell.tools.import_export.importing.plan import FileForm
-from dqshell.tools.import_export.importing.rows import Chunk, RowMaker
-from dqshell.tools.import_export.importing.source import ImportSource
-from dqshell.tools.import_export.importing.table import TargetColumn
+from dqshell.tools.import_export.importing.delimited_records import CSV, DelimitedRecords
+from dqshell.tools.import_export.importing.file_loader import ReadAhead
+from dqshell.tools.import_export.importing.import_plan import FileForm
+from dqshell.tools.import_export.importing.import_source import ImportSource
+from dqshell.tools.import_export.importing.row_maker import Chunk, RowMaker
+from dqshell.tools.import_export.importing.target_table import TargetColumn
 
 
 @pytest.fixture

@@ -11,9 +11,9 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from dqshell.errors import DataError, InterfaceError
-from dqshell.tools.import_export.importing import records as reader
-from dqshell.tools.import_export.importing.delimited import ASCII, CSV, DelimitedRecords, Separators
-from dqshell.tools.import_export.importing.table import column_names, create_table
+from dqshell.tools.import_export.importing import file_records as reader
+from dqshell.tools.import_export.importing.delimited_records import ASCII, CSV, DelimitedRecords, Separators
+from dqshell.tools.import_export.importing.target_table import column_names, create_table
 from tests.render.oracle import needs_sqlite3
 
 WIDTH = 5

@@ -15,13 +15,13 @@ from dqshell.errors import Error
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.facts import ExitCode
 from dqshell.sandbox.local import Sandbox
+from dqshell.sql.loads import UsingTokens
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts
-from dqshell.tools.import_export.importing.plan import FileForm, ImportPlan
-from dqshell.tools.import_export.importing.run import Import
-from dqshell.tools.import_export.importing.sheet import SheetRecords
-from dqshell.tools.import_export.importing.source import ImportSource
-from dqshell.tools.import_export.importing.tokens import UsingTokens
+from dqshell.tools.import_export.importing.file_import import Import
+from dqshell.tools.import_export.importing.import_plan import FileForm, ImportPlan
+from dqshell.tools.import_export.importing.import_source import ImportSource
+from dqshell.tools.import_export.importing.workbooks import SheetRecords
 from tests.conftest import ClusterFactory
 from tests.interrupt import Interrupt
 from tests.memory import Shell, console, said

@@ -9,17 +9,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from dqshell.errors import DataError
-from dqshell.tools.import_export.importing import backslashes, delimited
-from dqshell.tools.import_export.importing import records as reader_of
-from dqshell.tools.import_export.importing.records import Record, Records
+from dqshell.tools.import_export.importing import backslashes, delimited_records
+from dqshell.tools.import_export.importing import file_records as reader_of
+from dqshell.tools.import_export.importing.file_records import Record, Records
 
 
 def by_csv(file: BinaryIO) -> Records:
-    return delimited.DelimitedRecords(file, delimited.CSV)
+    return delimited_records.DelimitedRecords(file, delimited_records.CSV)
 
 
 def by_csv_with_nulls(file: BinaryIO) -> Records:
-    records = delimited.DelimitedRecords(file, delimited.CSV)
+    records = delimited_records.DelimitedRecords(file, delimited_records.CSV)
     records.has_nulls = records.keeps_empty = True
     return records
 
@@ -97,7 +97,9 @@ def test_many_at_once_are_what_they_are_one_by_one(
 @pytest.mark.parametrize("separator", [",", ";", "|", " ", "\\"])
 def test_any_character_may_separate(separator: str) -> None:
     text = f'a{separator}b\n"c{separator}"{separator}"d"\n'
-    found = at_once(delimited.DelimitedRecords(BytesIO(text.encode()), delimited.Separators(separator)), 7)
+    found = at_once(
+        delimited_records.DelimitedRecords(BytesIO(text.encode()), delimited_records.Separators(separator)), 7
+    )
     assert [fields for _, fields in found] == [["a", "b"], [f"c{separator}", "d"]]
 
 

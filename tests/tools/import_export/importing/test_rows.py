@@ -11,12 +11,12 @@ from hypothesis import strategies as st
 from dqshell.driver.bulk.batch import most_rows
 from dqshell.driver.quirks.typed_values import Fitted
 from dqshell.errors import DataError
-from dqshell.render.values import real_text
-from dqshell.tools.import_export.importing.delimited import CSV, DelimitedRecords
+from dqshell.render.value_text import real_text
+from dqshell.tools.import_export.importing.delimited_records import CSV, DelimitedRecords
+from dqshell.tools.import_export.importing.import_plan import FileForm
 from dqshell.tools.import_export.importing.numbers import COMMA, PLAIN, POINT, Style
-from dqshell.tools.import_export.importing.plan import FileForm
-from dqshell.tools.import_export.importing.rows import RowMaker, _number
-from dqshell.tools.import_export.importing.table import TargetColumn
+from dqshell.tools.import_export.importing.row_maker import RowMaker, _number
+from dqshell.tools.import_export.importing.target_table import TargetColumn
 from dqshell.wire.values import decode_params
 
 COLUMNS = [TargetColumn("i", "INTEGER"), TargetColumn("r", "REAL"), TargetColumn("t", "TEXT")]

@@ -5,8 +5,8 @@ from io import BytesIO
 
 import openpyxl
 
-from tests.cli.import_tables import changed_zip, table
 from tests.facts import Facts
+from tests.tools.import_export.commands.import_tables import changed_zip, table
 
 __all__ = ["table"]
 
@@ -29,7 +29,7 @@ def workbook(replacements):
 
 
 def test_texts_numbers_and_times_are_imported(table, monkeypatch):
-    monkeypatch.setattr("dqshell.tools.import_export.importing.sheet._PIECE_BYTES", 333)
+    monkeypatch.setattr("dqshell.tools.import_export.importing.workbooks._PIECE_BYTES", 333)
     row = [ROW[0], 1.5, "2024-02-29", "2024-03-01 08:30:00", "08:30:00"]
     assert table().load(workbook(AS_EXCEL_WRITES), file="a.xlsx") == [row] * 20
 

@@ -11,7 +11,7 @@ from dqshell.driver.sessions.exactly_once.token import TABLE, TABLE_EXISTS
 from dqshell.driver.sessions.exactly_once.writes import ExactlyOnce
 from dqshell.errors import Busy, Interrupted, NoLeader
 from dqshell.errors.classes import Cancelled
-from dqshell.tools.import_export.importing.tokens import UsingTokens
+from dqshell.sql.loads import UsingTokens
 from tests.limits import AT_ONCE, LIMIT
 
 INSERT = "INSERT INTO t VALUES (1)"

@@ -1,5 +1,0 @@
-"""Commands for the data directories of stopped nodes.
-
-inspection.py is the command `inspect`, and recovery.py is `recover`. Before a recovery, ways_to_members.py finds out
-how to ask whether the cluster still runs. After it, outdated_servers.py finds the settings that the user must update.
-"""

@@ -1,0 +1,19 @@
+"""A session on an SQLite file needs none of the precautions for nodes."""
+
+import sqlite3
+from contextlib import closing
+
+from dqshell.driver import Listener
+from dqshell.node_data.replay.opened import FileNode, open_file, session_on
+
+
+def test_a_file_is_not_copied_in_search_of_its_name(tmp_path, monkeypatch):
+    with closing(sqlite3.connect(tmp_path / "shop.db")) as database:
+        database.execute("CREATE TABLE t (a)")
+    copies = []
+    dump = FileNode._dump
+    monkeypatch.setattr(FileNode, "_dump", lambda node, name: copies.append(name) or dump(node, name))
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    with open_file(str(tmp_path / "shop.db"), "file") as node, session_on(node, "shop", Listener()) as session:
+        assert session.run("SELECT count(*) FROM t").fetchall() == [(0,)]
+    assert ("shop" in copies, (tmp_path / "state").exists()) == (False, False)
