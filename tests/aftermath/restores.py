@@ -1,7 +1,7 @@
 """End restores in every way, beside a reader and a writer. The old content or the new one must be whole each time.
 
-Run it by `./dev soak --restores`. SQLite computes what each content adds up to: in the file, and on the server,
-through a client that shares no code with dqshell. Every command that was printed for the way back is typed.
+SQLite computes what each content adds up to: in the file, and on the server, through a client that shares no code with
+dqshell. Every command that was printed for the way back is typed.
 """
 
 import shlex
@@ -195,5 +195,5 @@ def play(seed: int) -> runner.Report:
 
 
 if __name__ == "__main__":
-    options = runner.parser("restores", __doc__, runs=100).parse_args()
+    options = runner.parser("restores", __doc__).parse_args()
     sys.exit(runner.summarize(runner.run(runner.seeds(options), play, options)))

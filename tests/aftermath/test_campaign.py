@@ -1,4 +1,4 @@
-"""A short version of the campaign that `./dev soak` runs for as long as one likes."""
+"""A short version of what `./dev campaign aftermath` does for as long as one likes."""
 
 from collections.abc import Iterator
 from contextlib import closing
@@ -14,7 +14,7 @@ from .run import FAILED, Clusters, Plan, advised_nodes
 from .uses import USES, WITHOUT_NODES
 
 # The seed gives the moment, and says whether with TLS. To repeat one:
-# ./dev soak --aftermath --runs 1 --seed SEED --use USE --ending ENDING
+# ./dev campaign aftermath --runs 1 --seed SEED --use USE --ending ENDING
 SHORT = [
     (2, "program-exits", "normal"),
     (4, "connection-closed", "normal"),

@@ -1,22 +1,25 @@
 """Administration while nodes die and freeze: many commands, each held against what a bare client sees.
 
-    python -m tests.cli.campaign [COMMANDS] [SEED] [VOTERS]
-
-prints what each command did, and ends with 1 if one of them lied, or the cluster was lost.
+It prints what each command did, and ends with 1 if one of them lied, or the cluster was lost.
 """
 
+import os
 import re
+import shlex
 import sys
 import threading
 from collections import Counter
 from random import Random
+from tempfile import TemporaryDirectory
 from time import monotonic, sleep
 
 from dqshell.driver import SPARE, VOTER, Session
 from dqshell.errors import Error
 from dqshell.sandbox.local import Sandbox
 from dqshell.wire.messages import ROLE_NAMES
+from tests.campaigns.table import parser_with_size
 from tests.cli.program import Finished, dqshell
+from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.nodes import wait_until
 from tests.soak.bare import Seen
 
@@ -175,13 +178,7 @@ class Campaign:
             raise
 
 
-def main(commands: int = 100, seed: int = 1, voters: int = 3) -> int:
-    import os
-    import shlex
-    from tempfile import TemporaryDirectory
-
-    from tests.conftest import UNHURRIED_MS, running_sandbox
-
+def main(commands: int, seed: int, voters: int) -> int:
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     with TemporaryDirectory() as state, running_sandbox(voters, UNHURRIED_MS, launcher, spares=2) as cluster:
         campaign = Campaign(cluster, seed, state, verbose=True)
@@ -193,4 +190,8 @@ def main(commands: int = 100, seed: int = 1, voters: int = 3) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:])))
+    parser = parser_with_size("administration", __doc__)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--voters", type=int, default=3)
+    options = parser.parse_args()
+    sys.exit(main(options.size, options.seed, options.voters))

@@ -1,4 +1,4 @@
-"""Administration keeps its word while nodes die and freeze; `python -m tests.cli.campaign` is a longer campaign."""
+"""Administration keeps its word while nodes die and freeze; `./dev campaign administration` runs for longer."""
 
 from pathlib import Path
 

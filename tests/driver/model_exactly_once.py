@@ -9,9 +9,12 @@ Left out, because nothing depends on it: a second client (whose writes are like 
 heartbeats and time (everything may happen at any time), snapshots.
 """
 
+import sys
 from collections import deque
 from collections.abc import Iterator
 from typing import Literal, NamedTuple
+
+from tests.campaigns.table import parser_with_size
 
 NODES = (0, 1, 2)
 
@@ -370,12 +373,16 @@ STEPS = ("begin token", "begin change", "commit")
 TRANSACTION = ("begin change", "token")
 
 
-def main() -> None:
+def main() -> int:
     """Visit more states than the tests have time for."""
+    terms = parser_with_size("model", __doc__).parse_args().size
     for steps in (STATEMENT, PARAMETERS, STEPS, TRANSACTION):
-        number, way, told = explore(Variant(steps, claims=2, terms=3))
+        number, way, told = explore(Variant(steps, claims=2, terms=terms))
         print(f"{steps}: {number} states; told: {', '.join(sorted(told - {''}))}", *way, sep="\n  ", flush=True)
+        if way:
+            return 1
+    return 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

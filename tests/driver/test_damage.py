@@ -67,7 +67,7 @@ STATEMENTS = (
 def test_damaged_answers_end_in_one_clear_error(
     fresh_cluster: ClusterFactory, database: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """With DQSHELL_TEST_SEEDS=5000 it takes some minutes."""
+    """In `./dev campaign answers` it takes some minutes."""
     cluster = fresh_cluster(1)
     with Session(cluster.addresses, database, create=True) as session:
         session.run("CREATE TABLE t (n INTEGER PRIMARY KEY, s, at DATETIME)")

@@ -1,6 +1,6 @@
 """On random schemas, a write has the outcome and the count that it has in SQLite, which runs the same statements.
 
-For a campaign, set DQSHELL_TEST_SEEDS to a number such as 2000.
+For more seeds: ./dev campaign outcomes
 """
 
 import os

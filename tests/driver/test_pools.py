@@ -23,7 +23,7 @@ ROWS = 500  # of a page each
 FILL = f"""CREATE TABLE t AS WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {ROWS})
     SELECT 2 AS n, zeroblob(4000) AS pad FROM s"""
 THREADS = 20
-INCREMENTS = int(os.environ.get("DQSHELL_TEST_SEEDS", "2"))  # of each thread; more make a campaign
+INCREMENTS = int(os.environ.get("DQSHELL_TEST_SEEDS", "2"))  # of each thread; ./dev campaign pools has more
 
 
 def serve_requests(address, **settings):

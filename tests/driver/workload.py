@@ -1,14 +1,11 @@
 """Writers that number what they write, on a cluster that is being broken: was each told the truth in the end?
 
-    python -m tests.driver.workload --seconds 60 --writers 6 --seed 1
-
 Each writer is a dqshell process that reads its statements from a pipe; others are threads of this process, which use a
 Session or run_transaction, with and without exactly-once. They insert numbers, one by one and in transactions.
 Meanwhile leadership is transferred, and nodes are killed, frozen and restarted at random. What a writer was told about
 a number is then compared with what the cluster holds.
 """
 
-import argparse
 import os
 import random
 import re
@@ -30,6 +27,7 @@ from dqshell.driver.pep249.connection import DatabaseConnection
 from dqshell.errors import Error, Outcome
 from dqshell.errors.facts import ExitCode
 from dqshell.sandbox.local import Sandbox
+from tests.campaigns.table import parser_with_size
 from tests.cli.program import command, surroundings
 from tests.conftest import LATENCY_MS, running_sandbox
 
@@ -444,15 +442,14 @@ def run(cluster: Sandbox, seconds: float, writers: int, seed: int) -> Report:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--seconds", type=float, default=30.0)
+    parser = parser_with_size("writers", __doc__, float)
     parser.add_argument("--writers", type=int, default=4, help="dqshell processes")
     parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
     arguments = parser.parse_args()
-    print(f"seed {arguments.seed}, {arguments.writers} dqshell processes and four threads, {arguments.seconds:g} s")
+    print(f"seed {arguments.seed}, {arguments.writers} dqshell processes and four threads, {arguments.size:g} s")
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     with running_sandbox(3, LATENCY_MS, launcher) as cluster:
-        report = run(cluster, arguments.seconds, arguments.writers, arguments.seed)
+        report = run(cluster, arguments.size, arguments.writers, arguments.seed)
     print(report, end="")
     return 1 if report.lies else 0
 

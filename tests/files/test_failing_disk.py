@@ -1,6 +1,6 @@
 """Whatever a zeroed sector or a flipped bit does to a file of ours, each command works, or calls the file damaged.
 
-The damage is seeded. For more of it: DQSHELL_TEST_SEEDS=100 ./dev test tests/files/test_failing_disk.py
+The damage is seeded. For more of it: ./dev campaign failing-disk
 """
 
 import os

@@ -1,6 +1,4 @@
-"""Two failures that are drawn at random. This finds new scenes, and runs only if it is given seeds:
-
-    DQSHELL_TEST_PAIRS=1,2,3 ./dev hosts tests/hosts/test_random_pairs.py -s
+"""Two failures that are drawn at random. This finds new scenes, and runs only in `./dev campaign pairs`.
 
 The operator follows the advice that it understands. If none is left and the cluster is not whole, the test fails.
 Then read what was printed: the advice may be wrong or missing, or only new to the operator. Whether a cause that was
@@ -20,7 +18,7 @@ from tests.hosts.machines import Host, Rack, power_on
 from tests.hosts.on_call import Operator, Said, hint_about, line_in
 from tests.screens.commands import command_in
 
-SEEDS = [int(seed) for seed in os.environ.get("DQSHELL_TEST_PAIRS", "").split(",") if seed]
+SEEDS = range(1, 1 + int(os.environ.get("DQSHELL_TEST_SEEDS", "0")))
 PAUSE_SECONDS = 15  # before each round, for elections and heartbeats
 ROUNDS = 12
 

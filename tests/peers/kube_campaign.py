@@ -1,11 +1,9 @@
 """Accidents in a real Kubernetes, each mended by a command of dqshell and by typing every command that it prints.
 
-    python -m tests.peers.kube_campaign RUNS [FIRST_SEED [STEP]]
+The API server and the disk judge.
 
-The API server and the disk judge. If STEP is the number of accidents, all runs have the same one.
-
-It needs the programs that ./dev peers fetches, and uses k8s-dqlite if that is on PATH. A seed chooses the workload, the
-accident and the command. It cannot choose when the controllers act, so a fault may need several runs to show again.
+It uses k8s-dqlite if that is on PATH. A seed chooses the workload, the accident and the command. It cannot choose when
+the controllers act, so a fault may need several runs to show again.
 """
 
 import os
@@ -18,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import Random
 
+from tests.campaigns.table import parser_with_size
 from tests.cli.program import dqshell
 from tests.peers import kube_accidents as accidents
 from tests.peers.kube_accidents import ACCIDENTS, RESTORE_ALL
@@ -241,7 +240,7 @@ def run_trials(cluster: Kubernetes, seeds: Sequence[int]) -> Iterator[tuple[Tria
             yield trial, trial.run()
 
 
-def main(runs: int, first: int = 0, step: int = 1) -> int:
+def main(runs: int, first: int, step: int) -> int:
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     seeds = range(first, first + runs * step, step)
     faults = 0
@@ -257,4 +256,8 @@ def main(runs: int, first: int = 0, step: int = 1) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:])))
+    parser = parser_with_size("kube", __doc__)
+    parser.add_argument("--seed", type=int, default=0, help="of the first run")
+    parser.add_argument("--step", type=int, default=1, help="between seeds; the number of accidents repeats one")
+    options = parser.parse_args()
+    sys.exit(main(options.size, options.seed, options.step))

@@ -1,7 +1,7 @@
 """On the whole schema of a real LXD, right and mistaken statements end as they do in SQLite.
 
 LXD would not survive them, so its database is copied into a sandbox, whose libdqlite DQSHELL_TEST_LAUNCHER chooses.
-SQLite runs the same statements on the same file. Set DQSHELL_TEST_SEEDS for more rounds, and pass -s to see the counts.
+SQLite runs the same statements on the same file. For more rounds, and their counts: ./dev campaign lxd-outcomes -s
 """
 
 import os

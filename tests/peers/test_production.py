@@ -1,4 +1,4 @@
-"""One scene of `./dev soak --production`."""
+"""One scene of `./dev campaign production`."""
 
 from functools import partial
 from random import Random

@@ -1,6 +1,6 @@
 """A script leaves the same tables however it reaches dqshell, and a paste runs nothing behind a failure or a "no".
 
-SQLite is the referee. The scripts are seeded. For more: DQSHELL_TEST_SEEDS=100 ./dev test tests/repl/test_ways_in.py
+SQLite is the referee. The scripts are seeded. For more: ./dev campaign prompt
 """
 
 import os

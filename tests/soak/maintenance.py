@@ -1,7 +1,5 @@
 """Every maintenance command beside large writes and long queries, and SIGKILL for dqshell at random moments.
 
-    ./dev soak --maintenance [MINUTES] [OPTION...]
-
 Each round has a new cluster with libdqlite's own timing, and repeats one job on it, such as a drain and its undrain. A
 command that was killed is run again, and a node that dqshell has marked for a restart is restarted. Then a bare client
 compares the data of all nodes. These findings fail the campaign:

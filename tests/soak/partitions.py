@@ -1,7 +1,5 @@
 """The soak on a network that loses packets: are the claims about statements, and about the cluster, true?
 
-    ./dev soak --partitions [MINUTES] [--seed SEED]
-
 Nodes and client have a network namespace each (tests/partitions), so it needs root. Each round begins one or two
 faults, and has an operator drain or remove a node, or compare the copies. A referee, whom no fault touches, checks:
 

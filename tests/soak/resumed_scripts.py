@@ -1,7 +1,5 @@
 """Random scripts are disturbed at a random place, and continued as the message says. Do they end as if undisturbed?
 
-    ./dev soak --scripts [MINUTES] [OPTION...]
-
 Each script runs twice on three real nodes: undisturbed, and with a failover or an interrupt. The files, and the
 databases as a bare client sees them, must then be equal, unless dqshell has refused to go on and said why. An ordinary
 script must never be refused.
@@ -223,7 +221,7 @@ def try_script(cluster: Sandbox, seed: int) -> runner.Report:
 
 
 def main() -> int:
-    options = runner.parser("scripts", __doc__, runs=300).parse_args()
+    options = runner.parser("scripts", __doc__).parse_args()
     with running_sandbox(3, UNHURRIED_MS) as cluster:
         return runner.summarize(runner.run(runner.seeds(options), partial(try_script, cluster), options))
 

@@ -1,8 +1,8 @@
-"""What all campaigns share: their options, the loop over their runs, and the summary.
+"""What the campaigns with many runs share: their options, the loop over their runs, and the summary.
 
 A campaign is a function that makes one run, usually from a seed, and returns a Report:
 
-    options = runner.parser("scripts", __doc__, runs=300).parse_args()
+    options = runner.parser("scripts", __doc__).parse_args()
     sys.exit(runner.summarize(runner.run(runner.seeds(options), play, options)))
 """
 
@@ -20,6 +20,7 @@ from textwrap import indent
 
 from tabulate import tabulate
 
+from tests.campaigns import table
 from tests.conftest import server_version
 
 
@@ -42,16 +43,13 @@ class Report:
         return f"{self.name}: {self.verdict}"
 
 
-def parser(name: str, description: str | None, runs: int | None = None, workers: int = 1) -> argparse.ArgumentParser:
-    """The options of a campaign that takes ten minutes, or so many `runs`. Only one with `workers` can use threads."""
-    found = argparse.ArgumentParser(
-        f"./dev soak --{name}", description=description, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    length = f"{runs} runs" if runs else "10"
-    found.add_argument("minutes", nargs="?", type=float, help=f"for which new runs begin (default: {length})")
+def parser(name: str, description: str | None, workers: int = 1) -> argparse.ArgumentParser:
+    """The options of a campaign whose size is in minutes or in runs. Only one with `workers` can use threads."""
+    campaign, found = table.CAMPAIGNS[name], table.parser(name, description)
+    found.add_argument("minutes", nargs="?", type=float, help=f"for which new runs begin (default: {campaign.size})")
     found.add_argument("--runs", type=int, help="end after so many runs")
     found.add_argument("--seed", type=int, default=random.randrange(1_000_000), help="of the first run")
-    found.set_defaults(usual_runs=runs)
+    found.set_defaults(name=name)
     add_ways_to_run(found, workers)
     return found
 
@@ -71,8 +69,11 @@ def announce(seed: int) -> None:
 def seeds(options: argparse.Namespace) -> Iterator[int]:
     """Consecutive seeds, until the minutes or the runs are over. There is at least one."""
     announce(options.seed)
-    runs = options.runs if options.minutes else options.runs or options.usual_runs
-    end = time.monotonic() + 60 * (options.minutes or (math.inf if runs else 10))
+    print(f"To repeat a run, add --runs 1 --seed SEED to the options of ./dev campaign {options.name}", flush=True)
+    minutes, runs, campaign = options.minutes, options.runs, table.CAMPAIGNS[options.name]
+    if not minutes and not runs:
+        minutes, runs = (campaign.amount, None) if campaign.unit == "minutes" else (None, campaign.amount)
+    end = time.monotonic() + 60 * (minutes or math.inf)
     for seed in itertools.islice(itertools.count(options.seed), runs):
         yield seed
         if time.monotonic() > end:
@@ -114,8 +115,8 @@ def summarize(reports: Sequence[Report]) -> int:
     counts = Counter((report.row, report.verdict) for report in reports)
     verdicts = sorted({report.verdict for report in reports})
     rows = sorted({report.row for report in reports})
-    table = [[row, *(counts[row, verdict] for verdict in verdicts)] for row in rows]
+    lines = [[row, *(counts[row, verdict] for verdict in verdicts)] for row in rows]
     failures = [report for report in reports if report.has_failed]
-    print("", tabulate(table, ["", *verdicts]), *failures, sep="\n")
+    print("", tabulate(lines, ["", *verdicts]), *failures, sep="\n")
     print(f"{len(failures)} of {len(reports)} runs have failed")
     return 1 if failures or not reports else 0

@@ -1,14 +1,11 @@
 """Writers, readers and administrators on a cluster that is being broken: does dqshell tell each of them the truth?
 
-    ./dev soak [--partitions] [MINUTES] [--seed SEED]
-
 All run dqshell, which is interrupted now and then. In the end, what it claimed is held against the tables and the
 members. It prints what was tried and how often each outcome came, and exits with 1 if one claim was a lie. The same
-seed makes the same decisions, though not at the same moments. With --partitions, the network is broken
+seed makes the same decisions, though not at the same moments. The campaign partitions breaks the network
 instead (partitions.py). Otherwise all_or_nothing.py follows, for half as long again.
 """
 
-import argparse
 import sys
 import time
 import traceback
@@ -24,6 +21,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from dqshell.sandbox.local import Sandbox
 from dqshell.system import interrupts
 from tests.aftermath.client import ADD, Client
+from tests.campaigns.table import parser_with_size
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.driver.workload import DATABASE, SessionWriter, ShellWriter, Writer
 from tests.partitions.switch import obstacle
@@ -120,22 +118,20 @@ def transactions(seconds: float, seed: int, claims: Claims) -> None:
         claims.counts["transactions", outcome] = times
 
 
-def main(arguments: list[str]) -> int:
-    parser = argparse.ArgumentParser("./dev soak", description=__doc__)
-    parser.add_argument("minutes", nargs="?", type=float, default=10.0)
+def main(name: str, *arguments: str) -> int:
+    parser = parser_with_size(name, __doc__ if name == "soak" else partitions.__doc__, float)
     parser.add_argument("--seed", type=int, default=randrange(1_000_000))
-    parser.add_argument("--partitions", action="store_true", help="break the network instead of the nodes")
     options = parser.parse_args(arguments)
-    if options.partitions and (reason := obstacle()):
-        print(f"cannot run with --partitions: {reason}", file=sys.stderr)
+    if name == "partitions" and (reason := obstacle()):
+        print(f"cannot break the network: {reason}", file=sys.stderr)
         return 2
     runner.announce(options.seed)
-    if options.partitions:
-        claims = partitions.episodes(options.minutes * 60, options.seed)
+    if name == "partitions":
+        claims = partitions.episodes(options.size * 60, options.seed)
     else:
         with running_sandbox(3, UNHURRIED_MS, spares=2) as cluster:
-            claims = run(cluster, options.minutes * 60, options.seed)
-        transactions(options.minutes * 30, options.seed, claims)
+            claims = run(cluster, options.size * 60, options.seed)
+        transactions(options.size * 30, options.seed, claims)
     for (what, outcome), times in sorted(claims.counts.items()):
         print(f"{what:20} {outcome:40} {times:6}")
     print(f"{len(claims.lies)} lies (seed {options.seed})")
@@ -145,4 +141,4 @@ def main(arguments: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main(*sys.argv[1:]))

@@ -1,4 +1,4 @@
-"""The quick run of all_or_nothing.py. DQSHELL_TEST_SEEDS=30 makes it a long one."""
+"""The quick run of all_or_nothing.py. `./dev campaign transactions` is the long one."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""A few runs of what `./dev soak --scripts` does 300 times."""
+"""A few runs of what `./dev campaign scripts` does many times."""
 
 from random import Random
 

@@ -1,4 +1,4 @@
-"""A short run of what `./dev soak` does for as long as one likes."""
+"""A short run of what `./dev campaign soak` does for as long as one likes."""
 
 import os
 
@@ -25,7 +25,7 @@ def test_without_root_the_soak_with_partitions_says_so(
 ) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(soak, "obstacle", obstacle.__wrapped__)
-    assert soak.main(["--partitions"]) == 2
+    assert soak.main("partitions") == 2
     assert "need root" in capsys.readouterr().err
 
 

@@ -1,6 +1,6 @@
 """What dqshell rewrites means the same. Random SQL runs with and without each rewrite, and on Python's sqlite3.
 
-The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=50 ./dev test tests/sql/test_rewrites.py
+The examples are seeded. For more of them: ./dev campaign rewrites
 """
 
 import os

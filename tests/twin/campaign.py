@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.aftermath.client import Failure
+from tests.campaigns import table
 from tests.conftest import ROOT
 from tests.peers.conftest import lxd_release
 from tests.soak import runner
@@ -59,7 +60,8 @@ def _named_release(text: str) -> tuple[str, str]:
 
 
 def _parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser("./dev soak --twin", description=__doc__)
+    parser = table.parser("twin", __doc__)
+    parser.set_defaults(runs=table.CAMPAIGNS["twin"].amount)
     parser.add_argument("patterns", nargs="*", default=["*"], metavar="PATTERN", help="the scenes (default: all)")
     parser.add_argument("--list", action="store_true", help="only print their names")
     parser.add_argument("--source", type=Path, default=ROOT, metavar="TREE", help="of another dqshell")
@@ -73,7 +75,7 @@ def _parser() -> argparse.ArgumentParser:
         help="a release for the mistakes; repeatable (default: trixie and forky)",
     )
     parser.add_argument("--seed", type=int, default=0, help="the first seed of clients and mistakes (default: 0)")
-    parser.add_argument("--runs", type=int, default=300, help="the number of these seeds (default: 300)")
+    parser.add_argument("--runs", type=int, help="the number of these seeds (default: %(default)s)")
     parser.add_argument("--both", action="store_true", help="play each scene by hand, too")
     runner.add_ways_to_run(parser, workers=3)
     return parser

@@ -1,4 +1,4 @@
-"""A short version of `./dev soak --twin`. That of the scenes with LXD is in tests/peers/test_rolling_restart.py."""
+"""A short version of `./dev campaign twin`. That of the scenes with LXD is in tests/peers/test_rolling_restart.py."""
 
 from dataclasses import replace
 from functools import partial

@@ -1,6 +1,5 @@
 """Failovers, rolling restarts and reboots on a cluster as people run it, with the default options of dqshell."""
 
-import argparse
 import os
 import shlex
 import shutil
@@ -13,6 +12,7 @@ from random import Random, randrange
 from tempfile import TemporaryDirectory
 from textwrap import indent
 
+from tests.campaigns import table
 from tests.cli.program import command
 from tests.partitions.switch import obstacle
 from tests.soak import runner
@@ -52,8 +52,9 @@ def _aftermath(cluster: Cluster) -> Finding:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="./dev soak --production", description=__doc__)
-    parser.add_argument("--failovers", type=int, default=30, metavar="N", help="kill, SIGTERM and freeze in turn (30)")
+    parser = table.parser("production", __doc__)
+    parser.set_defaults(failovers=table.CAMPAIGNS["production"].amount)
+    parser.add_argument("--failovers", type=int, metavar="N", help="kill, SIGTERM and freeze in turn (%(default)s)")
     parser.add_argument("--imports", type=int, default=6, metavar="N", help="that update rows through a failover (6)")
     parser.add_argument("--tables", type=int, default=6, metavar="N", help="restores of one, through a failover (6)")
     parser.add_argument("--restarts", type=int, default=10, metavar="N", help="the last has a slow link (10)")

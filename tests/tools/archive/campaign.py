@@ -1,8 +1,5 @@
 """Archive a cluster that writes while its nodes are killed, and the archiver, too. Then compare moments with what a
-client has read at that time.
-
-    python -m tests.tools.archive.campaign 20000
-"""
+client has read at that time."""
 
 import json
 import os
@@ -23,6 +20,7 @@ from dqshell.node_data.places.packed import PackedFolder
 from dqshell.node_data.replay.opened import open_moment
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.history.selection import entry_of
+from tests.campaigns.table import parser_with_size
 from tests.conftest import LATENCY_MS, ROOT, running_sandbox
 from tests.snapshots import launcher as with_snapshots
 from tests.tools.archive.recorded_node import log_at
@@ -167,8 +165,9 @@ def compare(to: Path, moment: str, client: Client) -> int:
 
 
 if __name__ == "__main__":
-    from pathlib import Path
-
+    parser = parser_with_size("archive", __doc__)
+    parser.add_argument("--seed", type=int, default=1)
+    options = parser.parse_args()
     with TemporaryDirectory() as found:
         os.environ["XDG_STATE_HOME"] = found
-        print(campaign(Path(found), int(sys.argv[1]), int((sys.argv[2:] or [1])[0]), 512, 2048))
+        print(campaign(Path(found), options.size, options.seed, 512, 2048))

@@ -1,7 +1,7 @@
 """Every bit of an archive is protected, and archives of format 1 open, verify and go on.
 
 In the stored archive of format 1, entry 3 has made the row n = 0, and each transaction after it adds 1.
-To flip every bit and run --verify each time: python -m tests.tools.archive.test_formats
+To flip every bit and run --verify each time: ./dev campaign archive-bits
 """
 
 import json
@@ -18,6 +18,7 @@ import pytest
 
 from dqshell.node_data.places.packed import PackedFolder
 from dqshell.node_data.places.packed_file import TimeMark, pack, read_head, unpack, unpack_as_needed
+from tests.campaigns.table import parser
 from tests.cli.program import within
 from tests.conftest import ROOT
 from tests.facts import Facts
@@ -144,5 +145,6 @@ def test_a_wrong_first_line_of_format_1_neither_ends_the_archive_nor_removes_it(
 
 
 if __name__ == "__main__":
+    parser("archive-bits", __doc__).parse_args()
     with TemporaryDirectory() as directory:
         print(dict(flip_all(Path(directory), 1)))

@@ -1,6 +1,6 @@
 """Random tables of random schemas are restored after random mistakes. SQLite says what must come of it.
 
-The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=300 ./dev test tests/tools/backups/test_by_table_random.py
+The examples are seeded. For more of them: ./dev campaign backups
 """
 
 import os

@@ -1,6 +1,6 @@
 """Awkward databases are restored, backed up, and restored over themselves. SQLite must find the same in each copy.
 
-The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=300 ./dev test tests/tools/backups/test_there_and_back.py
+The examples are seeded. For more of them: ./dev campaign backups
 """
 
 import os

@@ -1,14 +1,11 @@
 """Compare the nodes of a cluster thousands of times, while 200 transactions are written each second.
 
-    python -m tests.tools.history.comparisons 2000
-
 In the second half, nodes are killed and started again, and the leadership moves. No comparison may ever find a
 difference, and each one in the first half must say that the nodes are the same.
 """
 
 import os
 import shlex
-import sys
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -28,6 +25,7 @@ from dqshell.node_data.copying.dump import CopyOptions
 from dqshell.sandbox.local import Sandbox
 from dqshell.tools.compare.comparison import NodeComparison
 from dqshell.tools.compare.results import DIFFERS, SAME
+from tests.campaigns.table import parser_with_size
 from tests.conftest import UNHURRIED_MS, running_sandbox
 from tests.memory import console
 from tests.soak.bare import move_leadership
@@ -143,6 +141,9 @@ def campaign(count: int, seed: int) -> dict[str, object]:
 
 
 if __name__ == "__main__":
+    parser = parser_with_size("compare", __doc__)
+    parser.add_argument("--seed", type=int, default=1)
+    options = parser.parse_args()
     with TemporaryDirectory() as found:
         os.environ["XDG_STATE_HOME"] = found
-        print(campaign(int(sys.argv[1]), int((sys.argv[2:] or [1])[0])))
+        print(campaign(options.size, options.seed))

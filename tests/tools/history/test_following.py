@@ -1,9 +1,8 @@
 """To follow one table or row gives the same as to read everything.
 
-For more seeds: python -m tests.tools.history.test_following N
+For more seeds: ./dev campaign following
 """
 
-import sys
 from contextlib import closing
 from pathlib import Path
 from random import Random
@@ -18,6 +17,7 @@ from dqshell.node_data.replay.moment import DatabasePages
 from dqshell.node_data.replay.timed_log import LogEvent, open_log
 from dqshell.tools.history.changes import SCHEMA, UNREADABLE
 from dqshell.tools.history.history import history
+from tests.campaigns.table import parser_with_size
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, page
 from tests.tools.history.recorded import log_of, record, recorded_home
@@ -82,6 +82,6 @@ def test_a_page_that_was_skipped_replaces_one_in_memory(monkeypatch: pytest.Monk
 if __name__ == "__main__":
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("dqshell.tools.history.history._PAGES_PER_ENTRY", 10**6)
-        for number in range(int(sys.argv[1])):
+        for number in range(parser_with_size("following", __doc__).parse_args().size):
             with TemporaryDirectory() as directory:
                 print(number, compare(Path(directory), number), flush=True)

@@ -1,11 +1,10 @@
 """A search that passes over rows shows exactly what one shows that decodes all cells of all written pages.
 
-For more seeds: python -m tests.tools.history.test_sieve N
+For more seeds: ./dev campaign sieve
 """
 
 import os
 import sqlite3
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -20,6 +19,7 @@ from dqshell.node_data.replay.page_schema import TableDecoder
 from dqshell.tools.history.changes import UNREADABLE
 from dqshell.tools.history.history import HistoryEntry
 from dqshell.tools.history.selection import HiddenEntries, Selection
+from tests.campaigns.table import parser_with_size
 from tests.cli.program import within
 from tests.data_directory.build import SIZE, Home, compress, snapshot_data
 from tests.tools.history.recorded import SCHEMA, Recorded, on_an_extra_table, random_transaction
@@ -281,6 +281,6 @@ def test_only_the_rows_of_a_matching_entry_are_decoded(tmp_path: Path, monkeypat
 if __name__ == "__main__":
     with pytest.MonkeyPatch.context() as patch:
         use_small_limits(patch)
-        for number in range(int(sys.argv[1])):
+        for number in range(parser_with_size("sieve", __doc__).parse_args().size):
             with TemporaryDirectory() as directory:
                 print(number, compare(Path(directory), number, most_texts=100), flush=True)

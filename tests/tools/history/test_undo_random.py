@@ -1,11 +1,10 @@
 """Random transactions that reuse ids often, then an undo: the result is exactly the referee's, or nothing has changed.
 
 The referee gives each row an identity that is not in the database: SQLite's temporary triggers note each INSERT. For
-more seeds, with 12 single undos and a series of undos each: python -m tests.tools.history.test_undo_random N
+more seeds, with 12 single undos and a series of undos each: ./dev campaign undo
 """
 
 import sqlite3
-import sys
 from collections import Counter
 from contextlib import closing
 from itertools import count, pairwise
@@ -16,6 +15,7 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from tests.campaigns.table import parser_with_size
 from tests.data_directory.build import Home
 from tests.tools.history.recorded import Recorded, log_of, rows_of
 from tests.tools.history.undoing import reopened, run, script
@@ -372,7 +372,7 @@ def test_an_undo_is_exact_or_changes_nothing(tmp_path_factory: pytest.TempPathFa
 
 if __name__ == "__main__":
     total: Counter[str] = Counter()
-    for number in range(int(sys.argv[1])):
+    for number in range(parser_with_size("undo", __doc__).parse_args().size):
         for play in campaign, series:
             with TemporaryDirectory() as directory:
                 total.update(play(Path(directory), number))

@@ -1,7 +1,5 @@
 """Damage real data directories, and hold `inspect`, `backup --directory` and `recover` against a real node.
 
-    python -m tests.tools.recovery.campaign TRIALS [FIRST_SEED]
-
 DQSHELL_TEST_LAUNCHER chooses the libdqlite. A directory that shows a fault is kept, and its path is printed.
 """
 
@@ -21,6 +19,7 @@ from tempfile import TemporaryDirectory, mkdtemp
 
 from dqshell.node_data.inspection.inspect import Inspection, inspect
 from dqshell.node_data.places.data_places import DataPlace
+from tests.campaigns.table import parser_with_size
 from tests.cli.program import within
 from tests.conftest import reserved_ports
 from tests.tools.recovery.accidents import DETECTABLE, HARMLESS, KINDS, TRACEABLE, Accidents
@@ -187,7 +186,7 @@ def run_trial(made: Directories, launcher: Sequence[str], seed: int, kinds: Sequ
             raise AssertionError(f"seed {seed}: {'; '.join(trial.done)}: {kept}\n  {error!r}") from error
 
 
-def main(trials: int, first: int = 0) -> int:
+def main(trials: int, first: int) -> int:
     launcher = shlex.split(os.environ.get("DQSHELL_TEST_LAUNCHER", ""))
     outcomes: Counter[str] = Counter()
     for begin in range(first, first + trials, _PER_CLUSTER):
@@ -207,4 +206,7 @@ def main(trials: int, first: int = 0) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(int, sys.argv[1:])))
+    parser = parser_with_size("recovery", __doc__)
+    parser.add_argument("--seed", type=int, default=0, help="of the first trial")
+    options = parser.parse_args()
+    sys.exit(main(options.size, options.seed))

@@ -1,6 +1,6 @@
 """Tables on real nodes, and files as other programs write them, for the tests of docs/reference/import.md.
 
-The examples are seeded. For more of them: DQSHELL_TEST_SEEDS=20 ./dev test tests/cli/test_import_rules_*.py
+The examples are seeded. For more of them: ./dev campaign import
 """
 
 import csv
