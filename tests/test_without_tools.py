@@ -98,6 +98,6 @@ def test_the_other_tools_work_without_kube(tmp_path, cluster, database):
         assert file.execute("SELECT * FROM t").fetchall() == [(1, "x"), (2, "y")]
     assert copy.succeed("./copy.db", "SELECT count(*) FROM t") == "2\n"
     copy.succeed(*servers, "restore", "copy.db", f"{database}2", "--yes")
-    copy.succeed(*servers, "export", f"{database}2", "t", "-o", "again.csv")
+    copy.succeed(*servers, "export", f"{database}2", "t", "-H", "-o", "again.csv")
     assert (tmp_path / "again.csv").read_text().split() == ["a,b", "1,x", "2,y"]
     assert "x" in copy.succeed("history", database, "--directory", cluster.nodes[0].home)

@@ -13,7 +13,7 @@ from functools import cache
 from itertools import product
 from pathlib import Path
 
-from dqshell.commands.framework.catalog import COMMANDS
+from dqshell.commands.framework.catalog import COMMANDS, ToolFunction
 
 PACKAGE = Path(__file__).parents[2] / "dqshell"
 
@@ -110,6 +110,7 @@ class Program:
             self._add(".".join(parts).removesuffix(".__init__"), parts, ast.parse(path.read_text("utf-8")))
         for definition in self.definitions.values():
             definition.names = {self._resolved(definition.module, one) for one in definition.names}
+            definition.names |= {f"dqshell.{tool}" for tool in ToolFunction if tool.name in definition.attributes}
 
     def _add(self, module: str, parts: tuple[str, ...], tree: ast.Module) -> None:
         for node in ast.walk(tree):

@@ -24,13 +24,14 @@ NOT_OPTIONS_OF_COMMANDS = (
     "commands.framework.options.sqlite3_options",  # belongs to the parser of SQL commands
     "tools.kube.commands.export._to_etcd",  # of etcd and the API server
     "commands.prompt.",  # of dot-commands
-    "config.sandbox.sandbox_command",  # of the sandbox's command that it writes
+    "tools.import_export.commands.import_and_dump.",  # likewise
+    "config.sandbox_file.sandbox_command",  # of the sandbox's command that it writes
     "tools.kube.verdict._clear_text",  # of kubectl
     "tools.kube.verdict._compaction",  # of k8s-dqlite
     "tools.kube.verdict._too_many_objects",  # of kubectl and the API server
     "applications.",  # of their own commands
     "tools.recovery.placing.",  # of mv and tar
-    "render.settings.",  # of .mode and -f
+    "render.format_settings.",  # of .mode and -f
     "sql.habits.instead_of_function",  # of basenc
     "sql.other_dialects._ADVICE",  # of the import that it writes
     "sql.resuming.shell_lines.",  # of the programs that a script runs
@@ -38,11 +39,11 @@ NOT_OPTIONS_OF_COMMANDS = (
 ONLY_WHILE_CONNECTING = ("driver.", "commands.framework.call.Call.", "commands.framework.security.")
 ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.asking.AskingConsole.confirm", "--yes"),  # see the test below
-    ("output.messages.MessageConsole.stuck", "--statement-timeout"),  # likewise
+    ("output.notices.MessageConsole.stuck", "--statement-timeout"),  # likewise
     ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
     ("tools.offline.commands.open_offline", "--at"),  # only if it was given
     ("tools.history.selection.uncertain_time", "--at"),  # likewise
-    ("output.report._how_to_resume", "--resume-from"),  # only a script has a place to resume from
+    ("output.error_text._how_to_resume", "--resume-from"),  # only a script has a place to resume from
     ("commands.cluster.membership._assign", "--no-proof"),  # only if it was given
     ("commands.framework.interactive_admin.InteractiveAdmin.with_quorum_check", "--no-proof"),  # likewise
     ("monitoring.examination._tests_not_requested", "--prove"),  # only `health` shows these

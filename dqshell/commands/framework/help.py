@@ -33,10 +33,10 @@ _SELDOM_USED_OPTIONS = (
 
 # The commands in these folders of dqshell/commands have a man page of their own.
 _MAN_PAGES = {
-    "dqshell-cluster": ("cluster", "recovery"),
-    "dqshell-data": ("data", "history"),
-    "dqshell-kube": ("kube",),
-    "dqshell-sandbox": ("program.sandbox",),
+    "dqshell-cluster": ("commands.cluster", "tools.recovery", "tools.report"),
+    "dqshell-kube": ("tools.kube",),
+    "dqshell-data": ("commands.data", "tools"),
+    "dqshell-sandbox": ("commands.program.sandbox",),
 }
 
 _BEGIN = """\

@@ -33,8 +33,8 @@ KIND = "deleted-database"
 def machine(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     """The version of libdqlite that the commands find. This process cannot load that of other releases of Debian."""
     machine = {"version": ""}
-    for module in "inspection", "recovery":
-        monkeypatch.setattr(f"dqshell.commands.recovery.{module}.installed_version", lambda: machine["version"])
+    for module in "inspect_command", "recover_command":
+        monkeypatch.setattr(f"dqshell.tools.recovery.commands.{module}.installed_version", lambda: machine["version"])
     return machine
 
 

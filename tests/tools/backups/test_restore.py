@@ -392,7 +392,7 @@ def test_the_log_has_the_steps_of_restore_and_backup_and_no_value(
 ) -> None:
     source = str(make(tmp_path / "source.db", "CREATE TABLE t(v); INSERT INTO t VALUES ('private-1'), ('private-2')"))
     servers = ",".join(cluster.addresses)
-    with caplog.at_level("DEBUG", "dqshell.tools.backups"):
+    with caplog.at_level("DEBUG", "dqshell.tools.backups"), caplog.at_level("DEBUG", "dqshell.node_data"):
         assert within("restore", "-s", servers, "--yes", source, database).code == 0
         assert within("backup", "-s", servers, database, str(tmp_path / "backup.db")).code == 0
     assert Facts("restored", "2 rows", database) in caplog.messages

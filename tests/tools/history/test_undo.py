@@ -211,7 +211,7 @@ def test_the_record_of_what_was_applied_exactly_once_stays(tmp_path):
 
 
 def test_the_log_counts_the_rows_and_has_no_value(tmp_path, caplog):
-    with caplog.at_level("DEBUG", "dqshell.tools.history"):
+    with caplog.at_level("DEBUG", "dqshell.tools.history"), caplog.at_level("DEBUG", "dqshell.node_data"):
         undo_of(tmp_path, "CREATE TABLE t(k TEXT PRIMARY KEY)", "INSERT INTO t VALUES ('private-1'), ('private-2')")
     assert Facts("2 rows") in caplog.messages
     assert "private" not in caplog.text
