@@ -90,6 +90,15 @@ def with_literals[T](sql: str, values: Sequence[T], literal: Callable[[T | None]
     return " ".join([*parts, sql[end:]])
 
 
+def with_numbers(sql: str) -> str:
+    """The statement with ?N in place of each named parameter. Python's sqlite3 takes values by position only then."""
+    if all(name[:1] in "?" for name in parameter_names(sql)):
+        return sql
+    for match, number in reversed(list(parameters(sql))):
+        sql = f"{sql[: match.start()]}?{number}{sql[match.end() :]}"
+    return sql
+
+
 def _names(sql: str) -> Sequence[str]:
     if not _may_have_parameters(sql):
         return ()

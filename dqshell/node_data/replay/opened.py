@@ -33,6 +33,7 @@ from ...errors import Error, InterfaceError, ProgrammingError
 from ...errors.classes import RemoteProtocolError, ServerFailed
 from ...errors.server_codes import CORRUPT_VTAB, failure_class
 from ...shell_command import shell_command
+from ...sqltext.placeholders import parameter_names, with_numbers
 from ...sqltext.schema import SchemaObject
 from ...system.atomic_file import MachineError, explained
 from ...system.interrupts import forget, note, raise_if_interrupted
@@ -112,7 +113,7 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
             connection.execute("PRAGMA journal_mode=MEMORY")
             connection.execute("PRAGMA foreign_keys=ON")  # as on a node
         except sqlite3.Error as error:
-            raise _cannot_open(name, error) from None
+            raise cannot_open(name, error) from None
         with _explaining_surprises(FileNode(connection, address, file, name, unknown)) as node:
             yield node
 
@@ -143,7 +144,7 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
                 connection.execute("PRAGMA writable_schema=ON")
             unknown = skip_unknown(connection)
         except sqlite3.Error as error:
-            raise _cannot_open(os.path.abspath(path), error) from None
+            raise cannot_open(os.path.abspath(path), error) from None
         node = FileNode(connection, address, file, path, unknown)
         node.lacks = recorded_lacks(path)
         yield stack.enter_context(_explaining_surprises(node))
@@ -154,7 +155,7 @@ def _is_cut_off(file: BinaryIO) -> bool:
     return os.fstat(file.fileno()).st_size < page_count(header) * page_size(header)
 
 
-def _cannot_open(name: str, error: sqlite3.Error) -> Error:
+def cannot_open(name: str, error: sqlite3.Error) -> Error:
     if soundness.is_damage(error):
         return Error(
             f"{name} is damaged, and SQLite cannot open it: {error}",
@@ -218,6 +219,7 @@ class FileNode:
         self.name = name
         self.unknown = unknown
         self.lacks: Sequence[str] = ()
+        self._prepared: dict[int, str] = {}  # the SQL of each prepared statement, by its id
         self._first_counter = self._counter()
         # The fixed answers: this node has the id 1, is the leader and the only voter, has the failure domain 0 and the
         # weight 0, and gives its database the id 0.
@@ -227,7 +229,7 @@ class FileNode:
             messages.Describe: messages.Metadata(0, 0),
             messages.Open: messages.Db(0),
         }
-        connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
+        make_interruptible(connection)
 
     def check(self, name: str, progress: ReportProgress, *, is_quick: bool = False) -> soundness.IntegrityResult:
         """Let SQLite check the database. Raises as `soundness.check` does."""
@@ -237,7 +239,7 @@ class FileNode:
             return soundness.check(self.connection, name, progress, is_quick=is_quick)
         finally:
             # The check has replaced our progress handler with its own.
-            self.connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
+            make_interruptible(self.connection)
 
     def damage(self, progress: ReportProgress) -> str:
         """Why results cannot be trusted; "" if the database is complete and undamaged. Raises Interrupted.
@@ -276,11 +278,8 @@ class FileNode:
                 yield from self._query(request.sql, request.params)  # type: ignore[arg-type]  # decoded, so a tuple
             elif isinstance(request, messages.Dump):
                 yield from self._dump(request.name)
-            elif isinstance(request, messages.ExecSql):
-                cursor = self.connection.execute(request.sql, request.params)  # type: ignore[arg-type]
-                yield messages.encode(messages.Result(cursor.lastrowid or 0, max(cursor.rowcount, 0)))
             else:
-                yield messages.encode(self._responses.get(type(request), _NOT_RUNNING))
+                yield messages.encode(self._response_to(request))
         except RemoteProtocolError as error:
             yield messages.encode(messages.Failure(_DQLITE_PARSE, error.message))
         except sqlite3.Error as error:
@@ -292,8 +291,29 @@ class FileNode:
             )
             yield messages.encode(messages.Failure(_SQLITE_ERROR, reason))
 
+    def _response_to(self, request: messages.Request) -> messages.Response:
+        match request:
+            case messages.ExecSql(sql=sql, params=params):
+                return self._exec(sql, params)
+            case messages.Exec(stmt=id, params=params):
+                return self._exec(self._prepared[id], params)
+            case messages.Prepare(sql=sql):
+                nulls = [None] * len(parameter_names(sql))
+                self.connection.execute(f"EXPLAIN {with_numbers(sql)}", nulls).close()  # which only compiles it
+                id = max(self._prepared, default=0) + 1
+                self._prepared[id] = sql
+                return messages.Stmt(0, id, len(nulls))
+            case messages.Finalize(stmt=id):
+                del self._prepared[id]
+                return messages.Empty()
+        return self._responses.get(type(request), _NOT_RUNNING)
+
+    def _exec(self, sql: str, params: Any) -> messages.Result:
+        self.connection.execute(with_numbers(sql), params).fetchall()
+        return messages.Result(*self.connection.execute("SELECT last_insert_rowid(), changes()").fetchone())
+
     def _query(self, sql: str, params: Sequence[Value]) -> Iterator[bytes]:
-        cursor = self.connection.execute(sql, params)
+        cursor = self.connection.execute(with_numbers(sql), params)
         if cursor.description is None:  # libdqlite answers so if a statement without columns is sent as a query
             yield messages.encode(messages.Failure(_SQLITE_ERROR, "not an error"))
             return
@@ -432,6 +452,11 @@ def _encode_row(row: Sequence[Value]) -> bytes:
     # Each type takes half a byte, and together they fill whole words of 8 bytes.
     types += [0] * (-len(types) % 16)
     return bytes([low | high << 4 for low, high in zip(types[::2], types[1::2], strict=True)]) + b"".join(values)
+
+
+def make_interruptible(connection: sqlite3.Connection) -> None:
+    """Let Ctrl-C end the connection's statements with an sqlite3.Error. Call `raise_if_interrupted` after any."""
+    connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
 
 
 def _is_interrupted() -> bool:

@@ -99,9 +99,13 @@ def is_machine_failure(error: sqlite3.Error) -> bool:
     return primary_code(error) in _MACHINE_FAILURES
 
 
+def uri_of(path: str, options: str) -> str:
+    return f"file:{quote(os.fsencode(os.path.realpath(path)))}?{options}"
+
+
 def open_database(path: str, options: str = "mode=ro", timeout: float = 5.0) -> sqlite3.Connection:
     """Open an SQLite file that exists. Texts that are not UTF-8 are kept. Raises sqlite3.Error."""
-    uri = f"file:{quote(os.fsencode(os.path.realpath(path)))}?{options}"
+    uri = uri_of(path, options)
     connection = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None, check_same_thread=False)
     connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
     return connection
