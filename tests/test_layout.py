@@ -68,7 +68,18 @@ OPEN_TO_ALL = ("sqltext", "errors", "shell_command", "manual", "temporary_spare"
 
 # The folders of these rooms, from the top down. Each may import those after it.
 FOLDERS = {
-    "tools": ("report", "kube", "offline", "import_export", "archive", "compare", "backups", "recovery", "history"),
+    "tools": (
+        "report",
+        "kube",
+        "offline",
+        "diff",
+        "import_export",
+        "archive",
+        "compare",
+        "backups",
+        "recovery",
+        "history",
+    ),
     "node_data": ("replay", "copying", "inspection", "places", "sqlite_files"),
     "driver": ("pep249", "bulk", "sessions", "bound", "routing", "quirks", "node", "transport"),
     "cluster": ("maintenance", "membership", "leadership", "readiness", "planning", "status"),

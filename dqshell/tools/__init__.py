@@ -3,6 +3,7 @@
     report         describes a cluster on one page, for a ticket
     kube           reads Kubernetes' objects from the table `kine`, and writes earlier versions back
     offline        runs SQL on files instead of a cluster
+    diff           tells how two databases differ, and what a script would change
     import_export  loads tables from files, and writes them to files: import, export and .dump
     archive        keeps the history for longer than the nodes do
     compare        finds out whether all nodes hold the same data

@@ -169,7 +169,7 @@ class Call:
         if not self.has_console:
             return
         self.console.progress("")
-        if not self.values.get("dry_run"):
+        if not self.values.get("dry_run") or self.environment.choices.command == "sql":  # a rehearsal says it itself
             return
         if isinstance(error, Refused):
             conclude_dry_run(self.console, "be refused as things stand")

@@ -41,6 +41,7 @@ class ToolFunction(StrEnum):
 
     SQL_ON_FILES = "tools.offline.commands.run_on_files"
     OPEN_FILES = "tools.offline.commands.open_offline"
+    REHEARSAL = "tools.diff.commands.rehearsal.rehearsal_on_cluster"
     PSQL_COPY = "tools.import_export.commands.psql_copy.run_copy"
     KINE_FINDINGS = "tools.kube.kine_findings.health_findings"
     KINE_LABEL = "tools.kube.object_values.label"
@@ -154,6 +155,15 @@ _ENTRIES = (
         short="com",
         may=_CATCHING_UP,
     ),
+    CommandEntry(
+        "Look",
+        "diff",
+        "tools.diff.commands.diff_command",
+        "show how two databases or backups differ",
+        short="di",
+        may=_COPYING,
+        may_with={"--schema": ()},
+    ),
     CommandEntry("Look", "report", "tools.report.commands", "describe the cluster on one page, for a ticket"),
     CommandEntry(
         "Maintain",
@@ -243,6 +253,7 @@ _ENTRIES = (
         "commands.sql.sql_command",
         "run SQL: at a prompt, from arguments, from files, or from stdin",
         may=_CREATING | _COPYING,
+        may_with={"--dry-run": _COPYING},
     ),
     CommandEntry(
         "Data", "backup", "tools.backups.commands.copies", "make a backup of a database, or verify one", may=_COPYING

@@ -300,6 +300,12 @@ sql_options = together(
         help="run all statements in one transaction. Either all of them are applied, or none is",
     ),
     click.option(
+        "--dry-run",
+        is_flag=True,
+        help="run the script on a private copy of the database, and show what it would change. The copy is made in "
+        "$TMPDIR, which needs room for twice the database",
+    ),
+    click.option(
         "--resume-from",
         type=ValueKind("N", setting_types.number(1, of=int).parse),
         default=1,

@@ -3,7 +3,7 @@
 The session may be on a cluster, on a sandbox, or on files. `statements` are the SQL among the arguments.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 from ...driver import Session
@@ -30,15 +30,19 @@ def opens_prompt(call: Call, statements: Sequence[str]) -> bool:
 
 
 def interpreter_for(
-    call: Call, statements: Sequence[str], session: Session, commands: Mapping[str, DotCommandSpec] | None = None
+    call: Call,
+    statements: Sequence[str],
+    session: Session,
+    commands: Mapping[str, DotCommandSpec] | None = None,
+    kind: Callable[..., Interpreter] = Interpreter,
 ) -> Interpreter:
-    """The interpreter for the options of `call`. Raises ConfigurationError."""
+    """The interpreter for the options of `call`, which `kind` makes. Raises ConfigurationError."""
     values = call.values
     if values["transaction"] and values["keep_going"]:
         raise ConfigurationError(
             "--transaction and --keep-going exclude each other, because --transaction applies all statements or none"
         )
-    return Interpreter(
+    return kind(
         session,
         call.console,
         chosen=call.chosen,

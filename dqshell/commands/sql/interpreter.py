@@ -319,6 +319,7 @@ class Interpreter:
             command, words = use.command, use.words
         else:
             command, words = find_command(self, text)
+        self.check_command(command, words)
         if self._one_transaction is not None:
             prepare_transaction(self._one_transaction, self, command, words)
         if self.options.echo:
@@ -330,6 +331,9 @@ class Interpreter:
             return goes_on
         outcome = Outcome.NOT_APPLIED if command.name == "edit" else Outcome.APPLIED  # an unchanged text is not run
         return self._run_as_statement(text, lambda: command.run(self, words), outcome)
+
+    def check_command(self, command: DotCommandSpec, words: Sequence[str]) -> None:
+        """A subclass raises Error here for a dot-command that it does not allow."""
 
     def _run_translation(self, sql: str) -> bool:
         """Run what stands for a phrase of MySQL, such as `.tables` for SHOW TABLES. Returns whether to go on."""

@@ -83,6 +83,7 @@ def sql(call: Call, *words: str) -> int:
       dqshell -f csv -H library "SELECT * FROM books"
       dqshell library --param year=1996 "SELECT * FROM books WHERE year = :year"
       dqshell library --transaction --read authors.sql --read books.sql
+      dqshell library --dry-run < migration.sql
       dqshell -C prod -e "SELECT count(*) FROM books"
     """
     _check_for_a_variable(call, words)
@@ -120,7 +121,8 @@ def _run_on_cluster(call: Call, database: str | None, statements: Sequence[str],
         output.usual_database = call.database or ""
     call.environment.choices.opened = database
     session = call.session(database)
-    interpreter = interpreter_for(call, statements, session)
+    make_interpreter = ToolFunction.REHEARSAL.load() if call.values["dry_run"] else interpreter_for
+    interpreter = make_interpreter(call, statements, session)
     is_prompt = opens_prompt(call, statements)
     has_no_sql = (is_prompt or statements) and not any(map(is_to_be_run, statements))
     if may_be_command and has_no_sql:

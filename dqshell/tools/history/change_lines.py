@@ -18,10 +18,12 @@ from dataclasses import replace
 from itertools import chain, groupby
 from operator import attrgetter
 from time import strftime
+from typing import Any
 
 from ...applications import Application
 from ...node_data.replay.reach import shown_time
 from ...render.cell_lines import end_of_piece
+from ...render.json_text import json_of
 from ...render.value_text import blob_literal, cell_width, real_text, sanitize
 from ...sqltext.quoting import text_literal
 from ...system.interrupts import raise_if_interrupted
@@ -31,7 +33,7 @@ from .history import MEMBERS, HistoryEntry
 
 _MAX_VALUE_CHARACTERS = 60  # characters of a value on a terminal
 _MAX_NAMED_KEYS = 10  # keys that are named when rows may have changed
-_MAX_LISTED_ROWS = 20  # more changes of one kind in one table and entry than this are bulk
+MAX_LISTED_ROWS = 20  # more changes of one kind in one table and entry than this are bulk
 _EXAMPLE_ROWS = 3  # rows that are shown as examples of bulk changes
 _INDENT = "    "
 _MASK, _OTHER_MASK = "(secret)", "(another secret)"
@@ -86,7 +88,7 @@ def bulk_changes(changes: Iterable[Change]) -> Bulk:
     for change in changes:
         if change.change in (INSERT, UPDATE, DELETE):
             groups.setdefault((change.change, change.table), []).append(change)
-    return {subject: group for subject, group in groups.items() if len(group) > _MAX_LISTED_ROWS}
+    return {subject: group for subject, group in groups.items() if len(group) > MAX_LISTED_ROWS}
 
 
 def step_lines(step: HistoryEntry, with_database: bool, width: int | None, bulk: Bulk) -> Iterator[str]:
@@ -113,6 +115,18 @@ def step_lines(step: HistoryEntry, with_database: bool, width: int | None, bulk:
 def lines_of(changes: Iterable[Change], prefix: str = "") -> list[str]:
     """Return a line for each changed row, with the columns that changed. `prefix` stands before the names of tables."""
     return [" ".join(parts) for parts in _line_parts(changes, prefix, _MAX_VALUE_CHARACTERS)]
+
+
+def row_lines(changes: Iterable[Change], width: int | None) -> Iterator[str]:
+    """Yield the lines of changes that belong to no entry. `width` is as for `step_lines`."""
+    for parts in _line_parts(changes, "", None if width is None else _MAX_VALUE_CHARACTERS):
+        yield from [" ".join(parts)] if width is None else _wrap(parts, width)
+
+
+def change_cells(change: Change, is_json: bool) -> tuple[Any, ...]:
+    """The key, the old row and the new row. Only JSON can nest values, so other formats get them as JSON texts."""
+    cells = change.key, change.before, change.after
+    return cells if is_json else tuple([json_of(cell) if isinstance(cell, (dict, tuple)) else cell for cell in cells])
 
 
 def _wrap(parts: Sequence[str], width: int) -> Iterator[str]:
@@ -174,6 +188,8 @@ def _change_parts(change: Change, subject: str, prefix: str, longest: int | None
         return [f"{subject}:", *change.why.split()]
     if not change.table:  # an election
         return [f"{change.change}:", *_column_parts(change, longest)]
+    if change.key is None:
+        return [f"{subject}:", *_column_parts(change, longest)]
     return [f"{subject} {shown_value(change.key, longest)}:", *_column_parts(change, longest)]
 
 

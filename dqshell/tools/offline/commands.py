@@ -47,6 +47,7 @@ from ..recovery.commands.ways_to_members import ways_to_members
 from ..recovery.node_directory import NodeDirectory
 from ..recovery.other_members import ask_members
 from .log_writer import OfflineTransaction
+lazy from ..diff.commands.rehearsal import rehearsal_on_file
 
 _MAX_SHOWN_ROWS = 20  # changed rows that are listed before the question
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3 and 1.17.4) never makes a snapshot of a database that has become smaller"
@@ -96,6 +97,8 @@ def run_on_files(call: Call, words: Sequence[str]) -> int:
     call.console = output = console_for(call, statements)
     output.prompt_color = call.chosen.text("prompt_color") or "none"
     with open_offline(output, path, database, values["at"]) as data:
+        if values["dry_run"]:
+            return feed(rehearsal_on_file(call, statements, data.node, data.database or "file"), call, statements)
         readonly = bool(data.readonly) or opens_prompt(call, statements) or call.readonly
         with session_on(data.node, data.database or os.path.basename(path), output, readonly=readonly) as session:
             output.attend(session)

@@ -34,12 +34,11 @@ from ....node_data.places.packed import PackedFolder
 from ....node_data.replay.reach import reach_of
 from ....node_data.replay.timed_log import Log, open_rest
 from ....output.console import Cell, Console
-from ....render.json_text import json_of
 from ....shell_command import shell_command
 from ....sqltext.quoting import fold
 from ....system.progress import Throttle
 from ....wording import did_you_mean, plural, similar
-from ..change_lines import bulk_changes, masked, shown_value, step_lines
+from ..change_lines import bulk_changes, change_cells, masked, shown_value, step_lines
 from ..changes import DELETE, INSERT, UNKNOWN, UNREADABLE, UPDATE, Key
 from ..history import HistoryEntry
 from ..selection import HiddenEntries, Selection, application_of, tables_at_end
@@ -425,10 +424,7 @@ def _show_table(console: Console, entries: Iterable[HistoryEntry]) -> None:
         bounds = None if earliest is None else _iso(earliest), _iso(latest if entry.when.is_exact else ceil(latest))
         rows: list[Any] = []
         for change in entry.changes:
-            cells: tuple[Any, ...] = change.key, change.before, change.after
-            if not is_json:
-                # Other formats cannot nest values, so a row or a composite key becomes a JSON text.
-                cells = tuple([json_of(cell) if isinstance(cell, (dict, tuple)) else cell for cell in cells])
+            cells = change_cells(change, is_json)
             rows.append((*entry_cells, change.table or None, change.change, *cells, *bounds))
         renderer.rows(rows)
         console.shown()
