@@ -12,6 +12,7 @@ from pathlib import Path
 NOISE = 1.2  # ratios differ this much from run to run
 
 _INSERTS = ("autocommit", "transaction", "session")
+_KEYS = ("integer key", "text key", "no key")
 _KINE_TABLES = ("backlog", "objects")
 _LOADS = ("restore", "import")
 _RESTORES = ("wide", "narrow", "many", "index")
@@ -131,6 +132,11 @@ GOALS = {
     "undo": [(f"{mistake}:", "ratio", "<=", 1) for mistake in ("a DELETE", "an UPDATE", "an INSERT")],
     # A tenth of the tables. Linear growth gives 10, and quadratic growth 100.
     "size": [("2,000 tables", "ratio", "<=", 15)],
+    "diff": [
+        *[(f"{shape}, time", "ratio", "<=", 1) for shape in _KEYS],  # sqldiff --summary
+        *[(f"{shape}, growth", "ratio", "<=", 12) for shape in _KEYS],  # a tenth of the rows; linear growth gives 10
+        *[(f"{shape}, memory", ":", "<=", 60) for shape in _KEYS],  # MiB
+    ],
     "growth": [
         ("ten times the size", "at most", "<=", 15),  # linear growth gives 10, and quadratic growth 100
         ("a dump of", "ratio", "<=", 2),  # the same dump with TEXT; watching dates may cost as much again

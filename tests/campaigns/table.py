@@ -235,6 +235,13 @@ CAMPAIGNS = {
         "2000 comparisons",
         "dqshell/tools/compare",
     ),
+    "diff": Campaign(
+        "diff counts what plain Python and sqldiff count, and a rehearsal ends as the script does on real nodes",
+        "./dev test tests/tools/diff -k random",
+        "500 seeds",
+        "dqshell/tools/diff dqshell/node_data/replay/opened.py",
+        (Need.NEWEST,),
+    ),
     "archive": Campaign(
         "an archive shows each moment as a client has read it, though nodes and the archiver are killed",
         "tests.tools.archive.campaign",

@@ -31,6 +31,7 @@ _ON_A_HEALTHY_CLUSTER = """
   sql d 'SELECT * FROM t WHERE 0'
   size d
   compare d
+  diff d d
   export d t
   sessions d
 = sessions d --expire 1

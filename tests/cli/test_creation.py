@@ -390,6 +390,8 @@ def test_every_command_that_creates_a_database_gives_the_warning_once(
         "backup NEW FILE.new",
         "dump --leader NEW -o FILE.new",
         "compare NEW",
+        "diff NEW NEW",
+        "diff NEW NEW --schema",
         "size NEW",
         "export NEW t",
         "sessions NEW",

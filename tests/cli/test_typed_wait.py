@@ -24,6 +24,7 @@ LINES = [
     "describe {node}",
     "transfer --dry-run",
     "compare d",
+    "diff d d",
     "export d t",
     "dump {node} d",
     "backup d copy.db",

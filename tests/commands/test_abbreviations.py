@@ -8,7 +8,8 @@ from tests.commands.examples import EXAMPLES
 
 # As the releases themselves resolve them. Any part of what is in brackets may be left out. Only ever add to this.
 PROMISED = """
-    ad[d] as[sign] bac[kup] bai[l] ch[anges] cl[uster] com[pare] co[nnect] da[tabases] dr[ain] du[mp]
+    ad[d] as[sign] bac[kup] bai[l] ch[anges] cl[uster] com[pare] co[nnect] da[tabases] di[ff] dr[ain]
+    du[mp]
     ec[ho] ed[it] eq[p] exc[el] ex[it] head[ers] heal[th] hel[p] im[port] in[dexes] la[st] lo[g] m[ode]
     model[s] nu[llvalue] on[ce] ou[tput] pa[rameter] pl[an] pr[int] que[ry-models] q[uit] rea[d] rec[onnect]
     ref[erences] rem[ove] res[tore] ro[lling-restart] ru[n] sa[ve] sc[hema] sep[arator] set she[ll] sho[w] si[ze]

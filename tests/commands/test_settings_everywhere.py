@@ -41,6 +41,7 @@ LINES = {
     "databases": "databases",
     "size": "size d",
     "compare": "compare k8s",
+    "diff": "diff d d",
     "export": "export d t",
     "dump": "dump --leader d",
     "backup": "backup d copy.db",

@@ -72,6 +72,8 @@ READERS = [
     Use("recover dir", "recover {} --dry-run --keep 1 --force", "data", "0*-0*", partly=True, offline=True),
     Use("history --directory", "history d --summary --directory {}", "data.tgz"),
     Use("compare --directory", "compare d --directory {} --directory data", "data.tgz"),
+    Use("diff old", "diff {} d.db.gz", "d.db", offline=True),
+    Use("diff new", "diff d.db {}", "d.db.gz", offline=True),
     Use("health --directory", "health --directory {}", "data", "metadata*", partly=True, ends_at="voter"),
     Use("report --directory", "report --directory {}", "data.tgz", partly=True),
     Use("archive dir", "archive {} new", "data", "0*-0*", partly=True),

@@ -89,15 +89,6 @@ def test_the_last_seven_backups_stay_with_their_manifests(librarian, tmp_path):
     assert within("backup", "--verify", str(backup)).code == 0
 
 
-def test_only_the_changes_since_a_backup_are_shown(librarian):
-    recipe = block("recipes", "diff then.sql")
-    librarian.run("dqshell -C prod backup library library.db.gz")
-    assert librarian.run(recipe).stdout == ""
-    librarian.run("dqshell -C prod --no-readonly library \"UPDATE books SET title = 'Fiasco' WHERE title = 'Eden'\"")
-    changes = [text for text in librarian.run(recipe, code=1).stdout.splitlines() if text[0] in "<>"]
-    assert changes == ["< INSERT INTO books VALUES('Eden');", "> INSERT INTO books VALUES('Fiasco');"]
-
-
 def test_each_migration_is_applied_once_and_as_a_whole(librarian, tmp_path):
     librarian.install("migrate", block("recipes", "migrations/*.sql"))
     folder = tmp_path / "migrations"

@@ -12,6 +12,13 @@ def test_a_backup_and_its_restore(one_node):
     desk.prepare("""dqshell backup - > piped.db; dqshell shop .dump > shop.sql
         dqshell shop "INSERT INTO people VALUES (2); INSERT INTO loans VALUES (2)" """)
     desk.check("backup-verify", f"dqshell backup --verify {FILE}", "dqshell backup --verify piped.db")
+    desk.check("diff", f"dqshell diff {FILE} shop", f"dqshell diff {FILE} shop --table people")
+    desk.check(
+        "sql-dry-run",
+        'dqshell shop --dry-run "ALTER TABLE people ADD born DATE; DELETE FROM people WHERE id = 2"',
+        'dqshell shop --dry-run "PRAGMA foreign_keys=OFF; DELETE FROM people"',
+        varying=[(r"(?s)\sThe\srehearsal\shas\sused.*?newer\sSQL\.", "")],
+    )
     desk.check("restore-sql", "dqshell restore shop.sql shop")
     desk.check("restore-table-refused", f"dqshell restore --force {FILE} shop --table people")
     desk.check("restore-table", f"dqshell restore --force {FILE} shop --table people --table loans", "y")

@@ -53,6 +53,7 @@ LEFT_OUT = {
     "query-models": "it needs Juju",
     "health": "it fails for a moment after a failover",
     "compare": "it fails for a moment after a failover",
+    "diff": "it fails for a moment after a failover",
     **dict.fromkeys(("add", "remove", "drain", "rolling-restart"), "three nodes do not allow it"),
 }
 

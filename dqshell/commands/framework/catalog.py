@@ -161,7 +161,7 @@ _ENTRIES = (
         "tools.diff.commands.diff_command",
         "show how two databases or backups differ",
         short="di",
-        may=_COPYING,
+        may={Action.COPY},
         may_with={"--schema": ()},
     ),
     CommandEntry("Look", "report", "tools.report.commands", "describe the cluster on one page, for a ticket"),
@@ -253,7 +253,7 @@ _ENTRIES = (
         "commands.sql.sql_command",
         "run SQL: at a prompt, from arguments, from files, or from stdin",
         may=_CREATING | _COPYING,
-        may_with={"--dry-run": _COPYING},
+        may_with={"--dry-run": {Action.COPY}},
     ),
     CommandEntry(
         "Data", "backup", "tools.backups.commands.copies", "make a backup of a database, or verify one", may=_COPYING
