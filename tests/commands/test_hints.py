@@ -40,6 +40,7 @@ ONLY_WHILE_CONNECTING = ("driver.", "commands.framework.call.Call.", "commands.f
 ONLY_IF_THE_COMMAND_HAS_IT = {
     ("output.asking.AskingConsole.confirm", "--yes"),  # see the test below
     ("output.notices.MessageConsole.stuck", "--statement-timeout"),  # likewise
+    ("commands.framework.other_tools.OPTIONS_OF_PSQL", "--read"),  # `diff` reads the options only for their defaults
     ("errors.classes.how_to_wait", "--busy-timeout"),  # see test_settings_everywhere.py
     ("tools.offline.commands.open_offline", "--at"),  # only if it was given
     ("tools.history.selection.uncertain_time", "--at"),  # likewise

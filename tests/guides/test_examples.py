@@ -12,7 +12,7 @@ import pytest
 
 from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
-from tests.cli.program import within
+from tests.cli.program import ROOT, within
 from tests.config import machines
 from tests.conftest import STEADY_LATENCY_MS, running_sandbox
 from tests.driver.proxy import Proxy
@@ -63,6 +63,15 @@ def test_backup_and_restore(reader):
     sql(reader, "DELETE FROM books; CREATE TABLE later AS SELECT 7")
     reader.type(block("data", "library.db library --table"))
     assert sql(reader, "SELECT count(*) FROM books, later") == "2\n"
+
+
+def test_diff(reader):
+    reader.run(block("data", "backup --verify"))
+    sql(reader, "DELETE FROM books WHERE title = 'Solaris'; UPDATE people SET name = 'Ida'")
+    sql(reader, "INSERT INTO people (name) VALUES ('Bob'); ALTER TABLE people ADD born DATE")
+    summary, table = block("data", "dqshell diff library.db").splitlines()
+    assert f"```text\n{reader.run(summary, code=6).stdout}```" in (ROOT / "docs/guides/data.md").read_text()
+    assert "-> 'Ida'" in reader.run(table, code=6).stdout
 
 
 def test_import(reader):

@@ -41,7 +41,7 @@ class ToolFunction(StrEnum):
 
     SQL_ON_FILES = "tools.offline.commands.run_on_files"
     OPEN_FILES = "tools.offline.commands.open_offline"
-    REHEARSAL = "tools.diff.commands.rehearsal.rehearsal_on_cluster"
+    REHEARSAL = "tools.diff.commands.dry_run.rehearsal_on_cluster"
     PSQL_COPY = "tools.import_export.commands.psql_copy.run_copy"
     KINE_FINDINGS = "tools.kube.kine_findings.health_findings"
     KINE_LABEL = "tools.kube.object_values.label"

@@ -76,15 +76,16 @@ def sql(call: Call, *words: str) -> int:
     """Run SQL on DATABASE: at a prompt, from arguments, from files, or from standard input.
 
     You can usually leave out the word "sql". You need it if the database has the name of a command, or if it is new and
-    has a name similar to a command. An argument with a line end in it is SQL, even if it begins with a comment.
+    has a name similar to a command.
 
     Examples:
       dqshell library
       dqshell -f csv -H library "SELECT * FROM books"
       dqshell library --param year=1996 "SELECT * FROM books WHERE year = :year"
-      dqshell library --transaction --read authors.sql --read books.sql
-      dqshell library --dry-run < migration.sql
+      dqshell library --transaction --dry-run --read migration.sql
       dqshell -C prod -e "SELECT count(*) FROM books"
+
+    An argument with a line end in it is SQL, even if it begins with a comment.
     """
     _check_for_a_variable(call, words)
     if _is_offline(call, words):

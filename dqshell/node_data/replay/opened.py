@@ -29,14 +29,14 @@ from ...data_directory.source import PIECE_BYTES
 from ...driver import Limits, Listener, Network, Session
 from ...driver.quirks.releases import MISSING_DATABASE
 from ...driver.transport.stream import Stream
-from ...errors import Error, InterfaceError, ProgrammingError
+from ...errors import InterfaceError, ProgrammingError
 from ...errors.classes import RemoteProtocolError, ServerFailed
 from ...errors.server_codes import CORRUPT_VTAB, failure_class
 from ...shell_command import shell_command
 from ...sqltext.placeholders import parameter_names, with_numbers
 from ...sqltext.schema import SchemaObject
 from ...system.atomic_file import MachineError, explained
-from ...system.interrupts import forget, note, raise_if_interrupted
+from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress, ignore
 from ...wire import messages
 from ...wire.framing import HANDSHAKE, Frame, encode_frame
@@ -48,7 +48,7 @@ from ..places.packed import PackedFolder
 from ..sqlite_files import soundness
 from ..sqlite_files.companions import check_logs_are_readable, logs_of, reading_options
 from ..sqlite_files.compressed import unpacked
-from ..sqlite_files.page_file import open_database, scratch_database
+from ..sqlite_files.page_file import make_interruptible, open_database, scratch_database
 from ..sqlite_files.unknown_schema import skip_unknown
 from .moment import DatabasePages, Moment
 from .page_schema import SCHEMA_ROOT_PAGE
@@ -59,7 +59,6 @@ _DQLITE_PARSE = 1005  # the code with which a node answers a request that it doe
 _SQLITE_ERROR, _SQLITE_CONSTRAINT = 1, 19
 _ROWS_PER_RESPONSE = 200  # in a response; the first has fewer, so that it arrives at once
 _FIRST_RESPONSE_ROWS = 20
-_STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's virtual machine
 _NOT_RUNNING = messages.Failure(_DQLITE_PARSE, "this is a file, not a running node")
 
 
@@ -113,7 +112,7 @@ def open_moment(log: Log, database: str, index: int, address: str) -> Iterator[F
             connection.execute("PRAGMA journal_mode=MEMORY")
             connection.execute("PRAGMA foreign_keys=ON")  # as on a node
         except sqlite3.Error as error:
-            raise cannot_open(name, error) from None
+            raise soundness.cannot_open(name, error) from None
         with _explaining_surprises(FileNode(connection, address, file, name, unknown)) as node:
             yield node
 
@@ -144,7 +143,7 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
                 connection.execute("PRAGMA writable_schema=ON")
             unknown = skip_unknown(connection)
         except sqlite3.Error as error:
-            raise cannot_open(os.path.abspath(path), error) from None
+            raise soundness.cannot_open(os.path.abspath(path), error) from None
         node = FileNode(connection, address, file, path, unknown)
         node.lacks = recorded_lacks(path)
         yield stack.enter_context(_explaining_surprises(node))
@@ -153,15 +152,6 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
 def _is_cut_off(file: BinaryIO) -> bool:
     header = os.pread(file.fileno(), HEADER_SIZE, 0)
     return os.fstat(file.fileno()).st_size < page_count(header) * page_size(header)
-
-
-def cannot_open(name: str, error: sqlite3.Error) -> Error:
-    if soundness.is_damage(error):
-        return Error(
-            f"{name} is damaged, and SQLite cannot open it: {error}",
-            advice="Use another backup, or the data of another node.",
-        )
-    return Error(f"SQLite cannot open {name}: {error}")
 
 
 @contextmanager
@@ -454,26 +444,13 @@ def _encode_row(row: Sequence[Value]) -> bytes:
     return bytes([low | high << 4 for low, high in zip(types[::2], types[1::2], strict=True)]) + b"".join(values)
 
 
-def make_interruptible(connection: sqlite3.Connection) -> None:
-    """Let Ctrl-C end the connection's statements with an sqlite3.Error. Call `raise_if_interrupted` after any."""
-    connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
-
-
-def _is_interrupted() -> bool:
-    """Tell SQLite whether to abort its statement. The interrupt stays noted, so that `_failure` raises it."""
-    if forget():  # this tests for an interrupt, but also discards it
-        note()
-        return True
-    return False
-
-
 def _failure(error: sqlite3.Error, name: str) -> messages.Failure:
     """Return the failure for an error in the database `name`.
 
     After some codes (those of ServerFailed), a session would give up its connection, and tell the user that another
     attempt is safe. So these codes are replaced. CORRUPT_VTAB is the only code for damage that keeps the connection.
     """
-    raise_if_interrupted()  # SQLite also reports an error when `_is_interrupted` has aborted it
+    raise_if_interrupted()  # SQLite also reports an error when `make_interruptible` has aborted it
     if soundness.is_damage(error):
         return messages.Failure(CORRUPT_VTAB, f"{name} is damaged: {error}")
     code = getattr(error, "sqlite_errorcode", 0)  # an error of Python's own has none

@@ -16,9 +16,11 @@ from urllib.parse import quote
 from ...data_directory.header import JOURNAL_MODE_OFFSET, database_size, written_by
 from ...errors.classes import reason_of
 from ...system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
+from ...system.interrupts import forget, note
 
 _SQLITE_MAX_PAGES = 0xFFFFFFFE
 _PAGES_PER_WRITE = 64
+_STEPS_PER_INTERRUPT_CHECK = 20_000  # of SQLite's virtual machine
 _MACHINE_FAILURES = (
     sqlite3.SQLITE_BUSY,
     sqlite3.SQLITE_CANTOPEN,
@@ -109,6 +111,19 @@ def open_database(path: str, options: str = "mode=ro", timeout: float = 5.0) -> 
     connection = sqlite3.connect(uri, timeout=timeout, uri=True, isolation_level=None, check_same_thread=False)
     connection.text_factory = lambda data: data.decode("utf-8", "surrogateescape")
     return connection
+
+
+def make_interruptible(connection: sqlite3.Connection) -> None:
+    """Let Ctrl-C end the connection's statements with an sqlite3.Error. Call `raise_if_interrupted` after any."""
+    connection.set_progress_handler(_is_interrupted, _STEPS_PER_INTERRUPT_CHECK)
+
+
+def _is_interrupted() -> bool:
+    """Tell SQLite whether to abort its statement. The interrupt stays noted, so that it can be raised."""
+    if forget():  # this tests for an interrupt, but also discards it
+        note()
+        return True
+    return False
 
 
 def scratch_database(options: str = "mode=ro") -> tuple[BinaryIO, sqlite3.Connection]:

@@ -113,6 +113,15 @@ def is_damage(error: sqlite3.Error) -> bool:
     return primary_code(error) in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 
 
+def cannot_open(name: str, error: sqlite3.Error) -> Error:
+    if is_damage(error):
+        return Error(
+            f"{name} is damaged, and SQLite cannot open it: {error}",
+            advice="Use another backup, or the data of another node.",
+        )
+    return Error(f"SQLite cannot open {name}: {error}")
+
+
 def knows_all_syntax(written_by: int) -> bool:
     """Whether this SQLite is at least as new as the one with this version, such as 3040001; 0 is an unknown one."""
     major, minor, patch = sqlite3.sqlite_version_info

@@ -15,19 +15,18 @@ from contextlib import ExitStack, closing, contextmanager
 from typing import NamedTuple
 
 from ...errors import Error
-from ...node_data.replay.opened import cannot_open, make_interruptible
 from ...node_data.sqlite_files.companions import check_logs_are_readable, reading_options
-from ...node_data.sqlite_files.page_file import is_machine_failure, open_database, uri_of
-from ...node_data.sqlite_files.soundness import is_damage
+from ...node_data.sqlite_files.page_file import is_machine_failure, make_interruptible, open_database, uri_of
+from ...node_data.sqlite_files.soundness import cannot_open, is_damage
 from ...node_data.sqlite_files.unknown_schema import THIS_SQLITE, skip_unknown
 from ...sqltext.quoting import fold
 from ...sqltext.schema import SchemaObject
 from ...sqltext.virtual_tables import module_of, option, shadow_names
 from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress
-from ..history.changes import Change
 from .row_differences import RowComparison, RowCounts, TableSide
 from .schema_differences import DatabaseSchema
+lazy from ..history.changes import Change
 
 _WITHOUT_DATA = ("dbstat", "fts3tokenize", "fts4aux", "fts5vocab")  # modules that only show other things
 

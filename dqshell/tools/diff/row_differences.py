@@ -19,7 +19,7 @@ from ...sqltext.chains import joined
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.schema import Column, SchemaObject, SchemaReader
 from ...wire.values import Value
-from ..history.changes import DELETE, INSERT, UPDATE, Change, Key
+lazy from ..history.changes import DELETE, INSERT, UPDATE, Change, Key
 
 _KNOWN_COLLATIONS = ("BINARY", "NOCASE", "RTRIM")
 # Under these declared types, SQLite stores equal numbers alike, so that their types need no comparison.

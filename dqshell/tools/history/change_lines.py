@@ -126,7 +126,9 @@ def row_lines(changes: Iterable[Change], width: int | None) -> Iterator[str]:
 def change_cells(change: Change, is_json: bool) -> tuple[Any, ...]:
     """The key, the old row and the new row. Only JSON can nest values, so other formats get them as JSON texts."""
     cells = change.key, change.before, change.after
-    return cells if is_json else tuple([json_of(cell) if isinstance(cell, (dict, tuple)) else cell for cell in cells])
+    if is_json:
+        return cells
+    return tuple([json_of(cell) if isinstance(cell, (dict, tuple)) else cell for cell in cells])
 
 
 def _wrap(parts: Sequence[str], width: int) -> Iterator[str]:

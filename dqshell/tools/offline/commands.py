@@ -47,7 +47,7 @@ from ..recovery.commands.ways_to_members import ways_to_members
 from ..recovery.node_directory import NodeDirectory
 from ..recovery.other_members import ask_members
 from .log_writer import OfflineTransaction
-lazy from ..diff.commands.rehearsal import rehearsal_on_file
+lazy from ..diff.commands.dry_run import rehearsal_on_file
 
 _MAX_SHOWN_ROWS = 20  # changed rows that are listed before the question
 _SHRUNK = "dqlite before 1.18.2 (except 1.17.3 and 1.17.4) never makes a snapshot of a database that has become smaller"

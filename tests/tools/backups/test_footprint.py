@@ -177,6 +177,8 @@ def test_a_command_does_only_what_it_has_declared(name: str, site: Site, tmp_pat
         line = f"{use.words} {options}"
         done, actions = site.record(line, use.input)
         allowed, codes = declared(site.words(line)), {0, *use.codes}
+        if "--dry-run" in options and name == "dot-backup":  # nothing may leave the copy of a rehearsal
+            codes = {7}
         if "--readonly" in options:
             allowed, codes = allowed & {COPY}, {*codes, 7}
         assert (done.code in codes, set(actions) - allowed) == (True, set()), f"{line}: {done}"

@@ -6,7 +6,6 @@ from itertools import batched
 
 import click
 
-from ....applications import by_name, by_tables
 from ....commands.data.arguments import chosen_database
 from ....commands.framework.call import Call
 from ....commands.framework.options import show_options
@@ -16,12 +15,13 @@ from ....errors.facts import ExitCode
 from ....output.console import Console
 from ....sqltext.quoting import fold
 from ....wording import did_you_mean, similar
-from ...history.change_lines import MAX_LISTED_ROWS, change_cells, masked, row_lines
-from ...history.changes import Change
 from ..file_pair import FilePair, open_pair
 from ..schema_differences import DatabaseSchema, SchemaDifference, schema_differences
 from .diff_screen import schema_lines, summary, table_line
 from .sides import LiveSide, side_of
+lazy from ....applications import by_name, by_tables
+lazy from ...history.change_lines import MAX_LISTED_ROWS, change_cells, masked, row_lines
+lazy from ...history.changes import Change
 
 _SIDE = PathKind("FILE", "a database cannot be compared from standard input")
 _ROWS_AT_ONCE = 500

@@ -11,10 +11,10 @@ from collections.abc import Iterator, Sequence
 from ....commands.framework.result import CommandResult
 from ....output.console import Console
 from ....render.value_text import sanitize
-from ...history.change_lines import shorten_pair
 from ..file_pair import TableDifference
 from ..row_differences import RowCounts
 from ..schema_differences import CHANGED, SchemaDifference
+lazy from ...history.change_lines import shorten_pair
 
 _COLUMNS = ("kind", "table", "name", "change", "old", "new", *RowCounts._fields, "reason")
 _PARTS_OF_TABLES = ("column", "constraint")
@@ -41,13 +41,14 @@ def schema_lines(console: Console, schema: Sequence[SchemaDifference], in_full: 
     width = console.environment.width if console.is_for_a_person else None
     for difference in schema:
         subject = _subject(difference)
-        definitions = [_on_one_line(sql) or "(no type)" for sql in (difference.old, difference.new) if sql is not None]
+        definitions = [_on_one_line(sql) for sql in (difference.old, difference.new) if sql is not None]
         if difference.kind == "setting":
             yield f"{difference.name}: {' -> '.join(definitions)}"
         elif in_full:
             yield subject
-            yield from [f"  - {definitions[0]}"] * (difference.old is not None)
-            yield from [f"  + {definitions[-1]}"] * (difference.new is not None)
+            for sign, sql in ("-", difference.old), ("+", difference.new):
+                if sql is not None:
+                    yield f"  {sign} {_on_one_line(sql)}"
         elif difference.kind in _PARTS_OF_TABLES:
             room = None
             if width is not None:
@@ -70,7 +71,7 @@ def _subject(difference: SchemaDifference) -> str:
 
 
 def _on_one_line(sql: str) -> str:
-    return sanitize(" ".join(line.strip() for line in sql.splitlines()))
+    return sanitize(" ".join(line.strip() for line in sql.splitlines())) or "(no type)"
 
 
 def table_line(table: TableDifference) -> str:

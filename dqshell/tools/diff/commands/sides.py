@@ -12,19 +12,20 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from ....applications import by_name
 from ....commands.data.arguments import is_database, is_empty
 from ....commands.framework.call import Call
 from ....commands.framework.options import connection_options
 from ....commands.framework.parsing import options_of, read
 from ....config import settings
 from ....errors import ConfigurationError, Error, ProgrammingError
-from ....node_data.copying.backup import recorded_lacks
+from ....node_data.sqlite_files.companions import manifest_of
 from ....node_data.sqlite_files.compressed import is_sqlite_file, scratch_path, unpacked, why_not_sqlite_file
 from ....shell_command import UserChoices
 from ....wording import listed
 from ..file_pair import PlainFile, schema_of_file
 from ..schema_differences import DatabaseSchema
+lazy from ....applications import by_name
+lazy from ....node_data.copying.backup import recorded_lacks
 lazy from ....sql.executor import check_reads
 lazy from ....sql.loads import ask
 lazy from ...backups.commands.backing_up import from_cluster
@@ -42,7 +43,7 @@ class FileSide:
     @contextmanager
     def file(self) -> Iterator[PlainFile]:
         console = self.call.console
-        if lacks := recorded_lacks(self.name):
+        if os.path.exists(manifest_of(self.name)) and (lacks := recorded_lacks(self.name)):
             console.caveat(f"{self.name} was made from a damaged data directory, and lacks {listed(lacks)}")
         with unpacked(self.name, console.progress) as path:
             yield PlainFile(path, self.name)
