@@ -32,6 +32,10 @@ class AlreadyExists(Refused):
     """There is a file of that name, and it may not be replaced."""
 
 
+class BeingWritten(Refused):
+    """Another process is writing a file of that name."""
+
+
 class MachineError(Error):
     """This machine has failed, as when its disk for temporary files is full. That says nothing about the data.
 
@@ -60,7 +64,7 @@ class AtomicFile:
             with explained("write", self.partial):
                 self.file: BinaryIO = on_failure.enter_context(open(self.partial, "r+b", opener=_open_private))
             if not self._lock(needs_lock):
-                raise Refused(
+                raise BeingWritten(
                     f"{self.partial} is being written by another process", advice="Wait until that process is done."
                 )
             # Only with the lock is the file ours to empty or remove.

@@ -101,3 +101,13 @@ def test_a_large_file_is_checked_too(tmp_path):
     for words in ["-e", "SELECT * FROM t"], ["size"]:
         done = within("-q", *words, "--directory", str(path))
         assert (done.code, done.stderr) == (1, Facts("damaged"))
+
+
+@pytest.mark.usefixtures("node")
+def test_an_incomplete_backup_pushes_no_good_one_out():
+    os.mkdir("nightly")
+    keep = "backup", "library", "nightly", "-f", "json", "--keep"
+    good = json.loads(within(*keep, "1", "--directory", "good").stdout)[0]["file"]
+    done = within(*keep, "1", "--directory", "bad")
+    assert (done.code, done.stderr, os.path.exists(good)) == (1, Facts("no old backup"), True)
+    assert (within(*keep, "2", "--directory", "good").code, os.path.exists(good)) == (0, True)

@@ -55,6 +55,8 @@ def test_a_plain_line_succeeds(command, fresh_cluster, tmp_path):
 
 def test_backup_and_restore(reader):
     reader.run(block("data", "backup --verify"))
+    reader.run(block("data", "--keep 7"))
+    assert len(list(reader.home.glob("backups/library-*.db.zst"))) == 1
     reader.run(block("data", "| gzip"))
     assert b"Solaris" in gzip.decompress((reader.home / "library.db.gz").read_bytes())
     sql(reader, "DELETE FROM books")

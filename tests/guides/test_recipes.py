@@ -1,9 +1,7 @@
 """The recipes of docs/guides/recipes.md, from its text. The nodes are real; cron, Nagios and Kubernetes are not."""
 
-import os
 import shlex
 import socket
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -18,7 +16,6 @@ from tests.limits import LIMIT
 
 pytestmark = pytest.mark.slow
 
-DAY = 24 * 3600
 NAGIOS = {"OK": 0, "WARNING": 1, "CRITICAL": 2, "UNKNOWN": 3}
 
 
@@ -32,30 +29,24 @@ def reader_of_prod(cluster, home):
 def test_the_nightly_backup_prints_only_when_it_fails(fresh_cluster, tmp_path):
     cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
     reader = reader_of_prod(cluster, tmp_path)
-    reader.install("backup-library", block("recipes", "-mtime"))
     job = block("recipes", "MAILTO").partition(" root ")[2]
     folder = tmp_path / "var/backups/library"
-
-    def old_file(name, days):
-        (folder / name).touch()
-        os.utime(folder / name, (time.time() - days * DAY,) * 2)
-        return folder / name
+    folder.mkdir(parents=True)
 
     assert reader.run(job, code=1).stderr == Facts("error", "library")  # there is no such database yet
     assert within("-s", cluster.addresses[0], "library", "CREATE TABLE books AS SELECT 'Solaris'").code == 0
-    kept = {old_file("library-recent.db.gz", 13.5), old_file("notes", 100)}
-    old_file("library-old.db.gz", 14.5)
-    old_file("library-old.db.gz.json", 14.5)
+    for _ in range(7):
+        assert within("-s", cluster.addresses[0], "backup", "library", str(folder)).code == 0
+    old = sorted(folder.iterdir())
     cluster.kill(3)  # which is no reason for a mail
     done = reader.run(job)
     assert done.stdout + done.stderr == ""
-    backup, manifest = sorted(set(folder.iterdir()) - kept)
+    backup, manifest = sorted(folder.glob("*.zst*"))
+    kept = {*old[2:], backup, manifest}
+    assert set(folder.iterdir()) == kept
     assert within("backup", "--verify", str(backup)).code == 0
     assert within("--directory", str(backup), "-e", "SELECT * FROM books").stdout == "Solaris\n"
 
-    backup.unlink()  # the next one may be made in the same second
-    manifest.unlink()
-    kept.add(old_file("library-old.db.gz", 100))
     cluster.kill(1)
     cluster.kill(2)
     assert reader.run(job, code=3).stderr == Facts("error", cluster.addresses[0])
@@ -68,25 +59,6 @@ def librarian(fresh_cluster, tmp_path):
     books = "CREATE TABLE books(title); INSERT INTO books VALUES ('Solaris'), ('Eden'), (0.1), (x'00ff')"
     reader.run(f'dqshell -C prod --no-readonly --yes library "{books}"')
     return reader
-
-
-def test_the_last_seven_backups_stay_with_their_manifests(librarian, tmp_path):
-    script = block("recipes", "-mtime").replace(line("recipes", "-mtime"), line("recipes", "tail -n +8"))
-    folder = tmp_path / "var/backups/library"
-    folder.mkdir(parents=True)
-    old = [folder / f"library-2020010{day}-031700.db.gz{end}" for day in range(1, 10) for end in ("", ".json")]
-    for file in reversed(old):
-        file.touch()
-
-    librarian.install("backup-library", script.replace("backup library", "backup missing"))
-    librarian.run("backup-library", code=1)
-    assert sorted(folder.iterdir()) == old
-
-    librarian.install("backup-library", script)
-    done = librarian.run("backup-library")
-    *kept, backup, _ = sorted(folder.iterdir())
-    assert (kept, done.stdout + done.stderr) == (old[-12:], "")
-    assert within("backup", "--verify", str(backup)).code == 0
 
 
 def test_each_migration_is_applied_once_and_as_a_whole(librarian, tmp_path):
@@ -107,18 +79,21 @@ def test_each_migration_is_applied_once_and_as_a_whole(librarian, tmp_path):
 def test_the_job_runs_only_on_a_leader_with_a_majority(fresh_cluster, tmp_path):
     cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
     reader = reader_of_prod(cluster, tmp_path)
-    reader.install("backup-library", "#!/bin/sh\necho ran\n")
+    assert within("-s", cluster.addresses[0], "library", "CREATE TABLE books (title)").code == 0
+    folder = tmp_path / "var/backups/library"
+    folder.mkdir(parents=True)
     job = block("recipes", "--is self").partition(" root ")[2]
     leader, follower, _ = cluster.addresses
 
     assert reader.run(job, code=2).stderr == Facts("more than one node")  # all three are on this machine
-    assert reader.run(job.replace("self", leader)).stdout == "ran\n"
+    reader.run(job.replace("self", leader))
     done = reader.run(job.replace("self", follower), code=1)
     assert done.stdout + done.stderr == ""
     cluster.kill(2)
     cluster.kill(3)  # for some seconds, node 1 still claims to lead
     done = reader.run(job.replace("self", leader), code=3)
     assert done.stdout + done.stderr == ""
+    assert len(list(folder.glob("*.zst"))) == 1
 
 
 def test_the_deployment_waits_until_the_cluster_is_green(fresh_cluster, tmp_path):

@@ -8,6 +8,9 @@ def test_a_backup_and_its_restore(one_node):
     desk.prepare("""mkdir backups; dqshell shop "CREATE TABLE people (id INTEGER PRIMARY KEY);
         CREATE TABLE loans (person REFERENCES people ON DELETE CASCADE); INSERT INTO people VALUES (1)" """)
     desk.check("backup", f"dqshell backup {FILE}")
+    desk.prepare("mkdir nightly; dqshell backup nightly; touch nightly/shop-20260101T021000Z.db")
+    names = [(r"\d{8}T\d{6}Z(_\d)?", "20260131T021000Z")]
+    desk.check("backup-keep", "dqshell backup nightly --keep 1", varying=names)
     desk.check("dump", "dqshell dump --leader -o ~/backups", varying=[(r"(?m) \d+$", " 4096")])
     desk.prepare("""dqshell backup - > piped.db; dqshell shop .dump > shop.sql
         dqshell shop "INSERT INTO people VALUES (2); INSERT INTO loans VALUES (2)" """)

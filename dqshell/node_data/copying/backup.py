@@ -15,10 +15,10 @@ import json
 import logging
 import os
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from functools import partial
 from hashlib import sha256
 from time import gmtime, strftime, time
@@ -73,10 +73,18 @@ class Manifest:
     sha256: str  # in hex
     dqshell: str  # the version of dqshell
     lacks: Sequence[str] = ()  # the changes that were lost with the damaged log that it was made from
+    # Only a backup that `--keep` may delete has the following fields.
+    name: str = ""  # of the file, as dqshell has chosen it
+    host: str = ""  # the name of the machine that has made the backup
+    cluster: Mapping[str, str] = field(default_factory=dict)  # the addresses of the members, by their ids in hex
 
     def fields(self) -> dict[str, object]:
-        """What is stored and shown. A complete backup has no `lacks`, so that every release can read its manifest."""
-        return {name: value for name, value in asdict(self).items() if name != "lacks" or value}
+        """What is stored and shown. Unused fields are left out, because a release rejects those that it lacks."""
+        optional = ("lacks", "name", "host", "cluster")
+        return {name: value for name, value in asdict(self).items() if value or name not in optional}
+
+    def stored(self) -> bytes:
+        return f"{json.dumps(self.fields(), indent=2)}\n".encode()
 
 
 @contextmanager
@@ -113,7 +121,7 @@ def publish(
     size, digest = _size_and_digest(main.partial, progress)
     time = strftime("%Y-%m-%dT%H:%M:%SZ", gmtime(at))
     manifest = Manifest(database, node, role, time, size, digest, __version__, tuple(lacks))
-    manifest_file.file.write(f"{json.dumps(manifest.fields(), indent=2)}\n".encode())
+    manifest_file.file.write(manifest.stored())
     manifest_file.sync()  # a full disk must show before the backup has its name
     main.publish()
     manifest_file.publish()

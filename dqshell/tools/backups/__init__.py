@@ -3,6 +3,9 @@
 A backup is an ordinary SQLite file, which node_data/copying/ makes. dqlite has no request that loads a file, so a
 restore creates the tables and inserts the rows with SQL. commands/ has the commands and dot-commands.
 
+    Making a backup
+    rotation         names the backups in a folder, and finds those that --keep deletes
+
     Reading the file
     obstacles        why a file cannot be restored
     sqlite_file      reads its schema and rows; contents prepares their values for the server

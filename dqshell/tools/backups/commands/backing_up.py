@@ -8,23 +8,25 @@ is the file FILE.json beside it, with its size, its checksum and its origin. The
     --directory and --at   `_extract_past`: the state after an earlier entry, or at an earlier time
 
 The packages in tools/ make and check the copy. This module then tells the user what would spoil a later restore, such
-as entries that were lost to damage.
+as entries that were lost to damage. In a folder, rotation.py names the backup, and finds the old ones for --keep.
 """
 
 import os
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from functools import partial
-from time import gmtime, strftime
 from typing import BinaryIO, NamedTuple, TextIO
 
 from ....cluster.status.lookup import find_node
+from ....cluster.status.target import Target
 from ....commands.data.arguments import only_one
 from ....commands.data.node_to_copy import check_one_cluster, from_leader
 from ....commands.framework.call import Call
 from ....commands.framework.juju_models import application_with_models
 from ....commands.framework.result import CommandResult
 from ....data_directory.source import PIECE_BYTES
+from ....driver import Connection
+from ....driver.routing.cluster_identity import Identified
 from ....errors import Error, InterfaceError
 from ....errors.facts import ExitCode
 from ....node_data.copying.backup import (
@@ -39,18 +41,20 @@ from ....node_data.copying.backup import (
     verify,
 )
 from ....node_data.copying.dump import CopyOptions
+from ....node_data.copying.followers import leader_for
 from ....node_data.sqlite_files.compressed import scratch_path, unpacked
 from ....node_data.sqlite_files.soundness import check_file
 from ....node_data.sqlite_files.unfinished_restore import is_incomplete, staged_among
 from ....output.console import Console
 from ....shell_command import shell_command
-from ....system.atomic_file import explained
+from ....system.atomic_file import AlreadyExists, BeingWritten, explained
 from ....system.compression import ending_of
 from ....system.environment import OutputFailed
 from ....system.interrupts import raise_if_interrupted
 from ....system.progress import ignore
 from ....system.scratch_folder import remove_abandoned_folders
-from ....wording import readable_size
+from ....wording import counted, readable_size
+from .. import rotation
 from ..obstacles import ONLY_A_PART, Findings, advice_after_backup
 from ..sqlite_file import SqliteFile
 lazy from ....node_data.inspection.inspect import has_several_voters
@@ -67,31 +71,47 @@ class _Backup(NamedTuple):
 
     manifest: Manifest
     caveats: Sequence[str] = ()
+    members: Sequence[Identified] = ()  # of its cluster, if they are known; none with --at
+    is_left_behind: bool = False  # its node gets no changes
 
 
 def make(
-    call: Call, database: str, path: str, node: str | None, directory: str | None, at: str | None, *, is_named: bool
+    call: Call,
+    database: str,
+    path: str,
+    node: str | None,
+    directory: str | None,
+    at: str | None,
+    *,
+    is_named: bool,
+    keep: int | None,
+    compress: str | None,
 ) -> ExitCode:
-    """Make a backup at `path`, and report it. Returns FAILED if the `directory` has lost a part of its log.
+    """Make a backup at `path`, or in that folder, and report it.
 
+    Returns FAILED if the `directory` has lost a part of its log, or if old backups stay that were to be deleted.
     `is_named`: the database was an argument, and does not come from the settings.
     """
     console = call.console
     content = Findings()  # from the copy before that is compressed
+    is_folder = path != "-" and os.path.isdir(path)
+    failures: list[Error] = []
     remove_abandoned_folders()  # those of killed runs; `backup` may be the only command that runs regularly
 
     def copy_to(path: str) -> _Backup:
         if directory is None:
-            return _Backup(from_cluster(call, database, path, node, content.examine, is_named))
+            return from_cluster(call, database, path, node, content.examine, is_named, with_members=is_folder)
         if at is None:
             return _extract(console, directory, database, path, content.examine)
         return _extract_past(console, directory, database, path, at, content.examine)
 
     if path in ("-", "/dev/stdout"):
         copy = _to_stdout(call, copy_to, content)
+    elif is_folder:
+        path, copy = _copy_into(path, database, compress, copy_to)
+        failures = _settle_in_folder(call, path, copy, _why_unfit(copy, content), keep)
+        _warn_unless_restorable(console, content, path)
     else:
-        if os.path.isdir(path):
-            path = _new_path_in(path, database)
         copy = copy_to(path)
         call.show(_result(console, path, path, copy.manifest))
         if ending_of(path) in ("lz4", "7z", "tgz"):
@@ -107,17 +127,80 @@ def make(
         console.warning(
             f"the data directory is damaged, so the backup lacks {loss}. Use another member's directory if you can"
         )
-    return ExitCode.FAILED if copy.manifest.lacks else ExitCode.OK
+    for failure in failures:
+        console.error(failure)
+    return ExitCode.FAILED if copy.manifest.lacks or failures else ExitCode.OK
 
 
-def _new_path_in(folder: str, database: str) -> str:
-    """A path for a backup that is made now. The names of a database's backups sort by their time."""
-    stem = os.path.join(folder, database.replace("/", "_") + strftime("-%Y%m%dT%H%M%SZ", gmtime()))
-    path, number = f"{stem}.db", 1
-    while os.path.lexists(path):
-        number += 1
-        path = f"{stem}_{number}.db"
-    return path
+def _copy_into(
+    folder: str, database: str, compress: str | None, copy_to: Callable[[str], _Backup]
+) -> tuple[str, _Backup]:
+    """Make a backup under a name of our own. Returns its path, too."""
+    for path in rotation.free_paths(folder, database, compress):
+        with suppress(AlreadyExists, BeingWritten):  # another run has taken the name; nothing was copied yet
+            return path, copy_to(path)
+    raise AssertionError("the names never end")
+
+
+def _why_unfit(copy: _Backup, content: Findings) -> str:
+    """Why a new backup must never take the place of an older one; "" if it may."""
+    if copy.manifest.lacks:
+        return "is incomplete"
+    if content.obstacle and content.obstacle.is_certain:
+        return "cannot be restored"
+    if not content.tables:
+        return "has no tables"
+    if copy.is_left_behind:
+        return "is from a node that gets no changes"
+    return "" if copy.members else "is from an unknown cluster"
+
+
+def _settle_in_folder(call: Call, path: str, copy: _Backup, unfit: str, keep: int | None) -> list[Error]:
+    """Enrol a new backup unless it is `unfit`, delete the old ones, and show the result. Returns what has failed."""
+    console, manifest = call.console, copy.manifest
+    if keep is None:
+        call.show(_result(console, path, path, manifest if unfit else rotation.enrol(path, manifest, copy.members)))
+        return []
+    deleted: list[str] = []
+    failures = []
+    try:
+        if unfit:
+            raise Error(f"the new backup {unfit}")
+        with unpacked(path, console.progress) as plain:
+            verify(path, console.progress, plain=plain)
+        manifest = rotation.enrol(path, manifest, copy.members)
+        others = rotation.survey(path, manifest, keep, console.progress)
+        _tell_what_stays(console, others)
+        for old in others.expired:
+            try:
+                rotation.delete(old, deleted)
+            except Error as error:
+                failures.append(error)
+    except Error as error:
+        failures.append(error.amended(context="no old backup was deleted"))
+    finally:  # also after Ctrl-C
+        call.show(_result(console, path, path, manifest, deleted=deleted))
+        for file in deleted:
+            if not file.endswith(".json"):
+                call.tell(f"deleted {file}")
+    return failures
+
+
+def _tell_what_stays(console: Console, others: rotation.OtherBackups) -> None:
+    """Name the backups that --keep neither counts nor deletes."""
+
+    def leaves(paths: Sequence[str]) -> str:
+        named = paths[0] if len(paths) == 1 else f"{paths[0]} and {counted(len(paths) - 1, 'other backup')}"
+        return f"--keep leaves {named} alone"
+
+    if others.unconfirmed:
+        # With -q, only a cluster's first backup tells, so that cron sends one mail, and not one every night.
+        tell = console.notice if others.kept or others.expired else console.caveat
+        tell(f"{leaves(others.unconfirmed)}, because dqshell cannot confirm the cluster")
+    if others.later:
+        console.notice(f"{leaves(others.later)}, because the new backup may have older data")
+    for flaw in others.flawed:
+        console.warning(f"--keep neither counts nor deletes an old backup: {flaw.message}")
 
 
 def _to_stdout(call: Call, copy_to: Callable[[str], _Backup], content: Findings) -> _Backup:
@@ -260,23 +343,38 @@ def _verdict_without_manifest(console: Console, path: str, plain: str, cause: Er
 
 
 def from_cluster(
-    call: Call, database: str, path: str, node: str | None, examine: Examine = ignore, is_named: bool = True
-) -> Manifest:
+    call: Call,
+    database: str,
+    path: str,
+    node: str | None,
+    examine: Examine = ignore,
+    is_named: bool = True,
+    with_members: bool = False,
+) -> _Backup:
     """Make a backup from a node of the running cluster; without `node`, from its leader.
 
     `examine` is called with the path of the plain copy. `is_named` says that the database was an argument.
+    `with_members`: also ask the node for its members, and whether it has a leader.
     """
     console, target = call.console, call.target
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=is_named), cluster=target)
-    copy = partial(
-        back_up,
-        database=database,
-        path=path,
-        progress=console.progress,
-        notice=console.notice,
-        options=options,
-        examine=examine,
-    )
+
+    def copy(connection: Connection, role: str, leader_of: Target | None = None) -> _Backup:
+        members = connection.cluster() if with_members else []
+        is_left_behind = with_members and leader_of is None and not leader_for(connection)
+        manifest = back_up(
+            connection,
+            database,
+            path,
+            role=role,
+            progress=console.progress,
+            leader_of=leader_of,
+            options=options,
+            notice=console.notice,
+            examine=examine,
+        )
+        return _Backup(manifest, members=members, is_left_behind=is_left_behind)
+
     if node is not None:
         member = find_node(console, target, node, lenient=True)
         role = "leader" if member.is_leader else member.role_name
@@ -292,13 +390,14 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
         place = only_one(places, directory)
         manifest, inspection = extract(place, database, path, console.progress, console.notice, examine)
         caveats = caveats_if_left_behind(place, inspection.members)
+    is_left_behind = bool(caveats)
     if has_several_voters(inspection):
         caveats.append(
             f"the backup includes this node's log up to entry {inspection.last.index}, so it may contain a few last "
             "changes that the cluster has not committed"
         )
     caveats += unused_files(inspection, database)
-    return _Backup(manifest, caveats)
+    return _Backup(manifest, caveats, inspection.members, is_left_behind)
 
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Backup:
@@ -320,10 +419,12 @@ def _extract_past(console: Console, directory: str, database: str, path: str, mo
         return _Backup(manifest, log.left_out())
 
 
-def _result(console: Console, title: str, path: str, manifest: Manifest) -> CommandResult:
+def _result(console: Console, title: str, path: str, manifest: Manifest, **more: object) -> CommandResult:
     """The text has the checksum only with -v, because the manifest has it."""
     console.detail(f"{manifest.size} bytes, sha256 {manifest.sha256}")
-    return CommandResult.record(f"{title}: {_describe(manifest)}", file=path, **manifest.fields()).wrapped()
+    fields = {"file": path, **manifest.fields(), **more}
+    columns = [name for name, value in fields.items() if isinstance(value, (str, int))]  # only JSON can show the others
+    return CommandResult([fields], columns, [f"{title}: {_describe(manifest)}"], wraps=True)
 
 
 def _describe(manifest: Manifest) -> str:

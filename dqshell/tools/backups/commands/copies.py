@@ -31,10 +31,12 @@ from ....commands.framework.options import (
 )
 from ....commands.framework.parsing import DATABASE_OR_NEXT, DIRECTORY, FILE_OR_STREAM, Command, ValueKind
 from ....commands.framework.result import CommandResult
+from ....config.setting_keys import number
 from ....errors import InterfaceError
 from ....errors.facts import ExitCode
 from ....node_data.copying.dump import CopyOptions
 from ....shell_command import shell_command
+from ....system.compression import ENDINGS
 lazy from . import backing_up, restoring
 
 
@@ -120,9 +122,23 @@ def _kinds_of_copies(call: Call, words: Sequence[str]) -> str:
     )
 
 
+def _ending(text: str) -> str:
+    if text not in ENDINGS:
+        raise ValueError(f"one of {', '.join(ENDINGS)}")
+    return text
+
+
 @click.command(cls=Command)
 @click.argument("database", type=DATABASE_OR_NEXT, metavar="[DATABASE]")
 @click.argument("file", type=FILE_OR_STREAM, required=False, metavar="FILE")
+@click.option(
+    "--keep",
+    type=ValueKind("N", number(1, of=int).parse),
+    help="if FILE is a folder, keep the newest N backups of this database in it, and delete the older ones",
+)
+@click.option(
+    "--compress", type=ValueKind("|".join(ENDINGS), _ending), help="if FILE is a folder, compress the backup this way"
+)
 @click.option(
     "--node",
     type=ValueKind("NODE"),
@@ -143,7 +159,14 @@ def _kinds_of_copies(call: Call, words: Sequence[str]) -> str:
 )
 @show_options
 def backup(
-    call: Call, *words: str, node: str | None, directory: str | None, at: str | None, verify: bool
+    call: Call,
+    *words: str,
+    keep: int | None,
+    compress: str | None,
+    node: str | None,
+    directory: str | None,
+    at: str | None,
+    verify: bool,
 ) -> CommandResult | ExitCode:
     """Copy DATABASE to FILE, which becomes an ordinary SQLite database. Without DATABASE, the configured database is
     copied, and FILE must then have a dot or a slash, or be a folder. The size and checksum of the backup go into its
@@ -154,7 +177,7 @@ def backup(
 
     Examples:
       dqshell backup library library.db.gz
-      sudo dqshell -C lxd backup /var/backups
+      sudo dqshell -C lxd backup /var/backups --keep 7 --compress zst
       dqshell backup library - | zstd > library.db.zst
       dqshell backup library before.db --directory /var/lib/app/data --at 02:10
       dqshell backup --verify library.db
@@ -168,6 +191,13 @@ def backup(
 
     If FILE is a folder, the backup is named after the database and the time in UTC, as in library-20260131T021000Z.db.
 
+    With --keep, dqshell verifies the new backup, and only then deletes old ones. It counts and deletes only backups of
+    this database and this cluster that it has named itself, and that still match their manifests. A backup stays if you
+    have named or renamed it, or if it was made with --at.
+
+    If the new backup is damaged or incomplete, --keep deletes nothing, and the exit code is 1. It is also 1 if a file
+    cannot be deleted. With -f json, the field `deleted` lists the deleted files.
+
     Every command that reads a compressed backup first unpacks it in $TMPDIR, so that folder needs room for the whole
     database.
 
@@ -178,7 +208,10 @@ def backup(
     database as it was at an earlier time. If the directory is damaged, dqshell copies the readable part, reports what
     is missing, and exits with 1.
     """
+    for_folder = typed_options(call, "keep", "compress")
     if verify:
+        if for_folder:
+            raise InterfaceError(f"--verify and {for_folder[0]} exclude each other")
         if len(words) != 1:
             raise InterfaceError("--verify takes one file")
         return backing_up.verify_file(call.console, words[0])
@@ -186,12 +219,21 @@ def backup(
         raise InterfaceError("--directory and --node exclude each other")
     if directory is None and at is not None:
         raise InterfaceError("--at needs --directory")
+    if keep and at is not None:
+        raise InterfaceError("--at and --keep exclude each other, because an earlier state must not replace backups")
     named, path = words if len(words) == 2 else (None, words[0])
-    command = "backup", *typed_options(call, "node", "directory", "at"), "--"
+    command = "backup", *typed_options(call, "keep", "compress", "node", "directory", "at"), "--"
+    if for_folder and (path == "-" or not os.path.isdir(path)):
+        advice = "Name a folder that exists. dqshell chooses the name of the backup in it."
+        if not keep:
+            advice += f" To compress a backup that you name yourself, let its name end in .{compress}."
+        raise InterfaceError(f"{for_folder[0]} needs a folder, and {path!r} is none", advice=advice)
     if named is None and (is_database(call, path) or not _is_path(path)):
         raise _database_or_file(call, path, command)
     database = chosen_database(call, named, *command, "DATABASE", path if _is_path(path) else "FILE")
-    return backing_up.make(call, database, path, node, directory, at, is_named=named is not None)
+    return backing_up.make(
+        call, database, path, node, directory, at, is_named=named is not None, keep=keep, compress=compress
+    )
 
 
 def _database_or_file(call: Call, word: str, command: Sequence[str]) -> InterfaceError:

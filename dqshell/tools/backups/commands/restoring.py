@@ -320,7 +320,7 @@ def _save_old_content(call: Call, database: str) -> str:
             os.makedirs(state, 0o700, exist_ok=True)
             directory = mkdtemp(prefix=strftime("before-restore-%Y%m%dT%H%M%SZ-", gmtime()), dir=state)
         path = os.path.join(directory, "old.db")
-        manifest = from_cluster(call, database, path, None)
+        manifest = from_cluster(call, database, path, None).manifest
         backup.verify(path, call.console.progress)  # `from_cluster` also keeps a backup that it could not check
         check_restorable(path)
     except Interrupted:
