@@ -190,16 +190,17 @@ def _surplus(old: TableSide, new: TableSide) -> str:
     """
     columns = [quoted(column.name) for _, column in _shared(old, new)]
     values = [f"v{number}" for number in range(len(columns))]
-
-    def select(sign: int, alias: str, side: TableSide, other_alias: str, other: TableSide) -> str:
-        cells = [f"+{alias}.{column} COLLATE BINARY AS {value}" for column, value in zip(columns, values, strict=True)]
-        sql = f"SELECT {', '.join([f'{sign} AS sign', *cells])} FROM {side.sql} AS {alias}"
-        if not (old.rowid and new.rowid):
-            return sql
-        return f"""{sql} LEFT JOIN {other.sql} AS {other_alias} ON o.{old.rowid} = n.{new.rowid}
-            WHERE {other_alias}.{other.rowid} IS NULL OR {_differ(old, new)}"""
-
+    cells = [f"+{column} COLLATE BINARY AS {value}" for column, value in zip(columns, values, strict=True)]
+    of_old = f"SELECT {', '.join(['-1 AS sign', *cells])} FROM {old.sql} AS o"
+    of_new = f"SELECT {', '.join(['1 AS sign', *cells])} FROM {new.sql} AS n"
+    rows = f"{of_old} UNION ALL {of_new}"
+    if old.rowid and new.rowid:
+        o, n = f"o.{old.rowid}", f"n.{new.rowid}"
+        rows = f"""WITH unmatched AS (
+                SELECT {o} FROM {old.sql} AS o LEFT JOIN {new.sql} AS n ON {o} = {n}
+                WHERE {n} IS NULL OR {_differ(old, new)})
+            {of_old} WHERE {o} IN unmatched
+            UNION ALL {of_new} WHERE {n} IN unmatched
+            UNION ALL {of_new} WHERE {n} NOT IN (SELECT {old.rowid} FROM {old.sql})"""
     groups = ", ".join([*values, *map(_exact_type, values)] or ["NULL"])
-    return f"""SELECT {", ".join(["sum(sign) AS surplus", *values])}
-        FROM ({select(-1, "o", old, "n", new)} UNION ALL {select(1, "n", new, "o", old)})
-        GROUP BY {groups} HAVING surplus <> 0"""
+    return f"SELECT {', '.join(['sum(sign) AS surplus', *values])} FROM ({rows}) GROUP BY {groups} HAVING surplus <> 0"
