@@ -5,7 +5,7 @@ the election. Or it may crash without an answer, after the leadership has moved.
 
     1. It waits until the next leader has the same list of members as the present one.
     2. It takes the write locks, so that no write is running (see old_leader.py).
-    3. It sends the request, and keeps the locks until the leader has answered.
+    3. It sends the request (see transfer_request.py), and keeps the locks until the leader has answered.
     4. It polls the nodes until a majority of the voters names a leader, and raises LeaderElsewhere if that is not the
        node that was asked for.
 
@@ -33,6 +33,7 @@ from ..status.elections_result import CHECK_THE_NETWORK, likely_causes
 from ..status.poller import probe_quickly
 from ..status.target import Target, reusing_connections
 from .old_leader import Protection, protecting, report_silence
+from .transfer_request import send_transfer
 
 _log = logging.getLogger(__name__)
 
@@ -144,7 +145,7 @@ def _request(
     assert plan.next_leader.id is not None  # voters always have an id
     _log.info("asking %s to transfer the leadership to %s", plan.leader.address, plan.next_leader.address)
     try:
-        protection.transfer(connection, plan.next_leader.id, timeout)
+        send_transfer(connection, plan.next_leader.id, protection, timeout)
     except OutcomeUnknown as error:
         _log.info("the request to %s has failed: %s, code %s", plan.leader.address, type(error).__name__, error.code)
         if error.reason == _NO_VOTER:

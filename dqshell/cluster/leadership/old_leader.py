@@ -11,31 +11,25 @@ them, the handover is "withheld": it is not requested. With --unsafe, a handover
 the node is marked for a restart first. A leader that is marked already hands over without the locks, because a new
 connection to a database may crash it (releases.DIES_OF_READERS).
 
-From 1.18.3 on, the locks last until the node has stepped down, even if dqshell is killed (see busy_locks.py).
-
-On 1.18.2, our lock is a write transaction that would harm the node, too, so it must end before the next leader commits.
-We make the node end it: the request goes over the connection of the lock, followed by one that makes the node close
-that connection (`_HangUp`). Only one connection can do that, so nothing protects a second database that gets writes.
+transfer_request.py sends the request itself, so that the locks end at the right moment.
 """
 
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ...driver import Connection, Listener, Network
+from ...driver import Listener, Network
 from ...driver.node.cut_results import is_discarding
 from ...driver.node.restart_marker import RestartMark, how_to_mend, set_mark
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, Releases, is_harmed_by_transfers, needs_lock_for_handover
 from ...errors.classes import DatabaseError, NotLeader, Refused, Unavailable
 from ...shell_command import shell_command, writer
-from ...wire import messages
 from ...wording import listed
 from ..planning.known_databases import about_unprotected, databases_to_lock, listed_or_known
 from ..planning.policy import Policy
 from ..status.cluster_view import View
 from ..status.target import Target
-from .busy_locks import kept_busy
 from .write_locks import WriteLocks
 
 _BRIEF_WAIT_SECONDS = 5.0  # for the locks, if the handover goes ahead without them
@@ -74,13 +68,6 @@ class Hindrance(NamedTuple):
 OWN_TRANSACTION = Hindrance("your own transaction holds the write lock", "End it with COMMIT or ROLLBACK first.")
 
 
-class _HangUp(messages.Open):
-    """OPEN with a name that has no end. A node closes the connection if it cannot decode a request (conn.c)."""
-
-    def encode_fields(self) -> bytes:
-        return b"unending"
-
-
 @dataclass(frozen=True)
 class Protection:
     """How a leader is protected during its handover.
@@ -93,20 +80,6 @@ class Protection:
     network: Network
     locks: WriteLocks | None = None
     warning: str = ""
-
-    def transfer(self, connection: Connection, server_id: int, timeout: float) -> None:
-        """Ask the leader to hand over to `server_id`. On 1.18.2, the connection of the lock replaces `connection`.
-
-        `foresee` sends two requests together, and `transfer` then only reads the first answer. The 0 beside each
-        request is the version of its layout.
-        """
-        with ExitStack() as stack:
-            if self.locks is not None and not is_harmed_by_transfers(self.release):
-                stack.enter_context(kept_busy(self.locks, self.network))
-            elif self.locks is not None and self.locks.held:
-                [connection] = self.locks.held.values()
-                connection.foresee((messages.Transfer(server_id), 0), (_HangUp(""), 0))
-            connection.transfer(server_id, timeout)
 
 
 def no_database(policy: Policy) -> Hindrance:

@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from dqshell.cluster.leadership.old_leader import Protection
+from dqshell.cluster.leadership import handover
+from dqshell.cluster.leadership.transfer_request import send_transfer
 from dqshell.driver import Connection
 from tests.aftermath.client import Client
 from tests.cli.program import within
@@ -73,10 +74,9 @@ class Scene:
 
     def during_handover(self, context):
         """Send each request for a transfer inside `context(protection)`, when dqshell has taken its locks."""
-        transfer = Protection.transfer
 
-        def call(protection, *arguments):
+        def call(connection, server_id, protection, timeout):
             with context(protection):
-                transfer(protection, *arguments)
+                send_transfer(connection, server_id, protection, timeout)
 
-        self._monkeypatch.setattr(Protection, "transfer", call)
+        self._monkeypatch.setattr(handover, "send_transfer", call)

@@ -36,6 +36,7 @@ AREAS = {
             "dqshell/cluster/readiness/catch_up.py": "*",
             "dqshell/cluster/leadership/transfer_guards.py": "*",
             "dqshell/cluster/leadership/old_leader.py": "*",
+            "dqshell/cluster/leadership/transfer_request.py": "*",
             "dqshell/cluster/leadership/busy_locks.py": "*",
             "dqshell/cluster/leadership/write_locks.py": "*",
             "dqshell/cluster/readiness/roll_call.py": "*",
