@@ -42,7 +42,7 @@ from .starting import log_of, start_nodes, wait_for_port, wait_until
 FIRST_PORT = 9001
 
 # A node with this id makes a cluster of itself when its directory is empty (dqlite src/server.c, maybeBootstrap).
-BOOTSTRAP_ID = 1
+_FOUNDER_ID = 1
 
 # The default launcher of sandboxes. The tests use it to run the nodes on another libdqlite.
 LAUNCHER_VARIABLE = "DQSHELL_TEST_LAUNCHER"
@@ -142,7 +142,7 @@ class Sandbox(SandboxRecord):
         nodes = [
             SandboxNode(
                 number=number,
-                id=BOOTSTRAP_ID if number == 1 else _random_id(),
+                id=_FOUNDER_ID if number == 1 else _random_id(),
                 address=f"{HOST}:{port + number - 1}",
                 home=os.path.join(directory, f"node{number}"),
             )

@@ -22,13 +22,10 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol
 lazy from ipaddress import ip_address
 
-from ...driver.routing.cluster_identity import FIRST_IDS
+from ...driver.routing.cluster_identity import FIRST_IDS, MIN_GENERATED_ID
 
 SELF = "self"
 
-
-# Generated ids are random numbers of 64 bits. Smaller ones were counted or chosen, so 4 and 41 may both be in use.
-_MIN_GENERATED_ID = 1 << 32
 
 # The shortest beginnings of an id. A shorter number is more likely the whole id of a node that is gone.
 _MIN_ID_PREFIX_DIGITS = 4
@@ -119,7 +116,8 @@ def _begins_any(word: str, names: Sequence[str]) -> bool:
 
 
 def _has_generated_id(node: Nameable) -> bool:
-    return node.id is not None and node.id >= _MIN_GENERATED_ID
+    """Whether its id is random. Smaller ids were counted or chosen, so 4 and 41 may both be in use."""
+    return node.id is not None and node.id >= MIN_GENERATED_ID
 
 
 def _by_beginning_of_id[AnyNode: Nameable](

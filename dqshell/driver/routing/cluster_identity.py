@@ -23,7 +23,7 @@ from typing import Protocol
 type MemberKey = tuple[int, str]
 
 FIRST_IDS = (1, 0x2DC171858C3155BE)  # in libdqlite, and in go-dqlite
-_MIN_GENERATED_ID = 1 << 32  # a generated id has 64 random bits, so a smaller one was chosen by hand
+MIN_GENERATED_ID = 1 << 32  # a generated id has 64 random bits, so a smaller one was chosen by hand
 
 
 class Identified(Protocol):
@@ -102,7 +102,7 @@ def _is_first_node(member: MemberKey) -> bool:
 
 def _is_generated(member: MemberKey) -> bool:
     id, _ = member
-    return id >= _MIN_GENERATED_ID and id not in FIRST_IDS
+    return id >= MIN_GENERATED_ID and id not in FIRST_IDS
 
 
 def another_cluster(node: str, before: Iterable[Identified], now: Iterable[Identified]) -> str:
