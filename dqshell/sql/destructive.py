@@ -9,8 +9,8 @@ sqltext/extent.py decides from the text which statements are destructive. Nothin
 """
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from ..driver import Session
 from ..driver.sessions.cascades import referred_row
@@ -18,7 +18,7 @@ from ..errors import DatabaseError
 from ..output.console import Console
 from ..sqltext.extent import affected, dropped_column, self_comparison
 from ..sqltext.quoting import fold, quoted, text_literal
-from ..sqltext.schema import CHANGING_ACTIONS, ForeignKey, SchemaReader
+from ..sqltext.schema import CHANGING_ACTIONS, Ask, ForeignKey, SchemaReader
 from ..sqltext.statement import Statement
 from ..sqltext.statement_target import StatementTarget
 from ..wording import counted, listed
@@ -145,7 +145,7 @@ class _Change(NamedTuple):
         return f"main.{quoted(self.table)}{self.where}"
 
 
-def _tables_reached(query: Callable[[str], Sequence[Sequence[Any]]], table: str) -> tuple[list[str], list[str]]:
+def _tables_reached(query: Ask, table: str) -> tuple[list[str], list[str]]:
     """The other tables that lose rows if this one is emptied, and those whose rows only change.
 
     With these tables, the result for `person` is (["item"], ["note"]):

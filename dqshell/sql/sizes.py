@@ -8,14 +8,12 @@ with 100 leaves that are half full adds about 50 pages.
 """
 
 from collections import defaultdict
-from collections.abc import Callable
 from dataclasses import dataclass
 from math import ceil
 from typing import Any
 
 from ..sqltext.quoting import text_literal
-
-type Ask = Callable[[str], list[Any]]  # returns the rows of a query
+lazy from ..sqltext.schema import Ask
 
 _OBJECTS_PER_QUERY = 20  # objects in a query; old servers answer nobody else until it is done
 _MAX_LISTED_PAGES = 50_000  # of a database whose pages are all listed in one result; see `measure`
@@ -96,7 +94,7 @@ def _ask_for_totals(ask: Ask, names: list[str]) -> list[Any]:
     They count all pages, the leaves, the inner pages, all cells, the cells in leaves, and the unused bytes in leaves.
     """
     queries = [_PAGES.format(_dbstat_names(name)) for name in names]
-    measured = []
+    measured: list[Any] = []
     for begin in range(0, len(queries), _OBJECTS_PER_QUERY):
         measured += ask(" UNION ALL ".join(queries[begin : begin + _OBJECTS_PER_QUERY]))
     return measured

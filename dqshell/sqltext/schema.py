@@ -22,6 +22,9 @@ from .tokens import read_tokens
 type Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
 """Runs SQL with these values for its parameters, and returns all rows."""
 
+type Ask = Callable[[str], Sequence[Sequence[Any]]]
+"""The same for a query that has no parameters."""
+
 MAIN_AND_TEMP = ""
 """In place of a schema: both, as for a name that has no schema before it. A temporary table hides one in main."""
 

@@ -14,7 +14,7 @@ their ASCII letters are in lower case.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -22,12 +22,9 @@ from typing import Any, NamedTuple
 from .definition import conflict_actions
 from .inserts import is_upsert
 from .quoting import fold, quoted, text_literal
-from .schema import CHANGING_ACTIONS
+from .schema import CHANGING_ACTIONS, Ask
 from .statement import Statement
 from .triggers import Trigger
-
-type Ask = Callable[[str], Sequence[Sequence[Any]]]
-"""Runs a query, and returns all its rows."""
 
 
 class RowChange(NamedTuple):
