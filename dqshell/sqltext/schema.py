@@ -216,9 +216,6 @@ class SchemaReader:
         # A temporary object hides one of the same name in main.
         return max(matches, key=lambda entry: entry.schema == "temp", default=None)
 
-    def triggers(self, table: str) -> list[SchemaObject]:
-        return self.objects("trigger", table=table)
-
     def names(self, *with_columns: str) -> Sequence[Sequence[Any]]:
         """Only names, which is fast even for thousands of tables.
 

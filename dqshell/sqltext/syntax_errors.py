@@ -73,7 +73,7 @@ def _complaint_about(sql: str) -> str:
         database.set_authorizer(_ignore_pragmas)
         try:
             database.execute(f"{sql}\n{_STOP}")
-        except (sqlite3.Error, sqlite3.Warning, ValueError) as error:  # ValueError: a NUL, or invalid UTF-8
+        except (sqlite3.Error, ValueError) as error:  # ValueError: a NUL, or invalid UTF-8
             return str(error)
     return ""
 

@@ -44,7 +44,7 @@ def test_objects(query):
     assert [one.kind for one in schema.objects(table="USERS")] == ["table", "index", "trigger"]
     assert [one.name for one in schema.objects(mentioning=["references"])] == ["grants", "orphans"]
     assert [one.name for one in schema.objects() if one.is_virtual] == ["words"]
-    assert [one.name for one in schema.triggers("users")] == ["grants"]
+    assert [one.name for one in schema.objects("trigger", table="users")] == ["grants"]
     assert schema.find("GRANTS", "table").is_stored_table
     assert schema.find("names", "table") is None
 

@@ -300,10 +300,6 @@ class Call:
     def exactly_once(self) -> bool:
         return self.chosen.flag("exactly_once")
 
-    def has_database(self) -> bool:
-        """Whether a command may use `database` by default: it is configured or, at the prompt, known to exist."""
-        return self.database is not None
-
     def admin(self) -> InteractiveAdmin:
         """Changes the cluster, with a plan and a question, as --yes, --force and --dry-run say."""
         force, dry_run = (bool(self.values.get(name)) for name in ("force", "dry_run"))
@@ -488,9 +484,6 @@ class PromptCall(Call):
 
     def database_named(self, word: str, is_guess: bool = False) -> str:
         return juju_models.for_session(word, self._session, self.console, is_guess)
-
-    def has_database(self) -> bool:
-        return self.database is not None and not self._session.is_new()
 
     def known_databases(self, is_asked_for: bool = False) -> Databases:
         """As on the command line, but the session's database is never `vouched`, because its name may be mistyped."""
