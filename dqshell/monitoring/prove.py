@@ -41,7 +41,7 @@ def prove_quorum(context: CommandContext, view: View) -> ElectionsResult:
         if next_leaders:
             what_then = consequences(approval.plan.former_leaders, reusing.network).removesuffix(".")
             question = f"Move the leadership to {', then to '.join(next_leaders)}. {what_then}"
-            confirm_plan(question, approval, view, console, reusing, policy)
+            confirm_plan(question, approval, view, console, reusing)
         with under_approval(approval, reusing, console, policy):
             proof = elections.lead_in_turn(next_leaders, reusing, console, policy)
     if proof.has_moved:

@@ -14,7 +14,6 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 
 from ..cluster.planning.approval import Approval, check_same_cluster
-from ..cluster.planning.policy import Policy
 from ..cluster.planning.recheck import noticing_a_rebuild, probe_after_answer
 from ..cluster.status.cluster_probe import once_led, probe
 from ..cluster.status.cluster_view import View
@@ -30,7 +29,6 @@ def confirm_plan(
     view: View,
     console: Console,
     target: Target,
-    policy: Policy,
     summary: Sequence[str] = (),
 ) -> View:
     """Ask the question, if there is one, about a plan that was made from `view`. Returns the cluster afterwards.
@@ -47,7 +45,7 @@ def confirm_plan(
         else:
             for line in summary:
                 console.narrate(line)
-    return probe_after_answer(approval, target, console, policy)
+    return probe_after_answer(approval, target, console)
 
 
 def confirm_for_database(question: str, console: Console, session: Session) -> None:

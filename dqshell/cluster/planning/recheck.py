@@ -27,7 +27,7 @@ _POLL_SECONDS = 0.1
 
 def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
     """The cluster, with a confirmed leader. Raises ApprovalLapsed if `policy.approval` no longer holds; NoLeader."""
-    view = _probe_with_leader(target, listener, policy)
+    view = _probe_with_leader(target, listener)
     approval = policy.approval
     if approval is None:
         return view
@@ -35,20 +35,20 @@ def probe_again(target: Target, listener: Listener, policy: Policy) -> View:
     # marker. So wait a moment for another drain's marker to go away, or both drains would stop.
     deadline = Deadline(_WITHDRAWAL_SECONDS)
     while approval.meets_another_drain(view) and deadline.pause(_POLL_SECONDS):
-        view = _probe_with_leader(target, listener, policy)
+        view = _probe_with_leader(target, listener)
     approval.check(view)
     return view
 
 
-def probe_after_answer(approval: Approval, target: Target, listener: Listener, policy: Policy) -> View:
+def probe_after_answer(approval: Approval, target: Target, listener: Listener) -> View:
     """Probe all members after the user's answer, and check the approval. Raises ApprovalLapsed, NoLeader."""
     everyone = target.reached_through([*(member.address for member in approval.plan.before), *target.addresses])
-    view = _probe_with_leader(everyone, listener, policy)
+    view = _probe_with_leader(everyone, listener)
     approval.check(view)
     return view
 
 
-def _probe_with_leader(target: Target, listener: Listener, policy: Policy) -> View:
+def _probe_with_leader(target: Target, listener: Listener) -> View:
     """The cluster, with a confirmed leader. Raises NoLeader, or ApprovalLapsed if only another cluster answers.
 
     In that case, no node has a list of our members (`view.authority` is None), and some node is a "stranger": its list

@@ -132,7 +132,7 @@ def rolling_restart(call: Call, *wanted: str, no_proof: bool) -> CommandResult:
     with ExitStack() as stack:
         if not admin.dry_run:
             stack.enter_context(only_run(members))
-        options = _options(call, admin, checks=not no_proof)
+        options = _options(call, checks=not no_proof)
         rolling = RollingRestart(admin, members, named, options)
         if not (admin.dry_run and call.has_format):
             _show_schedule(admin, rolling, no_proof)
@@ -175,7 +175,7 @@ def _question(rolling: RollingRestart) -> str:
     return "Finish the rolling restart, without another restart"
 
 
-def _options(call: Call, admin: InteractiveAdmin, checks: bool) -> RollingOptions:
+def _options(call: Call, checks: bool) -> RollingOptions:
     values = call.values
     wait = values["wait"]
     if not wait:  # no --wait, or --wait 0, which can only be meant for elections, because every restart takes some time

@@ -306,7 +306,7 @@ class InteractiveAdmin(ClusterAdmin):
         self.approval = Approval(plan, force=self.force, was_asked=was_asked, scope=scope)
         if self._asks_about_risk and was_asked:
             self.policy.unsafe = True  # it takes effect only after a yes
-        self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, self.policy, summary)
+        self.view = confirm_plan(question, self.approval, self.view, self.console, self.target, summary)
         return self.approval
 
     def carry_out(self, plan: Plan, question: str, node: Member) -> bool:
