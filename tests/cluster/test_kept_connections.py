@@ -128,7 +128,7 @@ def test_a_dead_connection_leaves_no_change_in_doubt(cluster, target, wires):
     assert told.notices == []
     planned = plan(wait_for_confirmed_leader(target, Listener()), None)
     die_unnoticed(wires)
-    assert hand_over(planned, target, policy=allowing_handovers()) is not None  # so the request was answered
+    assert hand_over(planned, target, Listener(), allowing_handovers()) is not None  # so the request was answered
 
 
 def test_a_change_whose_answer_is_lost_is_not_sent_again(target, leader, wires):

@@ -50,5 +50,5 @@ def test_the_error_says_whether_it_may_still_happen(sim, monkeypatch, answers, l
     monkeypatch.setattr(ClusterPoller, "probe_with_leader", Mock(side_effect=looks))
     monkeypatch.setattr(Countdown, "keep_waiting", lambda *_: True)
     with pytest.raises(kind) as caught:
-        MemberChange(AddStep(4, N4), Target([N1], sim.network), sim.told, None).carry_out()
+        MemberChange(AddStep(4, N4), Target([N1], sim.network), sim.told, lambda _: None).carry_out()
     assert (type(caught.value), caught.value.message) == (kind, Facts(fact))

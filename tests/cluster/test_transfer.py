@@ -11,7 +11,7 @@ from dqshell.cluster.leadership.handover import TransferPlan, hand_over
 from dqshell.cluster.leadership.transfer import consequences, move, plan
 from dqshell.cluster.status.cluster_probe import probe_nodes
 from dqshell.cluster.status.target import Target
-from dqshell.driver import Connection, Network, Session
+from dqshell.driver import Connection, Listener, Network, Session
 from dqshell.driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, MIXES_PAGES, Releases
 from dqshell.errors import Abandoned, Error, InterfaceError, NodeUnreachable, NoLeader, Outcome, Refused
 from dqshell.errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, NotLeader
@@ -29,7 +29,7 @@ from tests.limits import AT_ONCE, LIMIT
 def carry_out(planned: TransferPlan, wait: float = 15.0) -> float | None:
     """One attempt; the milliseconds without a leader."""
     nodes = [node.address for node in planned.view.nodes]
-    return hand_over(planned, Target(nodes, Network(), wait), policy=allowing_handovers())
+    return hand_over(planned, Target(nodes, Network(), wait), Listener(), allowing_handovers())
 
 
 def carry_out_somewhere(planned: TransferPlan, target: Target, heard: Notices) -> tuple[str, float | None]:

@@ -76,9 +76,7 @@ class TransferPlan:
         return text
 
 
-def hand_over(
-    plan: TransferPlan, target: Target, listener: Listener | None = None, policy: Policy | None = None
-) -> float | None:
+def hand_over(plan: TransferPlan, target: Target, listener: Listener, policy: Policy) -> float | None:
     """Send the request, then wait until the new leader and a majority of the voters say that it leads.
 
     Returns the milliseconds from the request until the new leader led. Returns None if that moment was not seen, or if
@@ -95,8 +93,6 @@ def hand_over(
     """
     if plan.is_done:
         return 0.0
-    policy = policy or Policy()
-    listener = listener or Listener()
     old, new = plan.leader.address, plan.next_leader.address
     # `until_answered` holds the connection to the old leader, and the write locks, until the request is answered.
     with reusing_connections(target) as reusing, ExitStack() as until_answered:

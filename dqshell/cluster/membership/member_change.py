@@ -80,7 +80,7 @@ class MemberChange:
         step: AssignStep | AddStep,
         target: Target,
         listener: Listener,
-        check: Callable[[View], None] | None,
+        check: Callable[[View], None],
         *,
         is_first: bool = True,
     ) -> None:
@@ -152,8 +152,6 @@ class MemberChange:
 
     def _check_safety(self, view: View) -> None:
         """Run `check` before a request, because somebody may have changed the cluster, or a node may have died."""
-        if self._check is None:
-            return
         try:
             self._check(view)
         except NotDone as error:

@@ -174,7 +174,8 @@ def looks_a_name_up_without_a_copy(sim):
 @guard(NEWEST, "REFUSES_LARGE_MESSAGES")
 def names_the_limit_for_a_new_node(sim):
     return (
-        "500 MiB" in MemberChange(AssignStep(2, N2, VOTER), Target([N1], sim.network), sim.told, None)._about_the_data()
+        "500 MiB"
+        in MemberChange(AssignStep(2, N2, VOTER), Target([N1], sim.network), sim.told, lambda _: None)._about_the_data()
     )
 
 

@@ -156,6 +156,6 @@ def test_a_promotion_names_the_cure_before_a_removal(sim, probes, monkeypatch, h
     monkeypatch.setattr(Connection, "cluster", lambda _: cluster.members)
     monkeypatch.setattr(Connection, "assign", never_confirm)
     with pytest.raises(OutcomeUnknown) as raised:
-        MemberChange(AssignStep(3, N3, VOTER), probes(cluster), sim.told, None).carry_out()
+        MemberChange(AssignStep(3, N3, VOTER), probes(cluster), sim.told, lambda _: None).carry_out()
     before_removal, _, _ = raised.value.advice.partition("remove")
     assert (before_removal == cure(N3)) == has_data
