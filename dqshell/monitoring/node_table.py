@@ -27,6 +27,7 @@ from ..output.console import Cell, Console
 from ..shell_command import shell_command
 from ..wire.messages import SPARE, role_name
 from ..wording import listed_by_role, rank_of_role
+lazy from ..output.fitting import table_width
 
 type Row = dict[str, Cell]
 
@@ -179,7 +180,8 @@ def _fitting_columns(rows: Sequence[Row], width: int) -> list[str]:
     """The columns of a table that fits into a terminal of this width."""
     columns = [column for column in _COLUMNS if any(row[column] is not None for row in rows)]
     for dropped in _DISPENSABLE:
-        if _table_width(columns, rows) > width:
+        cells = [["" if row[column] is None else str(row[column]) for column in columns] for row in rows]
+        if table_width([columns, *cells]) > width:
             columns = [column for column in columns if column not in dropped]
     return columns
 
@@ -246,12 +248,6 @@ def _about_errors(view: View) -> Iterator[str]:
             roles_by_error.setdefault(str(node.error), {})[node.address] = node.role_name
     for error, roles in roles_by_error.items():
         yield f"{listed_by_role(roles) if len(roles) > 1 else next(iter(roles))}: {error}"
-
-
-def _table_width(columns: Sequence[str], rows: Sequence[Row]) -> int:
-    """The width of a table, including its lines."""
-    shown = [[column, *(str(row[column]) for row in rows if row[column] is not None)] for column in columns]
-    return 1 + sum(3 + max(map(len, cells)) for cells in shown)
 
 
 def _no_leader(view: View) -> NoLeader:

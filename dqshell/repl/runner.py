@@ -20,12 +20,12 @@ from ..errors.classes import Cancelled
 from ..errors.facts import ExitCode
 from ..sql.habits import INSTEAD_OF_SHOW, UNKNOWN_SHOW
 from ..sql.script import DotCommand, Item
+from ..sqltext.statement_target import DEFINING_VERBS
 from ..sqltext.tokens import tokens
 from .input import BackslashEnding, as_text, asks_for_help, backslash_ending, is_yes, items_of, unknown_word
 lazy from .watchers import Background
 
 # What may change the names that completion offers, or show the user names that another client has made.
-_SCHEMA_VERBS = ("CREATE", "ALTER", "DROP")
 _SCHEMA_COMMANDS = ("edit", "import", "read", "reconnect", "restore", "schema", "tables")
 _SCHEMA_COMMANDS_OF_PSQL = r"\e \edit \copy \i \include \ir \include_relative \d \dt".split()
 
@@ -203,4 +203,4 @@ class Runner:
                 return True
             command = self._dot_command(item.text)
             return command is not None and command.name in _SCHEMA_COMMANDS
-        return next(tokens(item.text), "") in _SCHEMA_VERBS
+        return next(tokens(item.text), "") in DEFINING_VERBS

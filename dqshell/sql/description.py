@@ -14,14 +14,13 @@ from ..render.literals import identifier
 from ..sqltext.definition import Definition, after_keyword, in_parentheses
 from ..sqltext.quoting import fold
 from ..sqltext.schema import MAIN_AND_TEMP, Column, ForeignKey, Index, SchemaObject, Table
-from ..sqltext.statement_target import CHANGING_VERBS, target_of
+from ..sqltext.statement_target import target_of
 from ..sqltext.tokens import Token, read_tokens
+from ..sqltext.triggers import VERBS_OF_STEPS
 from ..wording import did_you_mean, similar
 from .listings import schema_of
 
 COLUMNS = ("column", "type", "nullable", "default")
-
-_VERBS_IN_TRIGGERS = CHANGING_VERBS | {"SELECT", "VALUES", "WITH"}
 
 
 def definition_of(session: Session, relation: SchemaObject) -> str:
@@ -147,7 +146,7 @@ def _trigger_head(sql: str) -> str:
     words = read_tokens(sql[target.begin :])
     for place in range(1, len(words) - 1):
         # BEGIN is no reserved word, so a column may have that name. The keyword is followed by a verb.
-        if words[place].upper() == "BEGIN" and words[place + 1].upper() in _VERBS_IN_TRIGGERS:
+        if words[place].upper() == "BEGIN" and words[place + 1].upper() in VERBS_OF_STEPS:
             return _text(words[:place])
     return _text(words)
 

@@ -19,13 +19,13 @@ from ..driver import Session
 from ..errors.classes import InterfaceError, NoValue, ProgrammingError
 from ..render.value_text import real_text
 from ..sqltext.constants import is_subquery
+from ..sqltext.counter_calls import evaluates_expressions
 from ..sqltext.masking import VALUE_COLUMN
 from ..sqltext.patterns import CLOSED_STRING
 from ..sqltext.placeholders import numbered_names, parameter_names
 from ..sqltext.quoting import text_literal
 from ..sqltext.splitter import IncompleteStatement
 from ..sqltext.statement import Statement
-from ..sqltext.tokens import tokens
 from ..wire.values import Value
 from ..wording import listed, plural
 from .script import DotCommand, Script
@@ -172,10 +172,7 @@ def _is_about_rows(sql: str) -> bool:
     EXPLAIN works without them, and a server has a better message for anything else, such as MySQL's SET @a = 1.
     """
     statement = Statement(sql)
-    target = statement.target
-    if statement.verb == "CREATE" and target is not None and target.kind == "table":
-        return next(tokens(sql, target.end), "") == "AS"
-    return statement.changes_rows or statement.verb in ("SELECT", "VALUES", "WITH")
+    return evaluates_expressions(statement) or statement.verb == "WITH"
 
 
 def _statements(texts: Iterable[str]) -> Iterator[str]:

@@ -19,13 +19,12 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
 from .conditions import between_ands
-from .tree import GROUP, TreeNode, items, read_tree, split, word_at
+from .tree import GROUP, JOIN_KINDS, TreeNode, items, read_tree, split, word_at
 
 type Demand = list[TreeNode]
 
 _CONDITION_CLAUSES = ("WHERE", "ON", "HAVING")
 _CLAUSES = frozenset("WHERE ON HAVING SELECT FROM JOIN GROUP ORDER LIMIT RETURNING UNION INTERSECT EXCEPT".split())
-_KINDS_OF_JOIN = frozenset("LEFT RIGHT FULL OUTER INNER CROSS NATURAL".split())
 _OF_CONDITIONS = frozenset("= < > ! IS NOT IN BETWEEN LIKE GLOB REGEXP MATCH ISNULL NOTNULL AND OR".split())
 _KEYWORDS = _OF_CONDITIONS | set(
     "NULL TRUE FALSE ESCAPE COLLATE DISTINCT ALL FROM EXISTS CASE WHEN THEN ELSE "
@@ -59,7 +58,7 @@ def _of_statement(nodes: Sequence[TreeNode], returns_values: bool = False) -> It
     """The demands of the statement, or of a subquery. Any subquery `returns_values`, except that of an EXISTS."""
     clauses = split(nodes, _CLAUSES)
     for (keyword, clause), (following, _) in zip(clauses, [*clauses[1:], ("", [])], strict=True):
-        while following == "JOIN" and word_at(clause, len(clause) - 1) in _KINDS_OF_JOIN:
+        while following == "JOIN" and word_at(clause, len(clause) - 1) in JOIN_KINDS:
             clause.pop()
         is_only_result = (keyword, following) == ("SELECT", "FROM") and len(items(clause)) == 1
         if keyword in _CONDITION_CLAUSES or (is_only_result and returns_values):

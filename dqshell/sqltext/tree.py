@@ -13,6 +13,7 @@ from .quoting import folded_name
 from .tokens import read_tokens
 
 GROUP = "()"
+JOIN_KINDS = frozenset("NATURAL LEFT RIGHT FULL OUTER INNER CROSS".split())
 
 
 @dataclass

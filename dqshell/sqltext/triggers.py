@@ -13,7 +13,7 @@ from .statement import Statement, statements
 from .tokens import read_tokens
 
 _EVENTS = frozenset(("INSERT", "UPDATE", "DELETE"))
-_FIRST_WORDS = _EVENTS | {"REPLACE", "SELECT", "VALUES", "WITH"}  # of a step
+VERBS_OF_STEPS = _EVENTS | {"REPLACE", "SELECT", "VALUES", "WITH"}
 
 
 class Trigger:
@@ -38,7 +38,7 @@ class Trigger:
         self.is_after = keywords[event_at - 1] == "AFTER" and not is_named_after
         # A table or column may be named BEGIN. So the body starts where BEGIN is followed by the first word of a step.
         body_at = event_at + 2
-        while keywords[body_at - 1] != "BEGIN" or keywords[body_at] not in _FIRST_WORDS:
+        while keywords[body_at - 1] != "BEGIN" or keywords[body_at] not in VERBS_OF_STEPS:
             body_at += 1
         self.condition = ""
         if "WHEN" in keywords[:body_at]:

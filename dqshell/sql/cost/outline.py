@@ -31,12 +31,11 @@ from math import inf
 from typing import NamedTuple
 
 from ...sqltext.conditions import ColumnName, Condition, column_name, conditions
-from ...sqltext.tree import GROUP, TreeNode, items, read_tree, split, word_at, written
+from ...sqltext.tree import GROUP, JOIN_KINDS, TreeNode, items, read_tree, split, word_at, written
 from .named_tables import Catalog, StoredTable
 
 _CLAUSES = frozenset("SELECT VALUES FROM WHERE GROUP HAVING WINDOW ORDER LIMIT".split())
-_JOIN_KINDS = frozenset("NATURAL LEFT RIGHT FULL OUTER INNER CROSS".split())
-_NO_ALIASES = _JOIN_KINDS | {"", "ON", "USING", "INDEXED", "NOT"}
+_NO_ALIASES = JOIN_KINDS | {"", "ON", "USING", "INDEXED", "NOT"}
 _AGGREGATES = frozenset(
     "avg count group_concat string_agg sum total median percentile percentile_cont percentile_disc "
     "json_group_array json_group_object jsonb_group_array jsonb_group_object".split()
@@ -205,7 +204,7 @@ class QueryOutline:
             if not nodes:
                 continue
             if keyword == "ON":  # its nodes may end with the first words of the next join, such as LEFT
-                filters.append([node for node in nodes if node.word not in _JOIN_KINDS])
+                filters.append([node for node in nodes if node.word not in JOIN_KINDS])
             elif keyword == "USING":
                 columns = map(column_name, items(nodes[0].inside))
                 select.conditions += [Condition(column, "=", column) for column in columns]
