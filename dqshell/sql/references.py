@@ -11,6 +11,7 @@ import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import batched
 from typing import Any
 
 from ..driver import Session
@@ -130,8 +131,7 @@ class _ChildFinder:
         """How many rows refer to these, and which, if they are to be followed."""
         count = 0
         children: list[Identity] = []
-        for begin in range(0, len(parents), _ROWS_PER_QUERY):
-            chunk = parents[begin : begin + _ROWS_PER_QUERY]
+        for chunk in batched(parents, _ROWS_PER_QUERY, strict=False):
             self._queries += 1
             if self._queries == _MAX_SCANS and self._would_scan(chunk):
                 self._fetched = self._fetch_all()

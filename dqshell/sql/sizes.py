@@ -9,6 +9,7 @@ with 100 leaves that are half full adds about 50 pages.
 
 from collections import defaultdict
 from dataclasses import dataclass
+from itertools import batched
 from math import ceil
 from typing import Any
 
@@ -95,8 +96,8 @@ def _ask_for_totals(ask: Ask, names: list[str]) -> list[Any]:
     """
     queries = [_PAGES.format(_dbstat_names(name)) for name in names]
     measured: list[Any] = []
-    for begin in range(0, len(queries), _OBJECTS_PER_QUERY):
-        measured += ask(" UNION ALL ".join(queries[begin : begin + _OBJECTS_PER_QUERY]))
+    for group in batched(queries, _OBJECTS_PER_QUERY, strict=False):
+        measured += ask(" UNION ALL ".join(group))
     return measured
 
 

@@ -6,6 +6,7 @@ which turns 250 terms into `(100 terms) AND (100 terms) AND (50 terms)`.
 """
 
 from collections.abc import Sequence
+from itertools import batched
 
 _MAX_CHAINED_OPERATORS = 100
 
@@ -13,7 +14,6 @@ _MAX_CHAINED_OPERATORS = 100
 def joined(operator: str, terms: Sequence[str]) -> str:
     """Join terms with an operator. Many are grouped in parentheses, which keeps the expression shallow."""
     if len(terms) > _MAX_CHAINED_OPERATORS:
-        starts = range(0, len(terms), _MAX_CHAINED_OPERATORS)
-        groups = [terms[start : start + _MAX_CHAINED_OPERATORS] for start in starts]
+        groups = batched(terms, _MAX_CHAINED_OPERATORS, strict=False)
         terms = [f"({operator.join(group)})" for group in groups]
     return operator.join(terms)
