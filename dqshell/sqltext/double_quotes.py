@@ -19,6 +19,7 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
 from .conditions import between_ands
+from .tokens import may_be_name
 from .tree import GROUP, JOIN_KINDS, TreeNode, items, read_tree, split, word_at
 
 type Demand = list[TreeNode]
@@ -128,8 +129,7 @@ def _operands(nodes: Sequence[TreeNode]) -> Iterator[TreeNode]:
 
 
 def _is_name(node: TreeNode) -> bool:
-    first = node.text[0]
-    return (first.isalpha() or first in '_"`[' or not first.isascii()) and node.word not in _KEYWORDS
+    return may_be_name(node.text) and node.word not in _KEYWORDS
 
 
 def _is_quoted(nodes: Sequence[TreeNode], place: int) -> bool:

@@ -17,7 +17,7 @@ from .conditions import between_ands
 from .quoting import fold, folded_name, quoted, unquoted
 from .statement import Statement
 from .statement_target import StatementTarget
-from .tokens import outside_parentheses, read_tokens, tokens
+from .tokens import may_be_name, outside_parentheses, read_tokens, tokens
 from .tree import TreeNode, items, leaves, read_tree, split, written
 
 _KEYWORDS = frozenset("AND OR NOT IS NULL TRUE IN LIKE GLOB BETWEEN COLLATE".split())
@@ -96,7 +96,7 @@ def _has_unqualified_name(condition: Sequence[str]) -> bool:
 
 
 def _is_name(word: str) -> bool:
-    return (word[0].isalpha() or word[0] in '_"`[' or not word[0].isascii()) and word not in _KEYWORDS
+    return may_be_name(word) and word not in _KEYWORDS
 
 
 def _overwrites_from_query(statement: Statement, table: StatementTarget) -> bool:

@@ -17,7 +17,7 @@ from fnmatch import fnmatchcase
 from itertools import islice
 
 from .patterns import NO_CODE
-from .tokens import spans
+from .tokens import may_be_name, spans
 
 TEXT = "<text>"
 _NUMBER, _BLOB, _BOOLEAN, _COMMENT = "<number>", "<blob>", "<boolean>", "<comment>"
@@ -101,7 +101,7 @@ def _placeholder(token: str, before: list[str], after: str, is_in_rows: bool) ->
         return _BOOLEAN
     if token[0] == '"':
         return "" if _is_name(before, after) else _QUOTED
-    if (_is_word(token) or token[0] in "[`") and token not in _NO_VALUES:
+    if may_be_name(token) and token not in _NO_VALUES:
         # No column can stand alone in a row of VALUES, so that is a text whose quotes were forgotten.
         stands_alone = is_in_rows and before[-1] in ("(", ",") and after in (")", ",")
         if stands_alone or _takes_name_as_text(before, after):

@@ -96,6 +96,12 @@ def outside_parentheses(words: Iterator[str]) -> Iterator[str]:
             depth += 1
 
 
+def may_be_name(token: str) -> bool:
+    """Whether a token is a word or a quoted name. A keyword counts, too."""
+    first = token[0]
+    return first.isalpha() or first in '_"`[' or not first.isascii()
+
+
 def called_functions(words: Iterable[str]) -> frozenset[str]:
     """The folded names of the functions that these tokens call.
 
