@@ -15,12 +15,11 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from .cluster_view import View
+from .poller import LEARN_LEADER_SECONDS
 
 JOINED, LEFT, ROLE = "node_joined", "node_left", "role_changed"
 LOST, BACK = "node_lost", "node_back"
 LEADER = "leader_changed"
-
-_LEARN_LEADER_SECONDS = 2.0  # seconds for a voter to hear of a new leader
 
 
 @dataclass(eq=False)
@@ -139,7 +138,7 @@ class ClusterWatch:
     def _not_following(self, view: View, now: float) -> dict[str, _Loss]:
         """The voters that answer, and count as lost all the same, because they do not name the leader.
 
-        A voter becomes lost after it has not named the present leader for _LEARN_LEADER_SECONDS. A voter that is lost
+        A voter becomes lost after it has not named the present leader for LEARN_LEADER_SECONDS. A voter that is lost
         already stays lost until it names the leader. There is one exception while the cluster has no leader to name: a
         voter that was lost because it did not answer is back as soon as it answers.
         """
@@ -151,7 +150,7 @@ class ClusterWatch:
             earlier = self._lost.get(node.address)
             if earlier is not None and (earlier.is_cut_off or view.leader):
                 found[node.address] = earlier
-            elif now - self._cut_off.get(node.address, now) >= _LEARN_LEADER_SECONDS:
+            elif now - self._cut_off.get(node.address, now) >= LEARN_LEADER_SECONDS:
                 found[node.address] = _Loss(f"answers, but {node.said}", is_cut_off=True)
         return found
 

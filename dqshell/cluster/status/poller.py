@@ -28,7 +28,7 @@ lazy from .application_members import add_states, recent_members
 STEP_TIMEOUT_SECONDS = 2.0  # for a step with one node, if a silent one must not hold us up
 _VOTER_GRACE_SECONDS = 8.0  # for all steps with a voter after a majority has confirmed the leader
 _NON_VOTER_GRACE_SECONDS = 0.5  # for a stand-by or a spare after all voters have answered
-_LEARN_LEADER_SECONDS = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
+LEARN_LEADER_SECONDS = 2.0  # for a voter to hear of its leader after an election, a promotion or a restart
 
 
 class ClusterPoller(Countdown):
@@ -79,7 +79,7 @@ class ClusterPoller(Countdown):
             # Keep deadlines only for the nodes that are still late. They are stored in the target, so a later call does
             # not wait again for a node whose time is up.
             late = [*view.cut_off, *(node for node in view.nodes if with_stand_bys and node.awaits_data)]
-            now = {node.address: deadlines.get(node.address, Deadline(_LEARN_LEADER_SECONDS)) for node in late}
+            now = {node.address: deadlines.get(node.address, Deadline(LEARN_LEADER_SECONDS)) for node in late}
             deadlines.clear()
             deadlines.update(now)
             return "" if all(one.has_passed for one in now.values()) else f"waiting for {' and '.join(now)} to follow"
