@@ -20,10 +20,6 @@ from .file_entries import Fingerprint, ReadEntry, SegmentContents, read_contents
 from .names import METADATA, ClosedSegment, closed_name, closed_segments, open_segments
 from .segments import CONFIGURATION, FIRST_BATCH_OFFSET
 
-BOOTSTRAP_ID = 0x2DC171858C3155BE
-FIRST_IDS = 1, BOOTSTRAP_ID
-"""The first node of every cluster has one of these. Without metadata, such a node founds a new cluster."""
-
 _OPEN = ClosedSegment(1 << 64, 1 << 64, "")  # stands for an open segment in a list of closed ones
 
 
@@ -49,9 +45,11 @@ class _Fails(Exception):
 
 
 def predict_start(
-    directory: DataDirectory, id: int, without: Collection[str] = (), extended: Collection[str] = ()
+    directory: DataDirectory, without: Collection[str] = (), extended: Collection[str] = (), *, is_first_node: bool
 ) -> PredictedStart:
-    """Predict the start of the node `id`, which is 0 if unknown. Raises OSError.
+    """Predict the start of the directory's node. Raises OSError.
+
+    `is_first_node`: it has the id of a cluster's first node. Without metadata, such a node founds a new cluster.
 
     Two arguments try out remedies: the files in `without` count as moved away, and the open segments in `extended`
     count as having zeros added at their end.
@@ -63,7 +61,7 @@ def predict_start(
         if finding.file in METADATA and finding.kind != "behind" and finding.file not in without:
             return PredictedStart(finding.file)
     names = [name for name in directory.files.names() if name not in without]
-    if not directory.metadata and id in FIRST_IDS and closed_name(1, 1) in names:
+    if not directory.metadata and is_first_node and closed_name(1, 1) in names:
         return PredictedStart(METADATA[0])  # it begins a new cluster, whose first segment is in the way
     snapshots = [snapshot for snapshot in directory.snapshots if snapshot.file not in without and snapshot.has_meta]
     if snapshots and not snapshots[-1].sound:

@@ -249,7 +249,7 @@ def test_a_stray_segment_inside_a_whole_one_is_left_out(home: Home) -> None:
     found = read(home)
     assert (kinds(found), dropped(found)) == ({stray.name: "overlap"}, {stray.name: "1 transaction"})
     assert pages(home) == list(range(1, 21))
-    assert predict_start(found, 1) == PredictedStart(last=20)
+    assert predict_start(found, is_first_node=True) == PredictedStart(last=20)
     assert recovered(home.path).last.index == 21
 
 
@@ -259,8 +259,8 @@ def test_a_node_prefers_the_shorter_of_two_segments_that_begin_alike(home: Home)
     short = home.closed(5, 11)
     found = read(home)
     assert (found.last.index, found.left_out) == (20, [])
-    assert predict_start(found, 1) == PredictedStart(last=11)
-    assert predict_start(found, 1, [short.name]) == PredictedStart(last=20)
+    assert predict_start(found, is_first_node=True) == PredictedStart(last=11)
+    assert predict_start(found, [short.name], is_first_node=True) == PredictedStart(last=20)
 
 
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="the prediction is for glibc")
@@ -338,7 +338,7 @@ def test_a_file_that_is_named_after_dates_loses_nothing(home: Home) -> None:
     (home.path / "20260101-20260102").write_text("notes of those days")
     found = read(home)
     assert (kinds(found), found.lost) == ({"20260101-20260102": "overlap"}, None)
-    assert predict_start(found, 1).fails_at == "20260101-20260102"
+    assert predict_start(found, is_first_node=True).fails_at == "20260101-20260102"
 
 
 def test_a_renamed_last_segment_is_missed(home: Home) -> None:
@@ -364,7 +364,7 @@ def test_the_only_snapshot_is_read_without_its_members(home: Home) -> None:
     Path(f"{home.snapshot(8)}.meta").unlink()
     home.closed(7, 10)
     assert pages(home) == list(range(1, 11))
-    assert predict_start(read(home), 1).fails_at
+    assert predict_start(read(home), is_first_node=True).fails_at
 
 
 @pytest.mark.parametrize(("first", "is_adrift"), [(7, False), (11, True)])

@@ -22,7 +22,8 @@ from typing import Protocol
 
 type MemberKey = tuple[int, str]
 
-FIRST_IDS = (1, 0x2DC171858C3155BE)  # in libdqlite, and in go-dqlite
+GO_FIRST_ID = 0x2DC171858C3155BE
+FIRST_IDS = (1, GO_FIRST_ID)  # in libdqlite, and in go-dqlite
 MIN_GENERATED_ID = 1 << 32  # a generated id has 64 random bits, so a smaller one was chosen by hand
 
 

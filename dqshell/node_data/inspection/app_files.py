@@ -23,9 +23,9 @@ from ...data_directory.configuration import StoredMember
 from ...data_directory.damage import FileFinding, is_about_this_process
 from ...data_directory.directory_content import DataDirectory
 from ...data_directory.folders import Folder
-from ...data_directory.node_start import BOOTSTRAP_ID
 from ...driver import SPARE
 from ...driver.routing.advice.last_resort import how_to_recover
+from ...driver.routing.cluster_identity import GO_FIRST_ID
 from ...errors.classes import reason_of
 from ...shell_command import shell_command
 from ...system import small_files
@@ -68,10 +68,10 @@ def belongs_to_app(directory: DataDirectory, owner: Owner) -> bool:
     """Whether the program is made with go-dqlite's app, also if info.yaml and cluster.yaml are gone.
 
     `owner` is what the directory's files say about its node. Its kind is APP if info.yaml or cluster.yaml is there. Its
-    id is 0 if no file names the node, and two other signs then count: a cluster.crt, or a member with BOOTSTRAP_ID, the
+    id is 0 if no file names the node, and two other signs then count: a cluster.crt, or a member with GO_FIRST_ID, the
     id that go-dqlite gives the first node of a cluster.
     """
-    has_traces = "cluster.crt" in directory.foreign or any(member.id == BOOTSTRAP_ID for member in directory.members)
+    has_traces = "cluster.crt" in directory.foreign or any(member.id == GO_FIRST_ID for member in directory.members)
     return owner.kind == APP or (not owner.id and has_traces)
 
 
@@ -81,7 +81,7 @@ def check_both_missing(directory: DataDirectory, owner: Owner, member: StoredMem
     `member` is the node that the directory belongs to, if known. The first node gets no note, because go-dqlite gives
     it the same id again.
     """
-    is_first_node = member is not None and member.id == BOOTSTRAP_ID
+    is_first_node = member is not None and member.id == GO_FIRST_ID
     if owner.kind != APP and belongs_to_app(directory, owner) and not is_first_node:
         finding = FileFinding("", "missing", f"there is neither {INFO} nor {CLUSTER}")
         means = "Without these two files, a program made with go-dqlite starts its node under another ID."

@@ -27,6 +27,7 @@ from ...data_directory.names import META, METADATA, closed_segments, snapshot_in
 from ...data_directory.node_start import PredictedStart, predict_start
 from ...driver import VOTER
 from ...driver.routing.advice.finding import Fact
+from ...driver.routing.cluster_identity import FIRST_IDS
 from ...shell_command import shell_command
 from ..places.disk import OPEN_SEGMENT_BYTES
 from ..sqlite_files.soundness import ASK_THE_SERVER
@@ -98,7 +99,7 @@ class Diagnostician:
         self._member = member  # the node that the directory belongs to, if known
         self._shown = shown  # the directory as the user wrote it
         self._application = application
-        self._id = member.id if member else 0
+        self._is_first_node = member is not None and member.id in FIRST_IDS
         self._in_log = {segment.file for segment in directory.segments}  # the segments from which the log was read
         self._dropped = {dropped.file: dropped for dropped in directory.dropped}
         self._closed = closed_segments(directory.files.names())
@@ -111,7 +112,7 @@ class Diagnostician:
         """What happens if the node is started as it is."""
         if not self._directory.damage:
             return PredictedStart(last=self._directory.last.index)
-        return predict_start(self._directory, self._id)
+        return predict_start(self._directory, is_first_node=self._is_first_node)
 
     def diagnose_all(self) -> list[Diagnosis]:
         """Explain all damage. Remedies are kept only if all of them together let the node start with its whole log."""
@@ -133,7 +134,8 @@ class Diagnostician:
         extended = {diagnosis.finding.file for diagnosis in diagnoses if diagnosis.extends}
         if not moved and not extended:
             return self.start.loads(self._directory.last.index)
-        return predict_start(self._directory, self._id, moved, extended).loads(self._directory.last.index)
+        start = predict_start(self._directory, moved, extended, is_first_node=self._is_first_node)
+        return start.loads(self._directory.last.index)
 
     def _give_up(self, finding: FileFinding, means: str = "") -> Diagnosis:
         """The diagnosis for damage that has no remedy in this directory. `means` replaces the predicted start.

@@ -32,10 +32,10 @@ from ...data_directory.file_entries import Fingerprint, fingerprint
 from ...data_directory.folders import Folder, HeldFolder
 from ...data_directory.log import LogReader
 from ...data_directory.names import LOCK, META, SnapshotName, complete_snapshots
-from ...data_directory.node_start import FIRST_IDS
 from ...data_directory.pages import Collector, read_snapshot
 from ...data_directory.segments import Entry
 from ...data_directory.source import ByteSource
+from ...driver.routing.cluster_identity import FIRST_IDS
 from ...errors import Error
 from ...node_data.places.data_places import DataPlace
 from ...node_data.places.file_times import SLACK_SECONDS

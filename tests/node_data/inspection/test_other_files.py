@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember
-from dqshell.data_directory.node_start import BOOTSTRAP_ID
+from dqshell.driver.routing.cluster_identity import GO_FIRST_ID
 from tests.cli.program import command, surroundings, within
 from tests.data_directory.build import Database, Home, flip
 from tests.facts import Facts
@@ -73,7 +73,7 @@ def test_inspect_names_a_wrong_file_and_recover_mends_it(home: Path, file: str, 
 
 
 def test_both_files_are_written_for_a_cluster_that_go_dqlite_began(home: Path) -> None:
-    members = StoredMember(BOOTSTRAP_ID, THERE, 0), StoredMember(7, HERE, 0)
+    members = StoredMember(GO_FIRST_ID, THERE, 0), StoredMember(7, HERE, 0)
     Home(home).snapshot(4, members=RaftConfiguration(members, 1))
     for path in home.glob("*.yaml"):
         path.unlink()
