@@ -19,7 +19,7 @@ from .definition import Definition
 from .quoting import fold, quoted, text_literal, unquoted
 from .tokens import read_tokens
 
-type Query = Callable[[str, Sequence[str]], Sequence[Sequence[Any]]]
+type Query = Callable[[str, Sequence[Any]], Sequence[Sequence[Any]]]
 """Runs SQL with these values for its parameters, and returns all rows."""
 
 type Ask = Callable[[str], Sequence[Sequence[Any]]]

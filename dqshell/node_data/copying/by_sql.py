@@ -22,6 +22,7 @@ or rows are then read from these temporary tables, which locks nothing. The tabl
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
+from functools import partial
 from typing import Any, BinaryIO
 
 from ...driver import Connection
@@ -65,14 +66,14 @@ def _query(leader: Connection, sql: str, params: Params = ()) -> Rows:
     return when_unlocked(leader, lambda: leader.query(sql, params))
 
 
-def _fetch_all(leader: Connection, sql: str, *params: str) -> list[Any]:
+def _fetch_all(leader: Connection, sql: str, params: Params = ()) -> list[Any]:
     return _query(leader, sql, params).fetchall()
 
 
 def sends_pages(leader: Connection) -> bool:
     """Whether `copy_pages` works with this server. Raises DatabaseError."""
     try:
-        _query(leader, "SELECT 1 FROM sqlite_dbpage WHERE pgno = 0").fetchall()
+        _fetch_all(leader, "SELECT 1 FROM sqlite_dbpage WHERE pgno = 0")
     except ProgrammingError:
         return False
     return True
@@ -167,7 +168,7 @@ def _write_pages(leader: Connection, file: BinaryIO, table: str, size_query: str
         leader.foresee(*[(request, 0) for request in requests])
         parts: list[object] = []
         for request in requests:
-            [row] = _query(leader, sql, request.params).fetchall()
+            [row] = _fetch_all(leader, sql, request.params)
             parts.extend(row)
         file.write(b"".join([part for part in parts if isinstance(part, bytes)]))  # beyond the last page, they are NULL
         yield file.tell(), pages * page_size
@@ -221,7 +222,7 @@ class _RowCopy:
 
         The first query reads the settings. One query for each table follows, in the order of the dictionary of columns.
         """
-        schema = SchemaReader(lambda sql, params: _fetch_all(self._leader, sql, *params))
+        schema = SchemaReader(partial(_fetch_all, self._leader))
         objects = schema.objects()
         # sqlite_sequence comes last, because other INSERTs change it.
         tables = sorted(schema.stored_tables(), key=lambda table: table.name == "sqlite_sequence")

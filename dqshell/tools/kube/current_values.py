@@ -99,7 +99,7 @@ def _values(kine: Kine, batch: _Batch) -> Iterator[tuple[str, bytes]]:
     One query returns their ids, their sizes, and all values joined. If the sizes do not add up to the length of that
     blob, the values are read again as ordinary rows.
     """
-    [(ids, sizes, joined)] = kine.query(_JOINED.format(",".join("?" * len(batch.ids))), *batch.ids)
+    [(ids, sizes, joined)] = kine.query(_JOINED.format(",".join("?" * len(batch.ids))), batch.ids)
     found = dict(zip(_numbers(ids), _numbers(sizes), strict=True))
     ends = [0, *accumulate(found.values())]
     if joined and ends[-1] == len(joined):
@@ -198,7 +198,7 @@ def _clear_text(kine: Kine, resource: Resource) -> dict[str, bool]:
     """
     found: dict[str, bool] = {}
     name, id = resource.prefix, 0
-    while page := kine.query(_CLEAR_ROWS, name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY):
+    while page := kine.query(_CLEAR_ROWS, [name, resource.prefix + END, id, ENCRYPTED, _ROWS_PER_QUERY]):
         for name, _, deleted, is_clear in page:  # the newest row of a key comes last
             if is_clear or name in found:
                 found[name] = bool(is_clear and not deleted)

@@ -14,7 +14,7 @@ Each query reads a bounded number of rows, so that none holds up the leader. No 
 running cluster, each key is as it was at some moment of the reading.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ...applications import Application
@@ -22,6 +22,7 @@ from ...applications.kine_dangers import is_kine
 from ...driver import Session
 from ...driver.routing.database_names import which_databases
 from ...errors import Error, ProgrammingError
+from ...sqltext.schema import Query
 from ...system.interrupts import raise_if_interrupted
 from ...wire.values import Value
 from .object_values import MAX_VALUE_BYTES
@@ -32,8 +33,6 @@ _ROWS_PER_QUERY = 10_000  # the rows that one query reads if it leaves their val
 _FETCHED_ROWS, _FETCHED_BYTES = 250, 2_000_000  # rows and bytes in one result; old servers take 255 parameters
 _HIGHEST_ID = 2**63 - 1
 END = "\U0010ffff"  # sorts last, so prefix + END is above all keys with that prefix
-
-type Query = Callable[..., Sequence[Sequence[Any]]]  # takes SQL and its parameters, and returns the rows
 
 
 class NewestRow(NamedTuple):
@@ -108,15 +107,15 @@ class Kine:
 
     def revision(self) -> int:
         """The highest id."""
-        return int(self.query("SELECT ifnull(max(id), 0) FROM kine")[0][0])
+        return int(self.query("SELECT ifnull(max(id), 0) FROM kine", [])[0][0])
 
     def mark(self) -> int:
         """The revision up to which compaction has removed replaced rows and tombstones."""
-        return int(self.query("SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = ?", MARK_KEY)[0][0])
+        return int(self.query("SELECT ifnull(max(prev_revision), 0) FROM kine WHERE name = ?", [MARK_KEY])[0][0])
 
     def first_key(self, least: str, below: str) -> str | None:
         """Return the first key in a range, or None if there is none."""
-        name: str | None = self.query("SELECT min(name) FROM kine WHERE name >= ? AND name < ?", least, below)[0][0]
+        name: str | None = self.query("SELECT min(name) FROM kine WHERE name >= ? AND name < ?", [least, below])[0][0]
         return name
 
     def heads(self, prefix: str = "") -> Iterator[NewestRow]:
@@ -131,10 +130,10 @@ class Kine:
         while True:
             # GROUP BY has no limit on the rows that it reads. So first find the key at which there are enough.
             among = f"FROM kine WHERE name {comparison} ? AND name < ?"
-            beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS_PER_QUERY}", after, end)
+            beyond = self.query(f"SELECT name {among} ORDER BY name LIMIT 1 OFFSET {_ROWS_PER_QUERY}", [after, end])
             edge = beyond[0][0] if beyond else end
             self._check_order(not beyond or edge > after or comparison == ">=")
-            page = self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", after, edge)
+            page = self.query(f"SELECT {_HEAD} {among} GROUP BY name ORDER BY name", [after, edge])
             yield from map(NewestRow._make, page)
             if not beyond:
                 return
@@ -149,9 +148,9 @@ class Kine:
         below = _HIGHEST_ID
         while True:
             ids = "FROM kine WHERE name = ? AND id < ?"
-            beyond = self.query(f"SELECT id {ids} ORDER BY id DESC LIMIT 1 OFFSET {_ROWS_PER_QUERY}", name, below)
+            beyond = self.query(f"SELECT id {ids} ORDER BY id DESC LIMIT 1 OFFSET {_ROWS_PER_QUERY}", [name, below])
             least = beyond[0][0] if beyond else 0
-            part = NewestRow(*self.query(f"SELECT {_HEAD} {ids} AND id >= ?", name, below, least)[0])
+            part = NewestRow(*self.query(f"SELECT {_HEAD} {ids} AND id >= ?", [name, below, least])[0])
             if part.rows:
                 newest = newest or part
                 rows += part.rows
@@ -163,7 +162,7 @@ class Kine:
 
     def selected(self, ids_sql: str, *params: Value) -> list[Row]:
         """The rows whose ids a query selects, the newest first."""
-        rows = self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({ids_sql}) ORDER BY id DESC", *params)
+        rows = self.query(f"SELECT {_ROW} FROM kine WHERE id IN ({ids_sql}) ORDER BY id DESC", params)
         return [Row(*row) for row in rows]
 
     def latest(self, name: str) -> Row | None:
@@ -203,7 +202,7 @@ class Kine:
             yield from [Row(*by_id[id]) for id in batch if id in by_id]
 
     def _by_ids(self, columns: str, ids: Sequence[int]) -> Sequence[Sequence[Any]]:
-        return self.query(f"SELECT {columns} FROM kine WHERE id IN ({','.join('?' * len(ids))})", *ids)
+        return self.query(f"SELECT {columns} FROM kine WHERE id IN ({','.join('?' * len(ids))})", ids)
 
     def outline(self, backwards: bool = False, after: int = 0) -> Iterator[tuple[int, str, int]]:
         """Yield the id, the key and the size of each row after an id, up to the present revision."""
@@ -211,7 +210,7 @@ class Kine:
         count = 500  # many callers need only the first few
         order = _sql_order(backwards)
         sql = f"SELECT id, name, {_SIZES} FROM kine WHERE id > ? AND id < ? ORDER BY id {order} LIMIT ?"
-        while page := self.query(sql, low, high, count):
+        while page := self.query(sql, [low, high, count]):
             self._check_order(low < page[-1][0] < high)
             yield from [(id, name, size) for id, name, size in page]
             if backwards:
@@ -226,7 +225,7 @@ class Kine:
         count = 4  # many callers need only the first few
         order = _sql_order(backwards)
         sql = f"SELECT id, {_SIZES} FROM kine WHERE name = ? AND id > ? AND id < ? ORDER BY id {order} LIMIT ?"
-        while page := self.query(sql, name, low, high, count):
+        while page := self.query(sql, [name, low, high, count]):
             self._check_order(low < page[-1][0] < high)
             yield from self.rows((id, size) for id, size in page)
             if backwards:
@@ -260,7 +259,7 @@ class SessionKine(Kine):
             advice=f"If Kubernetes uses another database, name it with --database. {others}",
         )
 
-    def _run(self, sql: str, *params: Value) -> Sequence[Sequence[Any]]:
+    def _run(self, sql: str, params: Sequence[Value]) -> Sequence[Sequence[Any]]:
         raise_if_interrupted()
         return self.session.run(sql, params).fetchall()
 

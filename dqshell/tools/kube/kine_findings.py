@@ -24,7 +24,7 @@ from .stalled_watch import NO_MANAGER, Cause, lease_activity, stalled_watch
 
 def health_findings(connection: Connection, view: View) -> HealthFindings:
     """Check the table, which takes only a few short queries if all is well. Raises Error."""
-    kine = Kine(lambda sql, *params: connection.query(sql, params).fetchall(), view.application)
+    kine = Kine(lambda sql, params: connection.query(sql, params).fetchall(), view.application)
     found = HealthFindings()
     claims = ending_claims(kine)
     if claims.unreadable:

@@ -90,7 +90,8 @@ class Usage:
 
 def page_bytes(kine: Kine) -> tuple[int, int]:
     """The bytes of the database, and of its free pages. Raises Error."""
-    pages, free, size = (kine.query(f"PRAGMA {name}")[0][0] for name in ("page_count", "freelist_count", "page_size"))
+    pragmas = "page_count", "freelist_count", "page_size"
+    pages, free, size = (kine.query(f"PRAGMA {name}", [])[0][0] for name in pragmas)
     return pages * size, free * size
 
 

@@ -164,7 +164,7 @@ def test_a_new_pod_that_nobody_looks_at(settled: File, rows: list[dict[str, Any]
 def test_the_cure_has_the_services_of_the_application(settled: File) -> None:
     settled.put(workload(2, 1))
     renew(settled, 10, 100)
-    stall = stalled_watch(Kine(lambda sql, *params: settled.run(sql, params), applications.by_name("microk8s")))
+    stall = stalled_watch(Kine(settled.run, applications.by_name("microk8s")))
     assert stall is not None
     assert stall.advice.endswith(
         ":\n  snap restart microk8s.daemon-k8s-dqlite && snap restart microk8s.daemon-kubelite"
