@@ -15,7 +15,9 @@ from struct import Struct
 
 from ..temporary_spare import without_temporary_spare
 from .damage import CutOff, Damaged
+from .names import META
 from .source import checksum
+lazy from .folders import Folder
 
 FORMAT = 1
 MAX_MEMBER_LIST_BYTES = 1 << 20
@@ -72,6 +74,12 @@ def decode_configuration(data: bytes, index: int = 0) -> RaftConfiguration:
         members[id] = StoredMember(id, data[offset + 8 : nul].decode("utf-8", "surrogateescape"), _ROLES[role])
         offset = nul + 2
     return RaftConfiguration(tuple(without_temporary_spare(members.values())), index)
+
+
+def read_snapshot_meta(files: Folder, snapshot: str) -> RaftConfiguration:
+    """Read the members from the second file of this snapshot. Raises Damaged, OSError."""
+    with files.open(snapshot + META) as file:
+        return decode_snapshot_meta(file.read(_SNAPSHOT.size + MAX_MEMBER_LIST_BYTES))
 
 
 def decode_snapshot_meta(data: bytes) -> RaftConfiguration:

@@ -19,7 +19,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from .chain import chain
-from .configuration import MAX_MEMBER_LIST_BYTES, decode_configuration, decode_snapshot_meta
+from .configuration import decode_configuration, read_snapshot_meta
 from .damage import DELETED, CutOff, Damaged, FileFinding, finding
 from .directory_content import DataDirectory, LogPosition, Snapshot
 from .file_entries import fingerprint
@@ -229,9 +229,7 @@ class _DirectoryReader:
         try:
             if not has_meta:
                 raise Damaged("the file is missing", 0, "missing")
-            with self.files.open(name.file + META) as file:
-                # The file has a header of 32 bytes before the list of members.
-                configuration = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32))
+            configuration = read_snapshot_meta(self.files, name.file)
         except (Damaged, OSError) as error:
             self.damaged(name.file + META, error)
             sound = False

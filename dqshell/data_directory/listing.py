@@ -10,11 +10,15 @@ from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
 
-from .configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_configuration, decode_snapshot_meta
+from .configuration import (
+    StoredMember,
+    decode_configuration,
+    read_snapshot_meta,
+)
 from .damage import Damaged
 from .folders import HeldFolder
 from .header import page_count
-from .names import META, closed_segments, complete_snapshots, open_segments, runs
+from .names import closed_segments, complete_snapshots, open_segments, runs
 from .pages import databases_in_snapshot
 from .segments import COMMAND, CONFIGURATION, FIRST_BATCH_OFFSET, Entry, goes_on, read_batch_header, read_command
 from .source import ByteSource
@@ -43,9 +47,7 @@ class ListingReader:
             for snapshot in complete_snapshots(files.names())[-1:]:
                 covered = snapshot.index
                 databases.update(self._in_snapshot(files, snapshot.file))
-                with files.open(snapshot.file + META) as file:
-                    # The file has a header of 32 bytes before the list of members.
-                    members = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32)).members
+                members = read_snapshot_meta(files, snapshot.file).members
             for source, entry in _last_entries(files, covered):
                 if entry.type == CONFIGURATION:
                     members = decode_configuration(source.read(entry.at, entry.size)).members

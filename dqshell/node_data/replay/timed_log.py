@@ -19,14 +19,17 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from ...data_directory.chain import Chain, chain
-from ...data_directory.configuration import MAX_MEMBER_LIST_BYTES, StoredMember, decode_snapshot_meta
+from ...data_directory.configuration import (
+    StoredMember,
+    read_snapshot_meta,
+)
 from ...data_directory.damage import Damaged, FileFinding
 from ...data_directory.directory import read_directory
 from ...data_directory.directory_content import DataDirectory, last_committed
 from ...data_directory.folders import Folder
 from ...data_directory.log import LogReader, Segment
 from ...data_directory.metadata import decode_metadata
-from ...data_directory.names import META, ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in, snapshot_in
+from ...data_directory.names import ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in, snapshot_in
 from ...data_directory.pages import SizeCollector, read_snapshot
 from ...data_directory.segments import Entry, Frames
 from ...data_directory.source import ByteSource
@@ -208,9 +211,8 @@ class Log:
     def _earlier_members(self) -> tuple[StoredMember, ...] | None:
         """The members before the first entry, from a snapshot whose list of members is that old; otherwise None."""
         for snapshot in self.snapshots:
-            with suppress(Damaged, OSError), self.files.open(snapshot.file + META) as file:
-                # The file has a header of 32 bytes before the list of members.
-                configuration = decode_snapshot_meta(file.read(MAX_MEMBER_LIST_BYTES + 32))
+            with suppress(Damaged, OSError):
+                configuration = read_snapshot_meta(self.files, snapshot.file)
                 if configuration.index < self.first:
                     return configuration.members
         return None
