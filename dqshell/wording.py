@@ -43,6 +43,11 @@ def listed(names: Sequence[str], most: int | None = None) -> str:
     return f"{', '.join(names[:-1])} and {names[-1]}"
 
 
+def noun_and_names(noun: str, names: Sequence[str], most: int | None = None) -> str:
+    """Names in quotes, after their noun: "table 'a'", "columns 'a' and 'b'". `most` is as for `listed`."""
+    return f"{plural(len(names), noun)} {listed([repr(name) for name in names], most)}"
+
+
 def rank_of_role(role: str | None) -> int:
     """The place of a role in a message. Voters come first, because the quorum depends on them."""
     return _ROLES.index(role) if role in _ROLES else len(_ROLES)

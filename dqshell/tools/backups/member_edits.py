@@ -33,7 +33,7 @@ from ...errors import Error
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import ForeignKey, SchemaReader
 from ...wire.values import Value
-from ...wording import listed, plural
+from ...wording import listed, noun_and_names, plural
 from .roster import Pair, Roster, Row, TrustEntry, read_roster
 from .sqlite_file import EditRejected, SqliteFile
 
@@ -228,8 +228,8 @@ def edit_and_check(
         restored = read_roster(source.query, application)
     if restored is None or not _has_identities(restored, saved, live):
         return "An attempt on a copy of the backup failed to set their ids, names, addresses and certificates"
-    if tables := [repr(name) for name, before in dangled.items() if _dangling_rows(source, name) - before]:
-        return f"Adapting the backup would break foreign keys in the {plural(len(tables), 'table')} {listed(tables)}"
+    if tables := [name for name, before in dangled.items() if _dangling_rows(source, name) - before]:
+        return f"Adapting the backup would break foreign keys in the {noun_and_names('table', tables)}"
     return ""
 
 

@@ -30,7 +30,7 @@ from ...errors import DatabaseError, Interrupted, Outcome, OutcomeUnknown, Refus
 from ...node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE, is_marker
 from ...sql.loads import ask
 from ...system.progress import ReportProgress, ignore
-from ...wording import counted, listed, plural, readable_size
+from ...wording import counted, listed, noun_and_names, plural, readable_size
 from .batched_restore import BatchedRestore
 from .contents import UTF8, FileValues
 from .loading import BackupLoader
@@ -392,4 +392,4 @@ class Restore:
 
 
 def _the_columns(names: Sequence[str]) -> str:
-    return f"the {plural(len(names), 'column')} {listed([repr(name) for name in names], _MAX_LISTED_NAMES)}"
+    return f"the {noun_and_names('column', names, _MAX_LISTED_NAMES)}"

@@ -41,7 +41,7 @@ from ...sqltext.schema import ROWID_NAMES, SchemaObject, SchemaReader, Table
 from ...sqltext.subquery import Subquery
 from ...sqltext.tokens import has_open_comment, tokens
 from ...sqltext.virtual_tables import feeding_steps, module_of, option, shadow_names, tables_with_indexed_rowids
-from ...wording import counted, listed, plural
+from ...wording import counted, listed, noun_and_names
 from .consistent_read import Queryable, read_consistently
 from .nul_texts import WholeTexts
 
@@ -168,8 +168,8 @@ class SqlDump:
             return
         saved = [f"{counted(count, 'row')} of {name!r}" for name, count in self._saved.items()]
         advice = (
-            f"Damage was found only in the {plural(len(saved), 'table')} {listed(list(map(repr, self._saved)))}. The "
-            f"dump has the {listed(saved)} that could be read. A row next to the damage may have wrong values."
+            f"Damage was found only in the {noun_and_names('table', list(self._saved))}. The dump has the "
+            f"{listed(saved)} that could be read. A row next to the damage may have wrong values."
         )
         if not self._data_only:
             advice += " To load the dump, first change the ROLLBACK in its last line to COMMIT."

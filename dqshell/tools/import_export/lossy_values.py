@@ -16,7 +16,7 @@ from ...driver.quirks.typed_values import needs_fitting
 from ...output.console import Console
 from ...render.format_settings import Settings
 from ...render.value_text import MIN_ROUNDED_INTEGER
-from ...wording import listed, plural
+from ...wording import noun_and_names
 from .column_kinds import converts_nothing, is_for_numbers
 from .marked_texts import IMPORTED_MODES
 from .nul_texts import ColumnFindings, Conditions, WholeTexts
@@ -48,7 +48,7 @@ def lossy_values(kind: str, settings: Settings) -> Conditions:
 
 def named_columns(names: Collection[str]) -> str:
     """Some columns in a message: columns 'a' and 'b'."""
-    return f"{plural(len(names), 'column')} {listed([repr(name) for name in sorted(names)], _MAX_NAMED_COLUMNS)}"
+    return noun_and_names("column", sorted(names), _MAX_NAMED_COLUMNS)
 
 
 def report(whole: WholeTexts, settings: Settings, console: Console) -> None:

@@ -24,7 +24,7 @@ from ....shell_command import shell_command
 from ....sqltext.quoting import fold, folded_name, quoted
 from ....sqltext.schema import Column, Query, SchemaObject, SchemaReader, Table
 from ....sqltext.virtual_tables import with_content_from, written_by
-from ....wording import did_you_mean, listed, plural, similar
+from ....wording import did_you_mean, listed, noun_and_names, similar
 from ..obstacles import refusal
 from ..roster import read_roster
 from ..sqlite_file import EditRejected, FileTable, SqliteFile
@@ -68,7 +68,7 @@ def named(*tables: str) -> str:
 
 def the_table(*tables: str) -> str:
     """Tables in a sentence, where a bare name would read as a word: "the tables 'a' and 'b'"."""
-    return f"the {plural(len(tables), 'table')} {listed([repr(table) for table in tables])}"
+    return f"the {noun_and_names('table', tables)}"
 
 
 def objects_of(table: str, objects: Iterable[SchemaObject]) -> list[SchemaObject]:

@@ -24,7 +24,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from ....errors import Refused
-from ....wording import listed, plural
+from ....wording import noun_and_names
 from ..ending_claims import EndingClaim, rescues
 from ..kine import Kine
 from ..kubectl import kubectl
@@ -228,7 +228,7 @@ def _refuse_encrypted(draft: Draft, present: dict[str, ObjectState], written: di
 
 
 def named_volumes(names: list[str]) -> str:
-    return f"the {plural(len(names), 'volume')} {listed([repr(name) for name in names], MAX_NAMED_OBJECTS)}"
+    return f"the {noun_and_names('volume', names, MAX_NAMED_OBJECTS)}"
 
 
 # How to set the old policies again.
