@@ -26,6 +26,11 @@ def folded_name(token: str) -> str:
     return fold(unquoted(token))
 
 
+def texts_as_hex(value: str) -> str:
+    """SQL that gives a text as hex digits, and any other value as it is. The protocol would end a text at a NUL."""
+    return f"CASE typeof({value}) WHEN 'text' THEN hex({value}) ELSE {value} END"
+
+
 def text_literal(text: str) -> str:
     """Quote a text for SQL."""
     return "'" + text.replace("'", "''") + "'"

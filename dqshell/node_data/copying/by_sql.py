@@ -29,7 +29,7 @@ from ...driver import Connection
 from ...driver.quirks.expressions import select_split
 from ...driver.quirks.write_lock import take_write_lock, when_unlocked
 from ...errors import Busy, DatabaseError, Error, ProgrammingError
-from ...sqltext.quoting import quoted
+from ...sqltext.quoting import quoted, texts_as_hex
 from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...sqltext.subquery import Subquery
 from ...system.interrupts import raise_if_interrupted
@@ -55,7 +55,7 @@ _ALL_SETTINGS = select_split(_SETTINGS, ", ".join(f"pragma_{name}" for name in _
 
 # Texts travel as hex digits, because the protocol ends them at a NUL. An expression has no declared type, so the server
 # does not convert its value, or crash on it.
-_SELECTED = "CASE typeof(t.{0}) WHEN 'text' THEN hex(t.{0}) ELSE t.{0} END"
+_SELECTED = texts_as_hex("t.{0}")
 _INSERTED = "CASE typeof(?{0}) WHEN 'text' THEN CAST(from_hex(?{0}) AS TEXT) ELSE ?{0} END"
 
 type Copied = Callable[[int, int], object]

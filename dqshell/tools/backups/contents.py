@@ -19,7 +19,7 @@ from typing import Any
 from ...driver.bulk.batch import most_rows
 from ...driver.quirks.typed_values import Fitted, needs_fitting
 from ...errors import DataError, Error
-from ...sqltext.quoting import quoted, text_literal, unquoted
+from ...sqltext.quoting import quoted, text_literal, texts_as_hex, unquoted
 from ...sqltext.schema import Column
 from ...system.progress import ReportProgress
 from ...wire.values import Value
@@ -29,7 +29,6 @@ UTF8 = "UTF-8"
 
 _TEXT, _BLOB = b"t", b"b"
 _COUNT_NUL = "sum(typeof({0}) = 'text' AND instr({0}, char(0)))"
-_TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
 # || takes the bytes as they are. CAST converts them in some versions of SQLite, if the database is UTF-16.
 _UNPACKED = (
     f"CASE WHEN typeof({{0}}) <> 'blob' THEN {{0}} WHEN substr({{0}}, 1, 1) = x'{_TEXT.hex()}' "
@@ -126,7 +125,7 @@ class FileValues:
         packed = self._packed(table, columns, encoding)
         selected = [self._meanings.get((table, column), column) for column in columns]
         for place in packed:
-            selected[place] = _TEXT_AS_HEX.format(selected[place])
+            selected[place] = texts_as_hex(selected[place])
         for rows in self._source.rows(table, selected, most_rows(len(columns)), order):
             try:
                 yield [self._pack(row, packed, encoding) for row in rows] if packed else rows

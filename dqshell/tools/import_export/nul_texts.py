@@ -16,13 +16,13 @@ from ...driver.quirks.releases import RUNS_ALONE, needs_cleanup
 from ...errors import Error, ProgrammingError
 from ...sqltext.chains import joined
 from ...sqltext.placeholders import parameter_names
+from ...sqltext.quoting import texts_as_hex
 from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
 from ...wire.values import Value
 from ...wording import listed
 from .consistent_read import Queryable
 
-_TEXT_AS_HEX = "CASE typeof({0}) WHEN 'text' THEN hex({0}) ELSE {0} END"
 _MAX_NAMED_COLUMNS = 5
 _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
 
@@ -120,7 +120,7 @@ class WholeTexts:
             return self._reader.run(self._query.sql)
         values = self._places.copy()
         for place in self.cut:
-            values[place] = _TEXT_AS_HEX.format(values[place])
+            values[place] = texts_as_hex(values[place])
         return self._reader.run(self._query.select(", ".join(f"{value} AS _" for value in values)))
 
     def pages(self, result: Result) -> Iterator[list[tuple[Value, ...]]]:
