@@ -24,6 +24,7 @@ from dataclasses import dataclass
 from .damage import Damaged
 from .file_entries import ReadEntry, read_contents
 from .folders import Folder
+from .header import HEADER_SIZE
 from .names import ClosedSegment, closed_name, closed_segments, complete_snapshots, open_segments, runs
 from .pages import Collector, read_snapshot
 from .segments import read_command
@@ -253,8 +254,8 @@ def _has_pages(files: Folder, snapshot: int, database: str, pages: dict[int, byt
     for name in [complete.file for complete in complete_snapshots(files.names()) if complete.index == snapshot][-1:]:
         with suppress(Damaged, OSError), files.source(name) as source:
             read_snapshot(source, collector)
-    # The first 100 bytes of page 1 have counters, which may differ between copies of the same database.
-    ignored = {1: 100}
+    # The header in page 1 has counters, which may differ between copies of the same database.
+    ignored = {1: HEADER_SIZE}
     return all(pages[number].endswith(page[ignored.get(number, 0) :]) for number, page in collector.pages.items())
 
 

@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from typing import BinaryIO
 
 from ..system.interrupts import raise_if_interrupted
-from .names import is_our_copy, is_read_by_nodes, open_segments
+from .names import INCOMPLETE, is_our_copy, is_read_by_nodes, open_segments
 from .source import ByteSource
 lazy from .segments import end_of_batches
 
@@ -158,7 +158,7 @@ class HeldFolder(Folder):
             os.close(self._held.popitem()[1])
 
     def names(self) -> list[str]:
-        return [name for name in self._names if not name.startswith("tmp-")]  # the node is writing those
+        return [name for name in self._names if not name.startswith(INCOMPLETE)]  # the node is writing those
 
     def open(self, name: str) -> BinaryIO:
         if name not in self._held:

@@ -9,9 +9,10 @@ pages and version 7.
 
 MAGIC = b"SQLite format 3\0"
 HEADER_SIZE = 100
+WITH_JOURNAL, WITH_WAL = b"\1\1", b"\2\2"
 
 # The offsets of fields. Numbers are big-endian.
-JOURNAL_MODE_OFFSET = 18  # 2 bytes: 1 and 1 with a journal, 2 and 2 with a WAL
+JOURNAL_MODE_OFFSET = 18  # 2 bytes: WITH_JOURNAL or WITH_WAL
 # 4 bytes; increases with each transaction. SQLite forgets the pages that it has read when this changes.
 CHANGE_COUNTER_OFFSET = 24
 FREE_LIST_OFFSET = 32  # 4 bytes: the first page of the list

@@ -48,7 +48,7 @@ _SIZE = Subquery("SELECT page_count, page_size FROM pragma_page_count, pragma_pa
 _DATA_VERSION = "SELECT data_version FROM pragma_data_version"  # it changes when another connection commits
 
 _LOCK_WAIT_SECONDS = 30.0
-_FILE_ERROR_CODES = (10, 13, 14)  # SQLite's codes IOERR, FULL and CANTOPEN
+_FILE_ERROR_CODES = (sqlite3.SQLITE_IOERR, sqlite3.SQLITE_FULL, sqlite3.SQLITE_CANTOPEN)
 
 _SETTINGS = ("encoding", "page_size", "auto_vacuum", "user_version", "application_id", "schema_version")
 _ALL_SETTINGS = select_split(_SETTINGS, ", ".join(f"pragma_{name}" for name in _SETTINGS))

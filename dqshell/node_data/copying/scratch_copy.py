@@ -16,7 +16,7 @@ from io import FileIO
 from typing import Any
 
 from ...data_directory.damage import Damaged
-from ...data_directory.header import JOURNAL_MODE_OFFSET
+from ...data_directory.header import JOURNAL_MODE_OFFSET, WITH_JOURNAL
 from ...data_directory.pages import read_wal
 from ...data_directory.source import ByteSource
 from ...driver import Connection, Result
@@ -83,7 +83,7 @@ def _merge(wal: ByteSource, main: PageFile) -> None:
     except Damaged as error:
         raise Error(f"the copy of the database cannot be read: {error.what}") from None
     main.flush()
-    main.put(b"\1\1", JOURNAL_MODE_OFFSET)  # sets the header to rollback mode, because the WAL is merged
+    main.put(WITH_JOURNAL, JOURNAL_MODE_OFFSET)  # because the WAL is merged
 
 
 def _as_a_server_sends_it(text: bytes) -> str:

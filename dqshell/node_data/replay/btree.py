@@ -19,7 +19,7 @@ from itertools import islice
 from struct import pack, unpack_from
 from typing import NamedTuple
 
-from ...data_directory.header import FREE_LIST_OFFSET
+from ...data_directory.header import FREE_LIST_OFFSET, HEADER_SIZE
 
 type Read = Callable[[int], bytes | None]
 """Returns the page with a number, or None if its content is unknown."""
@@ -32,7 +32,6 @@ INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE = 2, 5, 10, 13
 _INNER = (INNER_INDEX, INNER_TABLE)
 LEAVES = (LEAF_INDEX, LEAF_TABLE)
 _TYPES = (INNER_INDEX, INNER_TABLE, LEAF_INDEX, LEAF_TABLE)
-_DATABASE_HEADER_BYTES = 100  # bytes at the start of page 1
 _MAX_SINGLY_FOUND_CELLS = 16  # with this many overwritten cells, it is as fast to decode the whole page
 _MAX_CHAIN_PAGES = 1 << 21  # a damaged chain may have no end
 
@@ -47,7 +46,7 @@ class Cell(NamedTuple):
 
 def type_of(page: bytes, number: int) -> int:
     """The type of a b-tree page. Other pages may look like one."""
-    return page[_DATABASE_HEADER_BYTES if number == 1 else 0]
+    return page[HEADER_SIZE if number == 1 else 0]
 
 
 def is_inner(page: bytes, number: int) -> bool:
@@ -59,7 +58,7 @@ def children(page: bytes, number: int, offsets: Iterable[int] | None = None) -> 
 
     With `offsets`, it returns only the children of the cells at these offsets, and the last child, which has no cell.
     """
-    header = _DATABASE_HEADER_BYTES if number == 1 else 0
+    header = HEADER_SIZE if number == 1 else 0
     if page[header] not in _INNER:
         return []
     if offsets is None:
@@ -70,7 +69,7 @@ def children(page: bytes, number: int, offsets: Iterable[int] | None = None) -> 
 
 def child_with(page: bytes, number: int, rowid: int) -> int:
     """The page below this inner page of a table where this rowid belongs."""
-    header = _DATABASE_HEADER_BYTES if number == 1 else 0
+    header = HEADER_SIZE if number == 1 else 0
     offsets = _offsets(page, header)
 
     def greatest_rowid(offset: int) -> int:
@@ -85,7 +84,7 @@ def child_with(page: bytes, number: int, rowid: int) -> int:
 
 def cells(page: bytes, number: int, offsets: Iterable[int] | None = None) -> list[Cell]:
     """The rows on a page, or those at these offsets. Raises ValueError if it is not a page of a b-tree."""
-    header = _DATABASE_HEADER_BYTES if number == 1 else 0
+    header = HEADER_SIZE if number == 1 else 0
     kind = page[header]
     if kind == INNER_TABLE:
         return []

@@ -29,7 +29,14 @@ from ...data_directory.directory_content import DataDirectory, last_committed
 from ...data_directory.folders import Folder
 from ...data_directory.log import LogReader, Segment
 from ...data_directory.metadata import decode_metadata
-from ...data_directory.names import ClosedSegment, complete_snapshots, is_read_by_nodes, segment_in, snapshot_in
+from ...data_directory.names import (
+    METADATA,
+    ClosedSegment,
+    complete_snapshots,
+    is_read_by_nodes,
+    segment_in,
+    snapshot_in,
+)
 from ...data_directory.pages import SizeCollector, read_snapshot
 from ...data_directory.segments import Entry, Frames
 from ...data_directory.source import ByteSource
@@ -467,7 +474,7 @@ def elections(files: Folder, *, only_votes: bool = False) -> dict[int, float]:
     """
     times = {}
     # A node writes these two files in turn, so they tell of two elections at most.
-    for name in ("metadata1", "metadata2"):
+    for name in METADATA:
         with suppress(OSError, Damaged), files.open(name) as file:
             metadata = decode_metadata(file.read(64))
             if metadata.vote or not only_votes:

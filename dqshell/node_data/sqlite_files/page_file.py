@@ -13,7 +13,7 @@ from tempfile import mkstemp
 from typing import BinaryIO
 from urllib.parse import quote
 
-from ...data_directory.header import JOURNAL_MODE_OFFSET, database_size, written_by
+from ...data_directory.header import JOURNAL_MODE_OFFSET, WITH_JOURNAL, database_size, written_by
 from ...errors.classes import reason_of
 from ...system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
 from ...system.interrupts import forget, note
@@ -88,7 +88,7 @@ class PageFile:
         """Truncate the file to the database's size, and set its header to rollback mode, because there is no WAL."""
         self.flush()
         self.file.truncate(min(self.size, self.end))
-        self.put(b"\1\1", JOURNAL_MODE_OFFSET)
+        self.put(WITH_JOURNAL, JOURNAL_MODE_OFFSET)
 
 
 def primary_code(error: sqlite3.Error) -> int:

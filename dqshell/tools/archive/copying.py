@@ -31,7 +31,7 @@ from ...data_directory.directory import read_directory
 from ...data_directory.file_entries import Fingerprint, fingerprint
 from ...data_directory.folders import Folder, HeldFolder
 from ...data_directory.log import LogReader
-from ...data_directory.names import LOCK, META, SnapshotName, complete_snapshots
+from ...data_directory.names import LOCK, META, METADATA, SnapshotName, complete_snapshots
 from ...data_directory.pages import Collector, read_snapshot
 from ...data_directory.segments import Entry
 from ...data_directory.source import ByteSource
@@ -52,7 +52,7 @@ _log = logging.getLogger(__name__)
 
 type _Entries = dict[int, Fingerprint]  # by index
 
-_EARLIEST_FILES = "metadata1", "metadata2", "info.yaml", LOCK  # a node writes them when it first starts
+_EARLIEST_FILES = *METADATA, "info.yaml", LOCK  # a node writes them when it first starts
 
 
 class _Diverged(Exception):

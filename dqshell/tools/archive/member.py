@@ -32,13 +32,12 @@ from ...system import small_files
 from ...system.atomic_file import AtomicFile, explained
 from ...wording import listed, readable_size
 from ..recovery.member_database import copy_database
-from ..recovery.member_flaws import Flaw, Grade
+from ..recovery.member_flaws import KEY_LABEL, Flaw, Grade
 from ..recovery.placing import is_inside
 from ..recovery.saved_member import SavedFile, SavedMember, UnusableMember, owner_name, read_member
 from .setbacks import setbacks, staying
 
 _MAX_FILE_BYTES = 16_000_000  # a folder of settings may also have a program or an image in it
-_PEM_KEY = b"PRIVATE KEY-----"
 
 
 class FlawedMember(Error):
@@ -280,7 +279,7 @@ def _without_new_secrets(present: SavedMember, old: SavedMember | None) -> Saved
 def _secrets(member: SavedMember) -> list[str]:
     """The files that are not listed as public, and those that plainly have a key, as a certificate's file may."""
     is_secret = member.application.files.is_secret
-    return [path for path, content in member.contents.items() if is_secret(path) or _PEM_KEY in content]
+    return [path for path, content in member.contents.items() if is_secret(path) or KEY_LABEL in content]
 
 
 def _with_earlier_files(new: SavedMember, old: SavedMember, paths: list[str]) -> SavedMember:

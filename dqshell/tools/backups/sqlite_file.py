@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, page_count, page_size
+from ...data_directory.header import HEADER_SIZE, JOURNAL_MODE_OFFSET, MAGIC, WITH_WAL, page_count, page_size
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
 from ...node_data.sqlite_files.companions import (
@@ -237,7 +237,7 @@ def _restored_columns(table: Table) -> list[str]:
 def _lacks_wal(path: str) -> bool:
     """Whether the file's header says that it is in WAL mode, but there is no WAL beside it."""
     with open(path, "rb") as file:
-        return os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) == b"\2\2" and not os.path.lexists(beside(path, "-wal"))
+        return os.pread(file.fileno(), 2, JOURNAL_MODE_OFFSET) == WITH_WAL and not os.path.lexists(beside(path, "-wal"))
 
 
 def _open(path: str, name: str) -> sqlite3.Connection:

@@ -10,12 +10,12 @@ The file may have secrets, so every copy is in memory, or in a temporary file th
 import sqlite3
 from contextlib import closing
 
+from ...data_directory.header import JOURNAL_MODE_OFFSET, WITH_JOURNAL, WITH_WAL
 from ...node_data.sqlite_files.page_file import PageFile, open_database, scratch_database
 from ...node_data.sqlite_files.soundness import check
 from ...system.atomic_file import scratch_error
 
 _BUSY_SECONDS = 5.0  # to wait while the application writes to the database
-_WITH_WAL, _WITHOUT_WAL = b"\2\2", b"\1\1"  # the bytes 18 and 19 of the header
 _COUNT_TABLES = "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
 
 
@@ -46,8 +46,8 @@ def copy_database(path: str) -> bytes:
 
 def is_sound_database(content: bytes) -> bool:
     """Whether this is an SQLite file that has tables, and passes SQLite's check. Raises MachineError."""
-    if content[18:20] == _WITH_WAL:  # in WAL mode, SQLite would create a WAL file that is not unlinked
-        content = content[:18] + _WITHOUT_WAL + content[20:]
+    if content.startswith(WITH_WAL, JOURNAL_MODE_OFFSET):  # SQLite would create a WAL file that is not unlinked
+        content = content[:JOURNAL_MODE_OFFSET] + WITH_JOURNAL + content[JOURNAL_MODE_OFFSET + 2 :]
     file, database = scratch_database()
     with file, closing(database):
         PageFile(file).put(content, 0)

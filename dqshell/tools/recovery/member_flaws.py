@@ -52,7 +52,7 @@ _DAMAGED = Flaw("is damaged")
 _NO_YAML = Flaw("is not valid YAML of the expected form", Grade.UNKNOWN)
 
 _BEGIN = b"-----BEGIN "
-_KEY_LABEL = b"PRIVATE KEY-----"
+KEY_LABEL = b"PRIVATE KEY-----"
 _PEM_BLOCK = re.compile(rb"-----BEGIN ([A-Z0-9 ]+)-----((?:[^-]|-(?!----))*)-----END \1-----")
 _DER_KEY_LABELS = (b"PRIVATE KEY", b"RSA PRIVATE KEY", b"EC PRIVATE KEY")
 _UUID = re.compile(rb"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
@@ -88,7 +88,7 @@ def is_cut_from(path: str, content: bytes, earlier: bytes) -> bool:
     ends_within_line = earlier.endswith(b"\n") and b"\n" not in earlier[len(content) - 1 : len(content) + 1]
     # Somebody may remove the last certificate of a bundle on purpose, but never one from these YAML files.
     has_lost_pem = _check_for(path) in (_check_member, _check_agent) and _BEGIN in earlier[len(content) :]
-    return ends_within_line or has_lost_pem or (_KEY_LABEL in earlier and _KEY_LABEL not in content)
+    return ends_within_line or has_lost_pem or (KEY_LABEL in earlier and KEY_LABEL not in content)
 
 
 def partner_of(path: str) -> str:

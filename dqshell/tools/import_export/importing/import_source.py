@@ -22,6 +22,7 @@ from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
 from typing import BinaryIO
 
+from ....data_directory.header import MAGIC
 from ....errors import Error, InterfaceError
 from ....errors.classes import reason_of
 from ....output.console import Console
@@ -228,7 +229,7 @@ def _unpacked(source: ImportSource, peeked: _PeekedFile) -> Iterator[bytes]:
 
 def check_kind(name: str, head: bytes) -> None:
     """Raise InterfaceError if a file that begins with these bytes is of a kind that cannot be imported."""
-    if head.startswith(b"SQLite format 3\0"):
+    if head.startswith(MAGIC):
         advice = f"`{shell_command('dqshell', 'restore', 'FILE', 'DATABASE')}` copies it into the cluster."
         raise InterfaceError(f"{name} is an SQLite database, which cannot be imported", advice=advice)
     for beginning, kind in _KINDS.items():
