@@ -39,6 +39,8 @@ from ...wording import readable_size
 from .packed import SUFFIX, PackedFolder, is_packed
 from .set_aside import is_put_aside
 
+TAR_DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError)  # what a damaged tar file raises
+
 _DATA = re.compile(
     r"([0-9]{16}-[0-9]{16}|snapshot-[0-9]+-[0-9]+-[0-9]+)(\.packed)?|open-[0-9]+|metadata[12]|dqlite-lock", re.ASCII
 )
@@ -189,7 +191,7 @@ class _TarContents:
         except OSError as error:
             advice = "Set TMPDIR to a larger disk." if error.errno == errno.ENOSPC else _IF_DAMAGED
             raise Error(f"cannot unpack {path}: {reason_of(error)}", advice=advice) from None
-        except (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError) as error:
+        except TAR_DAMAGE as error:
             if isinstance(error, tarfile.ReadError) and not tarfile.is_tarfile(path):
                 raise Error(
                     f"cannot read {path} as a node's data: it is not a tar file or directory, or is damaged",

@@ -9,20 +9,17 @@ import os
 import re
 import sqlite3
 import tarfile
-import zlib
 from collections.abc import Iterator
-from compression.zstd import ZstdError
 from contextlib import suppress
-from lzma import LZMAError
 
 from ...errors import Error
 from ...errors.classes import reason_of
+from ...node_data.places.data_places import TAR_DAMAGE
 from ...system.interrupts import raise_if_interrupted
 from ...wording import readable_size
 from .object_values import MAX_VALUE_BYTES
 
 _FILE = re.compile(r"(0|[1-9]\d{0,8})\.(key|data)")
-_DAMAGE = (tarfile.TarError, EOFError, zlib.error, LZMAError, ZstdError)
 
 
 def is_dbctl_backup(path: str) -> bool:
@@ -32,7 +29,7 @@ def is_dbctl_backup(path: str) -> bool:
     """
     if os.path.isdir(path):
         return os.path.exists(os.path.join(path, "0.key"))
-    with suppress(OSError, *_DAMAGE), tarfile.open(path) as tar:
+    with suppress(OSError, *TAR_DAMAGE), tarfile.open(path) as tar:
         names = (os.path.basename(member.name) for member in tar if member.isfile())
         first_name = next((name for name in names if not name.startswith(".")), None)
         return first_name is None or _FILE.fullmatch(first_name) is not None
@@ -63,7 +60,7 @@ def load(path: str, connection: sqlite3.Connection) -> None:
             )
     except OSError as error:
         raise Error(f"cannot read {path}: {reason_of(error)}") from None
-    except _DAMAGE as error:
+    except TAR_DAMAGE as error:
         raise Error(f"cannot unpack {path}: {error}") from None
     connection.execute("COMMIT")
     # The ids count from 1, so the highest id is the number of keys that the backup should have.
