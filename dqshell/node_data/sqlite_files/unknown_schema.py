@@ -71,9 +71,13 @@ def load_schema(connection: sqlite3.Connection) -> None:
         raise MalformedSchema(error.object.decode(errors="replace")) from None
 
 
+def schema_of(connection: sqlite3.Connection) -> SchemaReader:
+    return SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())
+
+
 def objects_of(connection: sqlite3.Connection) -> list[SchemaObject]:
     """All tables, indexes, views and triggers. Raises sqlite3.Error."""
-    objects = SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall()).objects()
+    objects = schema_of(connection).objects()
     if any(list(map(type, item)) != [str, str, str, int, str, str] for item in objects):  # damage can change types
         raise MalformedSchema("malformed database schema")
     return objects

@@ -28,7 +28,7 @@ from ...node_data.places.file_times import SLACK_SECONDS
 from ...node_data.places.packed import END_INDEX, MEMBER, SUFFIX, PackedFolder, is_packed
 from ...node_data.places.packed_file import TimeMark, pack
 from ...node_data.replay.segment_outline import SegmentOutline
-from ...system.atomic_file import AtomicFile, explained, lock
+from ...system.atomic_file import AtomicFile, explained, try_to_lock
 from ...system.progress import ByteProgress
 
 _SEGMENTS_PER_MERGE = 64
@@ -70,12 +70,8 @@ class ArchiveStore:
 
     def _claim(self) -> None:
         """Lock the folder, make sure that it is an archive or empty, and remove unfinished files. Raises Error."""
-        try:
-            lock(self._lock)
-        except BlockingIOError:
-            raise Error(f"{self.path} is in use: another dqshell process is writing to this archive") from None
-        except OSError:
-            pass  # a network share without locks
+        if not try_to_lock(self._lock):  # on a network share without locks, this goes on
+            raise Error(f"{self.path} is in use: another dqshell process is writing to this archive")
         names = set(os.listdir(self.path))
         leftovers = {name for name in names if name.endswith(f"{SUFFIX}.partial")}
         leftovers |= names & {f"{_TERM.file}.partial", f"{MEMBER}.partial"}  # the second may have private keys

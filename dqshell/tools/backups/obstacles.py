@@ -16,7 +16,8 @@ from ...errors import Error, Refused
 from ...node_data.sqlite_files.companions import reading_options
 from ...node_data.sqlite_files.page_file import open_database
 from ...node_data.sqlite_files.unfinished_restore import is_incomplete
-from ...node_data.sqlite_files.unknown_schema import THIS_SQLITE
+from ...node_data.sqlite_files.unknown_schema import THIS_SQLITE, schema_of
+from ...render.value_text import is_utf_8
 from ...shell_command import shell_command
 from ...sqltext.schema import SchemaReader
 from ...sqltext.tokens import tokens
@@ -70,7 +71,7 @@ class Findings:
         """Read the schema of a plain file. Nothing is found if SQLite cannot read the file at all."""
         with suppress(sqlite3.Error, UnicodeError), closing(open_database(path, reading_options(path))) as connection:
             connection.execute("PRAGMA writable_schema=ON")  # SQLite then skips the definitions that it cannot read
-            schema = SchemaReader(lambda sql, params: connection.execute(sql, params).fetchall())
+            schema = schema_of(connection)
             self.tables = [table.name for table in schema.objects("table")]
             self.obstacle = next(_obstacles(schema), None)
         return self
@@ -93,7 +94,7 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
                 "damaged. To restore the file, run dqshell on a machine whose SQLite is as new as the server's."
             )
             yield Obstacle(f"{THIS_SQLITE} cannot read the SQL of the table {name!r}", advice)
-        elif not _is_utf8(name + "".join(column.name for column in table.writable_columns)):
+        elif not is_utf_8(name + "".join(column.name for column in table.writable_columns)):
             yield Obstacle(
                 f"the name of the table {name!r}, or of one of its columns, is not UTF-8",
                 _after_change("rename the table or column"),
@@ -115,10 +116,6 @@ def _obstacles(schema: SchemaReader) -> Iterator[Obstacle]:
             yield Obstacle(
                 reason, "To find out, try the restore on a test cluster with the same software.", is_certain=False
             )
-
-
-def _is_utf8(text: str) -> bool:
-    return text.encode("utf-8", "replace").decode() == text
 
 
 def _after_change(change: str) -> str:

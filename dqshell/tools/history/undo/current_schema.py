@@ -20,11 +20,11 @@ from ....node_data.replay.opened import FileNode, open_moment
 from ....node_data.replay.page_schema import OLD_SQLITE
 from ....node_data.replay.timed_log import Log
 from ....node_data.sqlite_files.soundness import is_damaged_page
+from ....node_data.sqlite_files.unknown_schema import schema_of
 from ....render.literals import expression
 from ....sqltext.assignments import assignments
 from ....sqltext.definition import Definition, conflict_actions
 from ....sqltext.quoting import fold, quoted
-from ....sqltext.schema import SchemaReader
 from ....sqltext.triggers import Trigger
 from ....wire.values import Value
 from ..changes import Fields
@@ -112,7 +112,7 @@ class CurrentDatabase:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self.schema = SchemaReader(lambda sql, params: self.rows(sql, *params))
+        self.schema = schema_of(connection)
         self._tables: dict[str, CurrentTable | None] = {}
         self.version: int = self.rows("PRAGMA schema_version")[0][0]  # before any `change`
 

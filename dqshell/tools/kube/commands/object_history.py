@@ -13,7 +13,7 @@ changes are read from there, `entries` has the number of the log's entry for eac
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from time import localtime, strftime
+from time import strftime
 from typing import Any
 
 import click
@@ -24,6 +24,7 @@ from ....commands.framework.parsing import Command, ValueKind
 from ....config.setting_keys import number
 from ....errors import InterfaceError
 from ....errors.facts import ExitCode
+from ....node_data.replay.reach import shown_time
 from ....output.console import Console
 from ....output.notices import safe
 from ....output.wrapping import wrapped
@@ -218,7 +219,7 @@ def _lines(change: ObjectChange, entries: Mapping[int, int], width: int | None) 
     """Yield the lines that show a change to people. `width`: that of the terminal, if it is one."""
     time = "?"
     if change.time is not None:
-        time = strftime("~%Y-%m-%d %H:%M:%S", localtime(change.time))
+        time = f"~{shown_time(change.time)}"
     if width:  # a terminal is narrow, so leave out today's date
         time = time.replace(strftime("%Y-%m-%d "), "")
     title = f"{change.revision}  {time}  {change.change} {change.key}"

@@ -33,7 +33,7 @@ from ....output.console import Cell, Fields
 from ....output.wrapping import between_words, wrapped
 from ....sandbox.node import installed_version
 from ....shell_command import shell_command
-from ....system.atomic_file import cannot
+from ....system.atomic_file import explained
 from ....wire.messages import ROLE_NAMES
 from ....wording import counted, readable_size
 
@@ -83,10 +83,8 @@ def inspect(call: Call, *directories: str, more_directories: list[str]) -> Comma
         inspections = []
         for place in places:
             console.progress(f"reading {place.shown}")
-            try:
+            with explained("read", place.shown, sudo=True):
                 inspections.append(read(place, installed_version, console.progress, call.application))
-            except OSError as error:
-                raise cannot("read", place.shown, error, sudo=True) from None
         reaches = [_reach(inspection) for inspection in inspections]
         newest = compare(inspections)
     lines: list[str] = []
