@@ -33,6 +33,7 @@ from ...sqltext.quoting import quoted, texts_as_hex
 from ...sqltext.schema import SchemaObject, SchemaReader, Table
 from ...sqltext.subquery import Subquery
 from ...system.interrupts import raise_if_interrupted
+from ...system.progress import ReportProgress
 from ...wire.messages import QuerySql
 from ...wire.rows import Rows, join_rows
 from ...wire.values import Params
@@ -178,7 +179,7 @@ def _write_pages(leader: Connection, file: BinaryIO, table: str, size_query: str
         )
 
 
-def copy_rows(leader: Connection, path: str, progress: Callable[[str], object], *, with_lock: bool) -> None:
+def copy_rows(leader: Connection, path: str, progress: ReportProgress, *, with_lock: bool) -> None:
     """Make the same database in the empty file `path`. Raises DatabaseError, Error."""
     try:
         with closing(sqlite3.connect(path, isolation_level=None)) as copy:
@@ -194,7 +195,7 @@ def copy_rows(leader: Connection, path: str, progress: Callable[[str], object], 
 class _RowCopy:
     """Rebuilds the leader's database in a new SQLite file, from its schema and its rows."""
 
-    def __init__(self, leader: Connection, copy: sqlite3.Connection, progress: Callable[[str], object]) -> None:
+    def __init__(self, leader: Connection, copy: sqlite3.Connection, progress: ReportProgress) -> None:
         self._leader = leader
         self._copy = copy
         self._progress = progress

@@ -43,6 +43,7 @@ from ...errors import Refused
 from ...node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE
 from ...shell_command import shell_command
 from ...sql.loads import ask
+from ...system.progress import ignore
 from ...wording import listed
 from . import member_edits
 from .member_edits import edit_and_check
@@ -130,7 +131,7 @@ class MemberCheck:
         if live is None and UNFINISHED_TABLE in content_of(session):
             _, *saved = next(iter(ask(session, f"SELECT * FROM {UNFINISHED_TABLE}")), [""])
             if saved and os.path.isfile(str(saved[0])):
-                with SqliteFile(str(saved[0]), progress=str) as old:  # `str` shows no progress
+                with SqliteFile(str(saved[0]), progress=ignore) as old:
                     live = read_roster(old.query, self._application)
         if live is None:
             return None

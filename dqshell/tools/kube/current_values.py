@@ -12,10 +12,11 @@ value_check.py tells quickly that a value is undamaged, and the phase of a pod i
 
 from array import array
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
+from ...system.progress import ReportProgress
 from .kine import END, Kine, NewestRow, batches
 from .object_values import ENCRYPTED, MAX_VALUE_BYTES, PROTOBUF, Encrypted, decode, dig, too_large
 from .protobuf import SIZED, Undecodable, encode_field, varint
@@ -75,7 +76,7 @@ class ValueFindings:
     clear_text: dict[str, dict[str, bool]] = field(default_factory=dict)  # by resource; see `_clear_text`
 
 
-def check_values(kine: Kine, keys: CurrentKeys, progress: Callable[[str], None]) -> ValueFindings:
+def check_values(kine: Kine, keys: CurrentKeys, progress: ReportProgress) -> ValueFindings:
     """Check the values of these keys. Raises Error."""
     reader = _Reader()
     values = reader.values

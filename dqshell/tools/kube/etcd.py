@@ -12,7 +12,7 @@ import json
 import os
 import ssl
 from base64 import b64encode
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
@@ -26,6 +26,7 @@ from ...errors import ConfigurationError, Error, Interrupted, NodeUnreachable, O
 from ...errors.classes import Cancelled, PartlyDone, reason_of
 from ...errors.facts import Partial
 from ...system.interrupts import raise_if_interrupted
+from ...system.progress import ReportProgress
 from ...wording import counted, listed, readable_size
 from .kine import Kine, NewestRow, batches
 from .object_values import MAX_VALUE_BYTES, dig, too_large
@@ -144,7 +145,7 @@ class Etcd:
         answer = self._ask("kv/range", {"key": _base64(b"\0"), "range_end": _base64(b"\0"), "count_only": True})
         return int(answer.get("count", 0))
 
-    def copy(self, kine: Kine, progress: Callable[[str], None]) -> EtcdCopy:
+    def copy(self, kine: Kine, progress: ReportProgress) -> EtcdCopy:
         """Copy all current keys. Raises an Error that says how many keys were copied."""
         try:
             present = self._count()

@@ -16,7 +16,7 @@ import json
 import os
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import groupby
@@ -24,6 +24,7 @@ from urllib.parse import quote
 
 from ...errors import Error, Refused
 from ...errors.classes import reason_of
+from ...system.progress import ReportProgress
 from ...system.scratch_folder import temporary_folder
 from ...wording import listed
 from .built_in import OF_MACHINES, is_default, is_kept_by_control_plane
@@ -154,7 +155,7 @@ def _file_name(stored: StoredObject) -> str:
 
 
 def export(
-    objects: Iterable[StoredObject], services: Sequence[StoredObject], path: str, progress: Callable[[str], None]
+    objects: Iterable[StoredObject], services: Sequence[StoredObject], path: str, progress: ReportProgress
 ) -> ExportResult:
     """Write a file for each resource and namespace into a new directory, which only its owner can read.
 
@@ -175,7 +176,7 @@ def export(
 
 
 def _write(
-    objects: Iterable[StoredObject], services: Sequence[StoredObject], directory: str, progress: Callable[[str], None]
+    objects: Iterable[StoredObject], services: Sequence[StoredObject], directory: str, progress: ReportProgress
 ) -> ExportResult:
     exported = ExportResult(Caveats(services))
     selecting = {(one.key.namespace, one.key.name) for one in services if dig(one.object, "spec", "selector")}

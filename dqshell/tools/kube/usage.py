@@ -10,7 +10,7 @@ which shows the programs that write. The rate of writes comes from the times in 
 
 import heapq
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import groupby, islice
 from operator import attrgetter
@@ -18,6 +18,7 @@ from time import time
 
 from ...system import clock
 from ...system.deadline import Deadline
+from ...system.progress import ReportProgress
 from .compaction import Compaction, compaction_of
 from .current_values import CurrentKeys
 from .kine import Kine, NewestRow, Row
@@ -95,7 +96,7 @@ def page_bytes(kine: Kine) -> tuple[int, int]:
     return pages * size, free * size
 
 
-def measure_usage(kine: Kine, is_running: bool, progress: Callable[[str], None], has_revisions: bool = True) -> Usage:
+def measure_usage(kine: Kine, is_running: bool, progress: ReportProgress, has_revisions: bool = True) -> Usage:
     """Count all rows, and find out who writes. Raises Error.
 
     `is_running` says that it is a cluster, not a file. Without `has_revisions`, the ids tell nothing of the writes.

@@ -14,6 +14,7 @@ from ...data_directory.header import JOURNAL_MODE_OFFSET, WITH_JOURNAL, WITH_WAL
 from ...node_data.sqlite_files.page_file import PageFile, open_database, scratch_database
 from ...node_data.sqlite_files.soundness import check
 from ...system.atomic_file import scratch_error
+from ...system.progress import ignore
 
 _BUSY_SECONDS = 5.0  # to wait while the application writes to the database
 _COUNT_TABLES = "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
@@ -55,7 +56,7 @@ def is_sound_database(content: bytes) -> bool:
 
 
 def _is_sound(database: sqlite3.Connection) -> bool:
-    integrity = check(database, "a database of the member", lambda _: None)
+    integrity = check(database, "a database of the member", ignore)
     return not integrity.flaws and database.execute(_COUNT_TABLES).fetchone()[0] > 0
 
 

@@ -17,7 +17,7 @@ In _INSERT, each row of `wanted` has a `kind`: create, change, delete, or recrea
 
 import logging
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -25,6 +25,7 @@ from ....errors import Error, Interrupted, Outcome
 from ....errors.classes import Cancelled, PartlyDone, interrupted
 from ....errors.facts import Partial
 from ....system import clock
+from ....system.progress import ReportProgress
 from ....wire.values import Value
 from ..kine import SessionKine
 from ..object_values import stand_in
@@ -91,7 +92,7 @@ class _Ready(NamedTuple):
     stand_in: bytes | None  # goes into old_value in place of a damaged value, which API servers could not decode
 
 
-def write(kine: SessionKine, groups: Sequence[Group], written: WriteResult, progress: Callable[[str], None]) -> None:
+def write(kine: SessionKine, groups: Sequence[Group], written: WriteResult, progress: ReportProgress) -> None:
     """Write the steps in their order, and note them in `written`. Raises an Error that says how many were written.
 
     `limit` is the size of a statement in bytes. `total` counts only the steps that are shown to the user. If an
