@@ -23,6 +23,7 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
+from itertools import batched
 from typing import Any, BinaryIO
 
 from ...driver import Connection
@@ -163,8 +164,7 @@ def _write_pages(leader: Connection, file: BinaryIO, table: str, size_query: str
         return QuerySql(0, sql, (page + 1, place + 1, in_this_page, length - in_this_page))
 
     offsets = range(0, pages * page_size, length)
-    for first in range(0, len(offsets), _PIECES_PER_ROUND_TRIP):
-        requests = [request_for(offset) for offset in offsets[first : first + _PIECES_PER_ROUND_TRIP]]
+    for requests in batched(map(request_for, offsets), _PIECES_PER_ROUND_TRIP, strict=False):
         # `foresee` sends all requests at once, so the loop only reads the answers. 0 is the version of their format.
         leader.foresee(*[(request, 0) for request in requests])
         parts: list[object] = []

@@ -14,7 +14,7 @@ batches of its own, and the smaller ones are collected in a SharedBatch, and com
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import chain, islice
+from itertools import batched, chain
 
 from ...driver.bulk.batch import Row
 from ...driver.bulk.insert import MAX_BATCH_BYTES, MAX_BATCH_ROWS, Bulk
@@ -179,7 +179,7 @@ class BackupLoader:
         """
         around = self.contents.insert(table, columns, self.encoding, prefix)
         if len(columns) > MAX_PARAMS:
-            self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), iter(rows))
+            self._copy_wide(Statement(f"{around[0]}({','.join('?' * len(columns))}){around[1]}"), rows)
             return
         bulk = Bulk(self.session, columns=columns, around=around, careless=True)  # type: ignore[arg-type]
         if order:
@@ -193,7 +193,7 @@ class BackupLoader:
         self.session.run(f"DELETE FROM {table}")
         self.copy(table, columns)
 
-    def _copy_wide(self, insert: Statement, rows: Iterator[Row]) -> None:
+    def _copy_wide(self, insert: Statement, rows: Iterable[Row]) -> None:
         """Insert rows of more than MAX_PARAMS values, one by one.
 
         Unlike Bulk, `Session.run` can send that many parameters to any server.
@@ -203,7 +203,7 @@ class BackupLoader:
             for row in batch:
                 self.session.run(insert, row)
 
-        while batch := list(islice(rows, _WIDE_ROWS_PER_BATCH)):
+        for batch in batched(rows, _WIDE_ROWS_PER_BATCH, strict=False):
             if self.session.transaction.in_progress:
                 send(batch)
             else:

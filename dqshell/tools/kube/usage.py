@@ -12,7 +12,7 @@ import heapq
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from itertools import groupby, islice
+from itertools import batched, groupby, islice
 from operator import attrgetter
 from time import time
 
@@ -106,8 +106,7 @@ def measure_usage(kine: Kine, is_running: bool, progress: ReportProgress, has_re
     if has_revisions:
         compaction = compaction_of(kine)
     usage = Usage(compaction, *page_bytes(kine))
-    heads = kine.heads()
-    while part := list(islice(heads, _KEYS_AT_ONCE)):
+    for part in batched(kine.heads(), _KEYS_AT_ONCE, strict=False):
         _count_keys(usage, part)
         progress(f"read {usage.total.rows:,} rows")
     if has_revisions:
@@ -120,7 +119,7 @@ def measure_usage(kine: Kine, is_running: bool, progress: ReportProgress, has_re
     return usage
 
 
-def _count_keys(usage: Usage, heads: list[NewestRow]) -> None:
+def _count_keys(usage: Usage, heads: Iterable[NewestRow]) -> None:
     """Add keys to the usage."""
     ranked = []  # the keys of objects, which compete for `busiest` and `largest`
     for _, neighbours in groupby(heads, _folder):  # splitting each key would be slow

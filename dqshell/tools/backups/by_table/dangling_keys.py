@@ -14,6 +14,7 @@ transaction that replaces the rows.
 """
 
 from collections.abc import Collection, Iterator
+from itertools import batched
 from typing import NamedTuple
 
 from ....sqltext.quoting import fold, quoted
@@ -105,10 +106,10 @@ class ReferenceCheck:
         literals = ", ".join(literal(quoted(name), self._is_all_utf8) for name in parent_columns)
         limit = _MAX_PARENT_ROWS_PER_VALUE * len(wanted)
         present = parents(f"SELECT {literals} FROM {quoted(key.parent)} LIMIT {limit}", [])
-        values = list(wanted.difference(map(tuple, present), self._tolerated[key]))
+        values = wanted.difference(map(tuple, present), self._tolerated[key])
         names = ", ".join(f"column{place} AS {quoted(name)}" for place, name in enumerate(key.columns, 1))
-        for first in range(0, len(values), VALUES_PER_QUERY):
-            rows = ", ".join(f"({', '.join(row)})" for row in values[first : first + VALUES_PER_QUERY])
+        for portion in batched(values, VALUES_PER_QUERY, strict=False):
+            rows = ", ".join(f"({', '.join(row)})" for row in portion)
             yield self._select(parents, key, f"(SELECT {names} FROM (VALUES {rows}))", parent_columns)
 
     def _dangling(self, query: Query, key: FoldedReference) -> Values:
