@@ -14,7 +14,6 @@ from collections.abc import Mapping, Sequence
 
 from ....driver.bulk.pack import Pack
 from ....driver.quirks.typed_values import needs_fitting
-from ....render.value_text import MIN_ROUNDED_INTEGER
 from ....sqltext.chains import joined
 from ....sqltext.quoting import quoted
 from ....wire.values import Value
@@ -22,7 +21,7 @@ from ..column_kinds import converts_nothing, is_for_numbers
 from .blobs import blob_of
 from .file_records import as_lines
 from .import_plan import FileForm
-from .numbers import exported_as
+from .numbers import exported_as, long_number
 
 _NUMBER = re.compile(r"-?[0-9]+(?:\.[0-9]+)?(?:e[-+]?[0-9]+)?").fullmatch
 _LINES_OF_NUMBERS = re.compile(r"\n(?:-?[0-9]+(?:\.[0-9]+)?\n)*").fullmatch
@@ -92,15 +91,8 @@ class Lookalikes:
         if (blob := blob_of(field)) is not None:
             return blob
         if place in self._untyped and not form.is_json:
-            return self._number(field)
+            return exported_as(field) if form.has_only_texts else long_number(field)
         return None
-
-    def _number(self, text: str) -> int | float | None:
-        """The number that a text in a column without a type may stand for; None if there is none."""
-        number = exported_as(text)
-        if not self._form.has_only_texts:  # a spreadsheet gets a text only for a number that it cannot hold
-            return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
-        return number
 
 
 def _bare(column: str) -> str:

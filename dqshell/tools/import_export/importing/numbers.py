@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from math import isfinite
 
-from ....render.value_text import real_text
+from ....render.value_text import MIN_ROUNDED_INTEGER, real_text
 
 _EXACT_DIGITS = 15  # a float keeps any number of so many digits
 _EXPONENT = r"(?:[eE][-+]?[0-9]+)?"
@@ -74,6 +74,12 @@ def exported_as(text: str) -> int | float | None:
     if _EXPORTED_REAL(text) and real_text(float(text)) == text:
         return float(text)
     return None
+
+
+def long_number(text: str) -> int | float | None:
+    """The number for a text of an exported spreadsheet, which has only long integers and infinity as texts."""
+    number = exported_as(text)
+    return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
 
 
 def _is_storable(plain: str) -> bool:

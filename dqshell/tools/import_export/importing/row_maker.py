@@ -28,7 +28,7 @@ from ....driver.quirks.typed_values import Fitted, needs_fitting
 from ....errors import DataError
 from ....errors.classes import LocalProtocolError
 from ....render.formulas import unmarked
-from ....render.value_text import MIN_ROUNDED_INTEGER, MarkedText
+from ....render.value_text import MarkedText
 from ....wire.values import Value
 from ..column_kinds import is_for_floats, is_for_numbers, names_a_number
 from .blobs import with_blobs
@@ -36,7 +36,7 @@ from .file_records import Record, Records, as_lines, why_no_row
 from .import_plan import FileForm
 from .json_records import ObjectConverter
 from .lookalikes import Lookalikes
-from .numbers import COMMA, PLAIN, exported_as, fits_64_bits, is_integer
+from .numbers import COMMA, PLAIN, exported_as, fits_64_bits, is_integer, long_number
 from .target_table import TargetColumn
 
 type Convert = Callable[[Value], Value]
@@ -306,18 +306,12 @@ def _exported_numbers(fields: list[Any], is_sheet: bool) -> list[Value]:
         return fields
     convert = _int_or_float if _EXPORTED_NUMBERS(lines) else exported_as
     if is_sheet:
-        convert = _long_number
+        convert = long_number
     return [field if type(field) is not str or (number := convert(field)) is None else number for field in fields]
 
 
 def _int_or_float(plain: str) -> int | float:
     return float(plain) if "." in plain else int(plain)
-
-
-def _long_number(text: str) -> int | float | None:
-    """The number for a text of an exported spreadsheet, which has only long integers and infinity as texts."""
-    number = exported_as(text)
-    return number if number is not None and abs(number) >= MIN_ROUNDED_INTEGER else None
 
 
 def _number(value: Value, column: TargetColumn) -> Value:
