@@ -11,6 +11,7 @@
 Without it, a column of an unedited export gets the types that it had.
 """
 
+import re
 import reprlib
 from collections.abc import Sequence
 
@@ -23,7 +24,6 @@ from ....wording import listed
 from ..column_kinds import converts_nothing, takes_blobs
 from ..lossy_values import named_columns
 from ..marked_texts import is_like_a_blob
-from .column_names import names_a_quantity, names_an_identifier
 from .column_values import ColumnValues, Surveyed
 from .import_plan import DETECTED, FileForm, ImportPlan
 from .numbers import COMMA, PLAIN, POINT, ColumnNumbers, FileNumbers, Style
@@ -41,6 +41,16 @@ _KINDS: dict[frozenset[type], str] = {
     frozenset({int, float}): "NUMERIC",
 }
 _MAX_NAMED_COLUMNS = 5
+
+# The words in the name of a column that tell what its numbers are.
+_IDENTIFIERS = frozenset("version ver release revision firmware sku port cpus cpuset vlan".split())
+_IDENTIFIERS_AT_THE_END = frozenset("build commit hash kernel tag section chapter id code serial list".split())
+_QUANTITIES = frozenset(
+    """
+    price cost fee amount total count size rate share percent pct time duration ms second minute hour line call
+    """.split()
+)
+_WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|[A-Z]+(?![a-z])|[A-Z]?[a-z]+")  # also in pythonVersion and allowedCPUs
 
 
 def choose_types(
@@ -117,8 +127,30 @@ def _follow_first_fields(column: TargetColumn, sample: Sequence[Sequence[str]], 
     if column.reads_blobs is None and not (fields and all(map(is_like_a_blob, fields))):
         column.reads_blobs = False  # among other texts, hex digits are a text
     is_quoted = bool(fields) and all(isinstance(field, MarkedText) for field in fields)
-    is_quoted = is_quoted and not names_a_quantity(column.name)
-    column.may_be_identifier = form.is_export or is_quoted or names_an_identifier(column.name)
+    is_quoted = is_quoted and not _names_a_quantity(column.name)
+    column.may_be_identifier = form.is_export or is_quoted or _names_an_identifier(column.name)
+
+
+def _names_a_quantity(name: str) -> bool:
+    return not _QUANTITIES.isdisjoint(_words(name))
+
+
+def _names_an_identifier(name: str) -> bool:
+    """Whether a column's name suggests an identifier or a list, whose numbers must not lose their notation.
+
+    python_version   yes, so 3.10 is not 3.1
+    release_price    no: it is a quantity, although it has the word "release"
+    code_coverage    no, because a word with many meanings counts only at the end
+    report           no, because only whole words count
+    """
+    last = "".join(_WORD.findall(re.sub(r"(?i)(no|number)\W*$", "", name))[-1:])  # as in build_number
+    return bool(_IDENTIFIERS & _words(name) or _IDENTIFIERS_AT_THE_END & _words(last)) and not _names_a_quantity(name)
+
+
+def _words(name: str) -> set[str]:
+    """The words of a name in small letters, each also without a last s."""
+    words = [word.lower() for word in _WORD.findall(name)]
+    return {*words, *(word.removesuffix("s") for word in words)}
 
 
 def _has_commas(table: TargetTable, column: TargetColumn, numbers: ColumnNumbers) -> bool:
@@ -193,7 +225,7 @@ class _Choice:
                 self._obstacles.append(f"{column.name!r} has {reprlib.repr(reading.obstacle)}")
         elif len(styles) > 1:
             self._doubt_style(column, numbers)
-        elif not names_a_quantity(column.name) and (version := numbers.possible_version()):
+        elif not _names_a_quantity(column.name) and (version := numbers.possible_version()):
             doubt = f"{version} in {column.name!r} is a number, or a text such as a version"
             self._doubt(column, doubt, "numeric", "text")
         elif styles == [COMMA] and self._file.has_decimal_points and reading.lengths != {2}:  # as prices have
