@@ -33,7 +33,7 @@ Every `decode_...` and `read_...` accepts any bytes. It returns their meaning, o
 functions produce the same bytes as a node.
 
     directory = read_directory(path)
-    directory.last                    # Position(term, index) of the last entry; the greater one is the newer log
+    directory.last                    # LogPosition(term, index) of the last entry; the greater one is the newer log
     directory.configuration.members   # the present members
     directory.damage                  # empty if nothing is damaged
 

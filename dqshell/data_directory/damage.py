@@ -70,7 +70,7 @@ class FileFinding:
         newer       no node reads it, and it has more than the log
         unreadable  the system fails to read it
 
-    There is also DELETED, and the package `recovery` adds more kinds.
+    There is also DELETED, and node_data/inspection/ adds more kinds.
 
     Because of the finding, the entries from `first` to `last` cannot be read; both are 0 if no entry is affected.
     Entries after them are lost, too: see DataDirectory.lost.

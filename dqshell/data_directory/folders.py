@@ -7,7 +7,7 @@ are:
     HeldFolder     that of a running node, which renames and deletes files; they are all held open
     Subfolder      files that somebody has moved into a subfolder (see misplaced.py)
 
-The subclasses for tar files and for dqshell's archives are in tools/recovery.
+The subclasses for tar files and for dqshell's archives are in node_data/places/.
 """
 
 import errno

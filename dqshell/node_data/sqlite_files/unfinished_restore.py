@@ -1,11 +1,11 @@
 """Recognise, by the names of its tables, a database in which a large restore is running or has stopped.
 
 A large restore loads its tables under temporary names, and renames them in a last transaction, the "swap" (see
-batched_restore.py). If it is killed before that, these tables stay. `health`, `backup` and the next `restore` find them
-by their names, and tell the user how to go on:
+tools/backups/batched_restore.py). If it is killed before that, these tables stay. `health`, `backup` and the next
+`restore` find them by their names, and tell the user how to go on:
 
     dqshell_restore_ID          the marker of one restore. ID is random, so that two restores never share a table
-    dqshell_restore_ID_NAME     a staged table or index, which the swap renames to NAME (see staging.py)
+    dqshell_restore_ID_NAME     a staged table or index, which the swap renames to NAME (see tools/backups/staging.py)
     dqshell_restore_unfinished  the old content was dropped before the new one was whole
 """
 

@@ -23,7 +23,7 @@ These situations are recognised, because a backup must neither lose nor mix anyt
                                                    after it can be rebuilt
     a file of the archive is lost                  it is copied again if the node still has its entries; otherwise each
                                                    run reports the gap, until it is accepted
-    a clock was wrong                              times that are out of order are not used (file_times.py)
+    a clock was wrong                              times out of order are not used (node_data/places/file_times.py)
     the node dropped uncommitted entries           the archive drops the same entries
     after an election
     the node was wiped, and joined again           like any node: its new log continues the archive, or there is a gap

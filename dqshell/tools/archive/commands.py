@@ -1,8 +1,8 @@
 """Keep an archive of a cluster's data, for point-in-time recovery.
 
 A node deletes old segments of its log, and with them the means to rebuild an earlier state. The command `archive`
-copies new entries and snapshots to a folder before that happens. tools/archive/ does the copying. This module runs it
-once or regularly, and describes or verifies the archive.
+copies new entries and snapshots to a folder before that happens. copying.py does the work. This module runs it once or
+regularly, and describes or verifies the archive.
 
 If the runs are too far apart, the archive gets a gap. Suppose that it ends with entry 5000, and the node's log begins
 with 7001 by the next run. Then no state in between can be restored. Each run fails from then on, until the user accepts

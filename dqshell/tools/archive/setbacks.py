@@ -15,7 +15,8 @@ than the saved one is a *setback*:
     is missing otherwise                                  is removed
 
 A *pair* is a key and its certificate. If one half of it stays, so does the other, because an old key is of no use with
-a new certificate. A file is *vital* if the member is known to depend on it. recovery/member_flaws.py judges each file.
+a new certificate. A file is *vital* if the member is known to depend on it. tools/recovery/member_flaws.py judges each
+file.
 """
 
 import os

@@ -5,8 +5,8 @@ cluster is changed. Then it lists what must be created, and yields the rows.
 
 Not everything in the file is restored. SQLite makes its internal objects again by itself. dqshell's own tables are left
 out, too: that of the commit tokens, and the "staged" ones of a restore that was running when the backup was made (see
-unfinished_restore.py). A virtual table, such as a full-text index, has no rows of its own. They are in ordinary
-"shadow" tables, which are copied.
+node_data/sqlite_files/unfinished_restore.py). A virtual table, such as a full-text index, has no rows of its own. They
+are in ordinary "shadow" tables, which are copied.
 """
 
 import os

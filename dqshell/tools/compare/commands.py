@@ -1,8 +1,9 @@
 """The command `compare`, which checks whether all nodes hold the same data.
 
-It compares each running node with the leader, or with --directory the files of stopped nodes. tools/compare/ does the
-work, and yields a ComparisonResult for each node and database. This module prints the results, and gives advice. In a
-result, `other` is the reference that the node was compared with, and `changes` has the rows that differ.
+It compares each running node with the leader, or with --directory the files of stopped nodes. comparison.py and
+stopped_nodes.py do the work, and yield a ComparisonResult for each node and database. This module prints the results,
+and gives advice. In a result, `other` is the reference that the node was compared with, and `changes` has the rows that
+differ.
 """
 
 from collections.abc import Iterator, Sequence

@@ -71,7 +71,7 @@ class TableTracker:
         """Return the changes of the next transaction. Its pages are read only if they may matter.
 
         `event.version` is the version of the schema, or None if the transaction has not written the page that has it.
-        A table is *swapped* if a large restore has put another one in its place (see page_schema.py).
+        A table is *swapped* if a large restore has put another one in its place (see node_data/replay/page_schema.py).
         """
         assert event.frames
         if event.version not in (None, self._version):  # the transaction has changed the schema

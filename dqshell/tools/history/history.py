@@ -1,8 +1,8 @@
 """Tell what happened in a cluster, entry by entry, and about when: changed rows, elections, and changes of the members.
 
 This module joins the parts of the package. It rebuilds the databases as they were before the first wanted entry
-(moment.py), finds the changed rows of each entry from there on (changes.py), and estimates its time (entry_times.py).
-Each result is a `HistoryEntry`, called a *step*:
+(node_data/replay/moment.py), finds the changed rows of each entry from there on (changes.py), and estimates its time
+(entry_times.py). Each result is a `HistoryEntry`, called a *step*:
 
     for step in history(log, 10, 12, "shop"):
         step.event.index, step.time, step.changes    # 10, about 02:10, [the update of row 7 in products]

@@ -1,7 +1,7 @@
 """Check quickly that a protobuf value is undamaged, without decoding it. `kube top` checks every object in this way.
 
-A value is "sound" if `values.decode` would succeed, and would know every field. Only a yes from `is_sound` is certain.
-After a no, the value may still be sound, and the caller must decode it to find out.
+A value is "sound" if `object_values.decode` would succeed, and would know every field. Only a yes from `is_sound` is
+certain. After a no, the value may still be sound, and the caller must decode it to find out.
 
 A value is an envelope with the kind and the message of a Kubernetes object. The check walks over the fields of that
 message, and tests only that each tag is known and each length fits. Two caches save most of the walk:

@@ -1,8 +1,8 @@
 """Replace a data directory by a recovered one in a single step, and keep the old one beside it.
 
 This is the part of `recover` that writes: `replace` carries out the plan, and `undo` takes it back. The directory may
-be the last copy of the data, so a kill or a power cut at any moment must leave it whole. The names that
-it uses are in node_data/places/set_aside.py.
+be the last copy of the data, so a kill or a power cut at any moment must leave it whole. The names that it uses are in
+node_data/places/set_aside.py.
 
 Everything is written and verified before anything in DIR changes. Then the system exchanges two names (renameat2 with
 RENAME_EXCHANGE). So at any moment, DIR is either the old directory or the new one. Until the exchange, a file

@@ -209,10 +209,10 @@ class Recovery:
 
 
 def carry_out(recovery: Recovery) -> str:
-    """Carry out the recovery. Returns the path of the target's old directory. Raises as `recover_directory.replace`
-    does.
+    """Carry out the recovery. Returns the path of the target's old directory.
 
     The new directory has the marker file UNREPORTED, with the index of its last entry. Remove it after the next steps.
+    Raises as `recover_directory.replace` does.
     """
     members = [member.address for member in recovery.after]
     _log.info("recovering %s from %s, with the members %s", recovery.target.shown, recovery.source.shown, members)

@@ -12,7 +12,7 @@ If the last check fails, the advice has the command that restores the related ta
 that would cost.
 
 TableLoader then does the writing. Small tables are emptied and filled in one transaction. Large ones are first loaded
-under temporary names by ../batches.py, and then put in place of the old ones.
+under temporary names by ../batched_restore.py, and then put in place of the old ones.
 
 Nothing cascades, because a restore turns foreign keys off. SQL cannot turn a trigger off, so those of an existing table
 are dropped, and created again in the same transaction.

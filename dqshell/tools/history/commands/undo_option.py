@@ -1,8 +1,8 @@
 """Print the SQL that undoes transactions, for `history --undo 5120..5123`.
 
-The numbers are those of entries in a node's log, each of which is one transaction. tools/history/ reads the old and new
-values of their rows, and writes a script that brings the old ones back: an INSERT for a deleted row, for example.
-Nothing is run here. The user reads the script, and then runs it on the cluster.
+The numbers are those of entries in a node's log, each of which is one transaction. tools/history/undo/ reads the old
+and new values of their rows, and writes a script that brings the old ones back: an INSERT for a deleted row, for
+example. Nothing is run here. The user reads the script, and then runs it on the cluster.
 """
 
 import os
@@ -56,7 +56,7 @@ def print_undo(
 ) -> None:
     """Print the whole script, or none of it. Raises Error.
 
-    `check_undo` refuses changes of Kubernetes' table.
+    `_refuse_kine` refuses changes of Kubernetes' table.
     """
     console = call.console
     first, last = min(span[0] for span in spans), max(span[1] for span in spans)

@@ -10,8 +10,8 @@ Entry 10 can still be undone, although row 7 seems to be a new row. So a change 
 both are left out. That needs certainty that it is the same row: either the reversing entry is *signed*, which means
 that it is recognizable as an undo (see `Signatures`), or it inserts an id that AUTOINCREMENT would not give out again.
 
-A *step* is a change of one row, with the index of its entry. When two versions of a row are compared, *update
-times* such as updated_at are ignored, because triggers set them anew (current_schema.py). The main user is identity.py.
+A *step* is a change of one row, with the index of its entry. When two versions of a row are compared, *update times*
+such as updated_at are ignored, because triggers set them anew (current_schema.py). The main user is identity.py.
 
 A *child* is a row that refers to a *parent* row by a foreign key, which is called a `Reference`. `loosely` turns the
 values of such a key into a form in which they can be compared.

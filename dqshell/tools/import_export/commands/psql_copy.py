@@ -6,7 +6,7 @@ It copies rows between a file on this machine and a table, or from a query to a 
     \copy (SELECT title FROM books) to titles.csv csv
 
 Only some of psql's options are known, and any other one is an error. psql loads a file in one transaction. Here, a
-large file or a pipe is committed in batches, unless a transaction is open. psql.py calls `run_copy`.
+large file or a pipe is committed in batches, unless a transaction is open. commands/prompt/psql.py calls `run_copy`.
 """
 
 import os

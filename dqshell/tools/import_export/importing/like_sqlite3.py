@@ -56,8 +56,7 @@ class DotImport:
     """One run of `.import`. `run` raises Error if rows were left out, or if the import ended early.
 
     `_loader` (file_loader.py) inserts the rows. Its `read` counts all records so far, including the `skipped` ones,
-    which
-    --skip or the header take. It `is_complete` once every record is inserted or rejected.
+    which --skip or the header take. It `is_complete` once every record is inserted or rejected.
     """
 
     def __init__(self, session: Session, console: Console, path: str, table: str, options: Mapping[str, Any]) -> None:

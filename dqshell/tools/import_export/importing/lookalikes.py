@@ -5,8 +5,8 @@ choose one of the two. The other is the field's lookalike. Most fields have none
 
 Suppose that a column without a type holds numbers and the text '1', and its export was saved by a spreadsheet. That
 field becomes the number 1, which would overwrite the text, or as a key would find no row. So the lookalike '1' is sent
-beside the value. A row that has the lookalike is found by it, and keeps it. on_conflict.py builds that SQL,
-with the functions at the end of this module.
+beside the value. A row that has the lookalike is found by it, and keeps it. on_conflict.py builds that SQL, with the
+functions at the end of this module.
 """
 
 import re

@@ -50,9 +50,8 @@ _MACHINE = "a restore neither adds nor removes Kubernetes nodes"
 _HAS_DATA = "a volume that is not in the backup may hold data"
 
 
-type Restorable = tuple[
-    ObjectState, Callable[[], None]
-]  # a wanted object, and the function that adds its step to the draft
+# A wanted object, and the function that adds its step to the draft.
+type Restorable = tuple[ObjectState, Callable[[], None]]
 
 
 def restore_declared(draft: Draft, source: Kine, objects: Iterable[Restorable]) -> None:

@@ -4,8 +4,8 @@
 undo a step at once. For example, the garbage collector deletes an undeleted pod again if its owner is gone. So the
 command waits for REACTION_WAIT_SECONDS, and then reads each key that has got a newer row than its own.
 
-A step is then either undone, or still in effect. In that case it gets a remark if its object
-differs from what was written, as when a controller has created a deleted object anew.
+A step is then either undone, or still in effect. In that case it gets a remark if its object differs from what was
+written, as when a controller has created a deleted object anew.
 """
 
 import logging

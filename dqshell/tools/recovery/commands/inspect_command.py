@@ -1,8 +1,8 @@
 """Describe the data directories of nodes.
 
-This is the command `inspect`. tools/recovery/ reads each directory into an `Inspection`, and this module prints it: as
-a report for people, or with -f as one row. The report has the node, its log, its snapshots, and any damage with its
-cure.
+This is the command `inspect`. node_data/inspection/ reads each directory into an `Inspection`, and this module prints
+it: as a report for people, or with -f as one row. The report has the node, its log, its snapshots, and any damage with
+its cure.
 
 Before a recovery, the user must know which directory is the newest, so several are also compared. One may have entries
 that the newest lacks, because they were never committed. Or their logs have "parted": they agree up to a recovery, or
