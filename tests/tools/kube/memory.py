@@ -5,7 +5,9 @@ import sqlite3
 from types import SimpleNamespace
 
 from dqshell.applications import PLAIN
+from dqshell.cluster.status.cluster_view import View
 from dqshell.tools.kube.kine import SessionKine
+from dqshell.tools.kube.kine_findings import health_findings
 from dqshell.tools.kube.sources import KineSource
 from dqshell.tools.kube.writing import plans
 from dqshell.tools.kube.writing.declared import ObjectState
@@ -40,6 +42,10 @@ class Memory(Table):
         if is_write and cursor.rowcount:
             self.statements.append([name for (name,) in self.run("SELECT name FROM kine WHERE id > ?", (last,))])
         return SimpleNamespace(fetchall=lambda: rows, rows_affected=cursor.rowcount, last_insert_id=cursor.lastrowid)
+
+    def health(self):
+        """What `health` finds in the table."""
+        return health_findings(SimpleNamespace(query=self._answer), View([]))
 
     def draft(self, *, create=(), change=(), delete=(), cancel=()):
         """A draft with these steps. An object that is created replaces the one that has its key."""

@@ -9,9 +9,7 @@ import shlex
 
 import pytest
 
-from dqshell.cluster.status.cluster_view import View
 from dqshell.errors.classes import Cancelled
-from dqshell.tools.kube.kine_findings import health_findings
 from dqshell.tools.kube.object_values import decode
 from dqshell.tools.kube.writing import plans, second_look
 from dqshell.tools.kube.writing.restoration import restoration
@@ -73,14 +71,14 @@ def names(steps):
 )
 def test_health_and_every_plan_name_the_claims_that_are_being_deleted(present, problems, warnings):
     table = table_with(SHOP, claim("a", "a"), claim("b", "b"), *present, Gone(claim("b")))
-    found = health_findings(table.kine.query, View([]))
+    found = table.health()
     assert (found.problems, found.warnings, found.unchecked) == (problems, warnings, [])
     assert table.plan(create=[ELSEWHERE]).warnings == problems + warnings
 
 
 def test_health_says_what_encryption_hides():
     table = with_encrypted(table_with(terminating(DATA)), DISK, claim("other"))
-    found = health_findings(table.kine.query, View([]))
+    found = table.health()
     assert (found.problems, found.unchecked) == ([Facts("may erase", KEEP_CLAIM)], [Facts("1 claim")])
 
 

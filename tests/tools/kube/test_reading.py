@@ -5,6 +5,7 @@ import re
 import stat
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -167,10 +168,11 @@ def test_a_compaction_that_has_fallen_behind(live: Running, lag: int, minutes: i
         live.put(lease(BEGUN + minutes * 60))
     live.run("UPDATE sqlite_sequence SET seq = ?", (lag + 1,))
     live.put(_map("shop/a"))
-    problems = health_findings(lambda sql, *params: live.run(sql, params), View([])).problems
+    connection = SimpleNamespace(query=live.session.run)
+    problems = health_findings(connection, View([])).problems
     assert [f"{lag:,} revisions behind" in problem.text for problem in problems] == [True] * is_behind
     live.compact()
-    assert health_findings(lambda sql, *params: live.run(sql, params), View([])).problems == []
+    assert health_findings(connection, View([])).problems == []
 
 
 @pytest.mark.slow
