@@ -7,7 +7,7 @@ is the file FILE.json beside it, with its size, its checksum and its origin. The
     --directory            `_extract`: the newest state in a node's data directory
     --directory and --at   `_extract_past`: the state after an earlier entry, or at an earlier time
 
-The packages in tools/ make and check the copy. This module then tells the user what would spoil a later restore, such
+node_data/copying/ makes and checks the copy. This module then tells the user what would spoil a later restore, such
 as entries that were lost to damage. In a folder, rotation.py names the backup, and finds the old ones for --keep.
 """
 

@@ -1,7 +1,7 @@
 """Dump, back up and restore databases.
 
 This module declares the three commands, and checks their arguments. `dump` copies the raw files of one node
-(node_to_copy.py), `backup` makes one checked SQLite file (backing_up.py), and `restore` loads such a file
+(commands/data/node_to_copy.py), `backup` makes one checked SQLite file (backing_up.py), and `restore` loads such a file
 (restoring.py).
 """
 
