@@ -1,7 +1,7 @@
 """Refuse the statements and names of databases that would crash or block a server.
 
 For example, up to dqlite 1.18.1, `INSERT ... RETURNING id` returns its rows without applying the change, and the node
-crashes at the next write. So unless the user gives --unsafe, sessions/sending.py calls `check_statement` first. Its
+crashes at the next write. So unless the user gives --unsafe, sessions/preparing.py calls `check_statement` first. Its
 `kind` is the range of releases that the leader may run, and `kind.may(FLAW)` tells whether one of them has that flaw
 (see releases.py).
 

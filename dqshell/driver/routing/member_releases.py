@@ -7,7 +7,7 @@ returns, and a spare when it is promoted. A member that does not answer may have
 A spare may be away for months, and is sent nothing meanwhile. So its silence alone does not stop a VACUUM.
 
 For example, VACUUM is refused if the leader runs 1.18.3, but a follower runs 1.18.1, which may never make a snapshot
-again after it. sessions/sending.py makes that check. A "kind" is the range of releases that a node may run.
+again after it. sessions/preparing.py makes that check. A "kind" is the range of releases that a node may run.
 """
 
 import logging

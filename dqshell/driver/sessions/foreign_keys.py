@@ -7,9 +7,9 @@ ignores it inside a transaction, in silence:
     BEGIN; PRAGMA foreign_keys=OFF; CREATE TABLE new_authors(...); INSERT INTO new_authors SELECT * FROM authors;
     DROP TABLE authors;   -- would delete all books, so it is refused
 
-sending.py calls this module before each write. A statement is refused only if two things hold: other tables would lose
-rows that the session has not copied, and the session's earlier statements show that those rows should stay. These are
-the cases:
+preparing.py calls this module before each write. A statement is refused only if two things hold: other tables would
+lose rows that the session has not copied, and the session's earlier statements show that those rows should stay. These
+are the cases:
 
     DROP TABLE, DELETE      after a PRAGMA foreign_keys=OFF that this transaction has ignored
     DROP TABLE              of a table whose rows were copied to a successor: a similar table that the session has

@@ -210,10 +210,9 @@ class LargeCommits:
 
     def begin_for_query(self, connection: Connection) -> None:
         """Measure the size before a write with RETURNING, whose request can hold no check. Raises DatabaseError."""
-        if self.are_dangerous:
-            with Unsent(connection):
-                self._measure(connection)
-            self.finish(connection)
+        with Unsent(connection):
+            self._measure(connection)
+        self.finish(connection)
 
     # The commit.
 

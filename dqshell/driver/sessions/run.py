@@ -4,7 +4,10 @@ Every statement has exactly one outcome. A statement that may have been applied 
 was not is run on the next leader, but only if the cluster caused the failure.
 
     Run (this module)   tries one leader after another
-      sending.py        makes one attempt, and knows at each moment how far the statement has come
+      preparing.py      begins each attempt, with the refusals and the questions that must precede the statement
+      send_plan.py      has the rules for how the statement is sent
+      wrapping.py       sends the transaction or the commit token that the plan puts around it
+      sending.py        sends the statement, and knows at each moment how far it has come
       outcome.py        has the rules: what an error means, and whether another attempt is safe
       retry_rule.py     forbids another attempt if the statement may have stopped its node
       settling.py       applies the rules after the last attempt, and brings the session's state up to date
@@ -35,23 +38,30 @@ from ..node.signals import is_from_program, with_outcome
 from ..routing.reply import Result
 from .background import Keeper
 from .binding import BulkWork, bound
+from .creation import Creation
 from .outcome import Retries, kind_of
+from .preparing import Preparation
 from .retry_rule import Attempts
-from .sending import Phase, Sender
+from .send_plan import Phase
+from .sending import Order, Sender
 from .settling import Settlement
 from .state import GIVEN_UP, State
+from .wrapping import send_wrapped
 
 _log = logging.getLogger(__name__)
 
 
 class Run:
-    """One run of the statement that `sender` sends, on the session with this `state`."""
+    """One run of the statement of this `order`, on the session with this `state`."""
 
-    def __init__(self, state: State, keeper: Keeper, sender: Sender) -> None:
+    def __init__(self, state: State, keeper: Keeper, creation: Creation, order: Order) -> None:
         self._state = state
         self._keeper = keeper
-        self._statement = sender.statement
-        self._sender = sender
+        self._statement = order.statement
+        self._order = order
+        self._preparation = Preparation(state, keeper, creation, order)
+        self._sender = Sender(state, order)
+        self._was_sent_ahead = False  # the query was sent along with another, so the next attempt only reads
         self._settlement: Settlement | None = None
         self._attempts = Attempts(state.retry_rule)
 
@@ -115,13 +125,13 @@ class Run:
         connection, sql = self._state.link.connection, self._statement.sql
         if connection is not None and not params and connection.has_sent(sql):
             # This query was checked and sent along with an earlier one. Only its answer is left to read.
-            self._sender.was_sent_ahead = True
+            self._was_sent_ahead = True
             return ()
         return params if isinstance(params, BulkWork) else bound(sql, params)
 
     def _check_connection(self) -> None:
         """Notice a lost connection or transaction before anything is sent."""
-        if self._sender.was_sent_ahead:
+        if self._was_sent_ahead:
             return
         self._state.check()
         if self._state.transaction.is_lost:
@@ -142,7 +152,7 @@ class Run:
             connection = self._connection(is_retry=retries is not None)
             sent = clock.monotonic()
             try:
-                return self._with_later_pages(sender.attempt(connection, params), connection, params)
+                return self._with_later_pages(self._attempt(connection, params), connection, params)
             except DatabaseError as error:
                 self._note_failure(error, connection, params)
                 retries = retries or Retries(state.link.limits, sender.begun)
@@ -159,6 +169,17 @@ class Run:
                 if self._attempts.objection():  # the statement may have stopped its node
                     return self._fail(error, params)
             retries.pause()
+
+    def _attempt(self, connection: Connection, params: Params | BulkWork) -> Result:
+        """Run the statement on this connection. Raises Error."""
+        if self._was_sent_ahead:
+            self._was_sent_ahead = False
+            return self._sender.read_answer(connection)
+        params = self._preparation.values(connection, params)
+        result = self._preparation.run(connection, params) or send_wrapped(self._sender, connection, params)
+        if self._preparation.notice:
+            self._state.link.listener.caveat(self._preparation.notice)
+        return result
 
     def _connection(self, is_retry: bool) -> Connection:
         """The connection to the leader, if the statement may run on it. Raises NoLeader, NotApplied, Refused,
@@ -188,7 +209,7 @@ class Run:
         return connection
 
     def _note_failure(self, error: DatabaseError, connection: Connection, params: Params | BulkWork) -> None:
-        self._state.retry_rule.failed(error, connection, self._statement, params, self._sender.had_changes)
+        self._state.retry_rule.failed(error, connection, self._statement, params, self._order.had_changes)
 
     def _note_end(self, params: Params | BulkWork, rows_changed: int = 0) -> None:
         """Tell the retry rule how long the statement has taken, now that its last row has arrived."""
@@ -208,7 +229,7 @@ class Run:
     def _fail(self, error: DatabaseError, params: Params | BulkWork) -> Result:
         """Raise the error that says what became of the statement. Only a ROLLBACK may have succeeded all the same."""
         # The caller of bulk work must roll back what remains of it. Inside a transaction, executemany does so, too.
-        is_taken_back = isinstance(params, BulkWork) or (self._sender.is_repeated and self._state.transaction.is_open)
+        is_taken_back = isinstance(params, BulkWork) or (self._order.is_repeated and self._state.transaction.is_open)
         verdict = self.settlement.after_error(error, is_taken_back)
         if self._statement.control == ROLLBACK and isinstance(verdict, TransactionLost):
             return self.settlement.in_lost_transaction()
@@ -239,7 +260,7 @@ class Run:
         """
         state, statement = self._state, self._statement
         state.counters.succeeded(statement, result)
-        state.retry_rule.succeeded(statement, params, self._sender.had_changes, state.transaction.has_changes)
+        state.retry_rule.succeeded(statement, params, self._order.had_changes, state.transaction.has_changes)
         if self._sender.unread_rows is None:
             self._note_end(params, result.rows_affected or 0)
         if statement.reads:

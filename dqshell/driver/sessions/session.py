@@ -54,7 +54,7 @@ from .binding import BulkWork
 from .creation import Creation, is_new
 from .idle_timeout import IdleTransaction
 from .run import Run
-from .sending import Sender
+from .sending import Order
 from .state import State
 lazy from .exactly_once.journal import Journal
 lazy from .exactly_once.writes import ExactlyOnce
@@ -150,7 +150,6 @@ class Session:
         self.was_padded = False  # whether free pages were added after the last VACUUM (see padding.py)
         self._process = getpid()
         self._run: Run | None = None  # that of the latest statement, for `in_flight`
-        self._once: ExactlyOnce | None = None  # adds the commit tokens; the setter in the next line makes it
         self.exactly_once = exactly_once
 
     def __enter__(self) -> Session:
@@ -212,7 +211,7 @@ class Session:
     @property
     def exactly_once(self) -> bool:
         """Whether writes carry commit tokens. Setting it inside a transaction raises Refused."""
-        return self._once is not None
+        return self._state.once is not None
 
     @exactly_once.setter
     def exactly_once(self, on: bool) -> None:
@@ -226,15 +225,14 @@ class Session:
     @property
     def tokens(self) -> ExactlyOnce | None:
         """What adds the commit tokens, while they are on. Only for dqshell's own commands."""
-        return self._once
+        return self._state.once
 
     def _begin_once(self, on: bool) -> None:
         """Make the object that adds commit tokens if they are `on`, and otherwise forget it."""
-        self._once = self._state.settle_earlier = None
+        self._state.once = None
         if on and not self.readonly:  # a read-only session has nothing to settle
             journal = self.journal() if self.journal is not None else None
-            self._once = ExactlyOnce(self.database, self._state.link, journal, self._consent)
-            self._state.settle_earlier = self._once.settle_earlier
+            self._state.once = ExactlyOnce(self.database, self._state.link, journal, self._consent)
 
     def elsewhere(self, database: str, servers: Sequence[str] | None = None) -> Session:
         """A session with the same settings on another database, of this or another cluster. Raises as the constructor
@@ -295,7 +293,7 @@ class Session:
     def _end_once(self) -> None:
         """Let the object that adds commit tokens clean up on the server, if the connection still works."""
         self._check_process()
-        once, connection = self._once, self._state.link.connection
+        once, connection = self._state.once, self._state.link.connection
         if once is not None and connection is not None and connection.is_valid():
             once.end(connection, self.transaction)
 
@@ -436,9 +434,9 @@ class Session:
             statement = _without_lock(statement)
         if statement.deletes_database:
             self._check_deletion(is_meant=False)
-        sender = Sender(self._state, self.keeper, self.creation, self._once, statement, behind, is_repeated, meanwhile)
-        sender.with_version = with_version
-        result = self._result_of(sender, params)
+        queries = [query.sql for query in behind] if behind else ()
+        order = Order(statement, self.transaction.has_changes, queries, is_repeated, meanwhile, with_version)
+        result = self._result_of(order, params)
         if statement.verb == "VACUUM":
             self._pad_after_vacuum()
         return result
@@ -453,8 +451,8 @@ class Session:
         except Error as error:
             raise padding.after_vacuum(error) from error.__cause__
 
-    def _result_of(self, sender: Sender, params: Params | Mapping[str, Value] | BulkWork) -> Result:
-        self._run = run = Run(self._state, self.keeper, sender)
+    def _result_of(self, order: Order, params: Params | Mapping[str, Value] | BulkWork) -> Result:
+        self._run = run = Run(self._state, self.keeper, self.creation, order)
         with self.keeper:
             try:
                 return run.result(params)
@@ -506,8 +504,7 @@ class Session:
         """
         self._check_process()
         self._check_deletion(is_meant=True)
-        sender = Sender(self._state, self.keeper, self.creation, self._once, Statement("PRAGMA delete_database"))
-        result = self._result_of(sender, ())
+        result = self._result_of(Order(Statement("PRAGMA delete_database"), had_changes=False), ())
         self.creation.note_deletion()
         return result
 

@@ -45,7 +45,8 @@ from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
 from .outcome import judge
 from .retry_rule import Attempts
-from .sending import Phase, Sender
+from .send_plan import Phase
+from .sending import Sender
 from .state import State
 from .transaction import RUN_AGAIN
 
@@ -61,7 +62,7 @@ class Settlement:
     def __init__(self, state: State, sender: Sender, attempts: Attempts) -> None:
         self._attempts = attempts
         self._state = state
-        self._once = sender.once
+        self._once = state.once
         self._sender = sender
         self._was_run_again = False  # whether the statement was repeated because its token showed it as not applied
 
@@ -73,7 +74,7 @@ class Settlement:
         `is_taken_back` says that the caller will roll back whatever the statement has changed, as a bulk insert does.
         Then the user need not hear of rows that stay, or of a transaction that has ended.
         """
-        state, statement = self._state, self._sender.statement
+        state, statement = self._state, self._sender.order.statement
         # These three describe the transaction as the statement found it.
         verdict = self._judge(error, self._sender.is_committing)
         would_commit = state.transaction.would_commit(statement)
@@ -103,7 +104,7 @@ class Settlement:
             )
             state.drop_if_closed(error)
         if isinstance(verdict, (Busy, NotSupportedError, ProgrammingError)) and not (is_taken_back or verdict.stays):
-            state.transaction.changed_nothing(self._sender.had_changes)
+            state.transaction.changed_nothing(self._sender.order.had_changes)
         if not verdict.survives or isinstance(verdict, TimedOut):
             state.link.take_cause()  # the verdict says why the connection ended, so the next one needs no notice
         return self._with_caution(verdict)
@@ -116,7 +117,7 @@ class Settlement:
         return error.amended(advice=advice, caution=ANSWERS_NOTHING, asks_for_rollback=error.asks_for_rollback)
 
     def _judge(self, error: DatabaseError, commits: bool) -> DatabaseError:
-        verdict = judge(error, self._sender.statement, self._state.transaction, commits)
+        verdict = judge(error, self._sender.order.statement, self._state.transaction, commits)
         # The advice of the classes has the right steps, but knows neither the node nor the database.
         if isinstance(verdict, OutcomeUnknown) and not verdict.has_own_advice:
             return verdict.amended(advice=self._how_to_find_out(verdict.node, verdict.may_still_arrive))
@@ -127,7 +128,7 @@ class Settlement:
         by_restart = needs_restart(link.members, link.kind)
         # A transfer can block a node that is still running the statement. That is no concern for a COMMIT, which is
         # short. And a COMMIT that was lost leaves the lock held, so no test write would succeed without a transfer.
-        transfer_may_block = not self._sender.statement.control and link.kind.may(WAITS_FOR_STATEMENTS)
+        transfer_may_block = not self._sender.order.statement.control and link.kind.may(WAITS_FOR_STATEMENTS)
         return how_to_find_out(may_arrive, link.database, node, by_restart, transfer_may_block, despite_lock(link.kind))
 
     def _after_busy(self, verdict: Busy) -> Busy:
@@ -175,7 +176,7 @@ class Settlement:
     def in_lost_transaction(self) -> Result:
         """Answer a statement that comes after its transaction was lost. Only ROLLBACK succeeds; it and COMMIT end that
         state."""
-        state, statement = self._state, self._sender.statement
+        state, statement = self._state, self._sender.order.statement
         if statement.control == ROLLBACK:
             state.transaction.ended()
             return Result(state.link.address)
@@ -220,8 +221,8 @@ class Settlement:
         sender.phase = Phase.UNSENT
         self._attempts.check(not_applied)
         state.link.listener.notice(
-            f"{cause}. dqshell has settled the in-doubt {sender.statement.verb}: it was not applied, so dqshell runs "
-            "it again"
+            f"{cause}. dqshell has settled the in-doubt {sender.order.statement.verb}: it was not applied, so dqshell "
+            "runs it again"
         )
         _log.info("retrying the statement: its commit token proves that it was not applied")
         self._was_run_again = True
@@ -247,7 +248,7 @@ class Settlement:
 
     def after_interrupt(self, phase: Phase) -> Error:
         """The outcome after Ctrl-C in this phase."""
-        state, sql = self._state, self._sender.statement.sql
+        state, sql = self._state, self._sender.order.statement.sql
         node = state.link.address
         # Stop waiting for a commit that is in doubt. Without such a commit, there is no advice.
         advice = self._once.postpone() if self._once is not None else None

@@ -10,7 +10,6 @@ leader. Asking them is called a "vote" here, although it is no election (see rou
 """
 
 import logging
-from collections.abc import Callable
 from functools import partial
 
 from ...errors.classes import Cancelled, DatabaseError, NotLeader, NotSent
@@ -32,6 +31,7 @@ from .large_loads import Load
 from .retry_rule import RetryRule
 from .temporary import TemporaryObjects
 from .transaction import Transaction
+lazy from .exactly_once.writes import ExactlyOnce
 
 _log = logging.getLogger(__name__)
 
@@ -71,8 +71,8 @@ class State:
         reads        the reads that are not confirmed yet; only their own connection can confirm them
 
     `declared` knows which values the server converts, and `commits` watches large commits. `unsafe`: do not check
-    whether a statement crashes the server. `settle_earlier` settles in-doubt transactions on each new
-    connection. `retry_rule` and `load` decide whether work may go on after its node has failed.
+    whether a statement crashes the server. `once` has the commit tokens, and is None without
+    exactly_once. `retry_rule` and `load` decide whether work may go on after its node has failed.
 
     `link.is_bare` means that no database is open on the connection yet, because opening would create it. `link.delay`
     is about the time of a round trip.
@@ -93,7 +93,7 @@ class State:
         self.rows: Rows | None = None
         self.has_written = False  # on this connection
         self.commit_count = 0  # on all connections
-        self.settle_earlier: Callable[[Connection], object] | None = None
+        self.once: ExactlyOnce | None = None
 
     def check(self) -> None:
         """Drop a dead connection.
@@ -170,8 +170,8 @@ class State:
         self.commits.connected(connection)
         self.load.connected()
         self.transaction.connected()
-        if self.settle_earlier is not None:
-            self.settle_earlier(connection)
+        if self.once is not None:
+            self.once.settle_earlier(connection)
         return connection
 
     def confirm_leader(self, since: float) -> bool:

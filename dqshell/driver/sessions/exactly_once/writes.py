@@ -1,8 +1,8 @@
-"""Add transactions and commit tokens to a session's writes, so that each is applied exactly once.
+"""Keep the commit tokens of a session's writes, so that each is applied exactly once.
 
 If the answer to a COMMIT is lost, the client cannot tell whether the transaction was applied. So with exactly_once,
 each transaction also writes its number, the commit token, into the session's row of the table dqshell_sessions (see
-token.py). sending.py hands the statements that commit to this module, which sends:
+token.py). wrapping.py gets the tokens from this module, and sends:
 
     for a single INSERT    BEGIN IMMEDIATE; (write the token); INSERT ...; COMMIT
     for the user's COMMIT  (write the token); COMMIT
@@ -18,16 +18,14 @@ session's row exists and the number is not taken. `_session` is the random id of
 import logging
 import os
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from functools import partial
-from typing import Protocol
 
 from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
 from ....errors.classes import Cancelled
-from ....sqltext.pragmas import WRITING_PRAGMAS
 from ....sqltext.statement import ROLLBACK, Statement
-from ....sqltext.tokens import has_open_comment
-from ....wire.values import Params, Value
+from ....wire.values import Value
 from ...node.connection import Connection, Unsent
 from ...quirks.write_lock import write_when_unlocked
 from ...routing.link import Link
@@ -40,14 +38,6 @@ from .token import ADVANCE_FAILED_CODE, CREATE, TABLE, TABLE_EXISTS, CommitToken
 
 _log = logging.getLogger(__name__)
 
-
-class Send(Protocol):
-    """Sends the statement, with more SQL before it, and perhaps a COMMIT after it, in the same request."""
-
-    def __call__(self, before: str = "", *, then_commit: bool = False) -> Result: ...
-
-
-_NON_TRANSACTIONAL_VERBS = ("DETACH", "VACUUM")  # SQLite cannot run them inside a transaction
 _CLOSING_STATEMENT_SECONDS = 1.0  # seconds for a session's last statement, which delays the user's exit
 
 
@@ -76,126 +66,39 @@ class ExactlyOnce:
 
     # While a statement runs.
 
-    def concerns(self, statement: Statement, transaction: Transaction) -> bool:
-        """Whether the statement must be sent with `run`.
+    def next_token(self) -> str:
+        """The SQL that writes the next token. Each call uses up a number."""
+        self._number += 1
+        return self._token.advance
 
-        That is a COMMIT of a transaction that may have written, and outside of a transaction any write. BEGIN and
-        SAVEPOINT also count, so that the session gets its row before the transaction begins.
-        """
-        if transaction.is_open:
-            return transaction.would_commit(statement) and transaction.may_have_written
-        if statement.control:
-            return statement.may_begin
-        if statement.verb == "VACUUM":
-            self._link.listener.notice("VACUUM cannot be part of a transaction: exactly_once does not cover it")
-        if statement.pragma is not None:
-            return not statement.reads and statement.pragma[0] in WRITING_PRAGMAS
-        return not statement.reads and not statement.is_local and statement.verb not in _NON_TRANSACTIONAL_VERBS
+    @property
+    def _token(self) -> CommitToken:
+        return CommitToken(self._session, self._number)
 
-    def run(
-        self,
-        connection: Connection,
-        statement: Statement,
-        params: Params,
-        transaction: Transaction,
-        send: Send,
-        commit: Callable[[], None],
-        goes_alone: bool,
-    ) -> Result:
-        """Send the statement, with the transaction and token that it needs.
+    def begin(self, connection: Connection) -> None:
+        """Begin a transaction, and write the next token. Raises NotSent, Busy."""
+        self._exec(connection, f"BEGIN IMMEDIATE; {self.next_token()}")
 
-        `goes_alone`: the statement needs a request of its own, so that its rows can be counted. `commit` sends a COMMIT
-        by itself.
+    def has_written_token(self, connection: Connection) -> bool:
+        return not self._has_rows(connection, self._token.is_free)
 
-        After an error nothing was applied, unless the transaction is `in_doubt`.
-        """
-        self._prepare(connection, transaction)
-        if transaction.is_open:
-            return self._commit_open(connection, statement, send)
-        if statement.control:
-            return send()
-        try:
-            return self._send_wrapped(connection, statement, params, send, commit, goes_alone)
-        except Error as error:
-            if self.in_doubt is None:
-                self._undo(connection)
-                if self._has_no_row(error, connection):
-                    raise self._without_row(connection) from None
-            raise
-
-    def _send_wrapped(
-        self,
-        connection: Connection,
-        statement: Statement,
-        params: Params,
-        send: Send,
-        commit: Callable[[], None],
-        goes_alone: bool,
-    ) -> Result:
-        """Run the statement in its own transaction. The token comes first, so that changes() reports the statement.
-
-        BEGIN, the token, the statement and COMMIT share as few requests as possible. If one statement of a request
-        fails, those after it are not run. The parameters of a request go to its first statement, so a statement with
-        parameters must begin a new request. An unclosed comment would swallow a COMMIT that follows it.
-        """
-        if not (goes_alone or statement.yields_rows or has_open_comment(statement.sql)):
-            try:
-                if not params:
-                    return self._commit(statement, partial(send, f"{self._begin()}; ", then_commit=True))
-                self._exec(connection, self._begin())
-                return self._commit(statement, partial(send, then_commit=True))
-            except ProgrammingError:  # run the statement alone, to get an error message without our additions
-                self._undo(connection)
-        self._exec(connection, self._begin())
-        result = send()  # reads all rows, because nothing may be shown before it is applied
-
-        def committed() -> Result:
-            commit()
-            return result
-
-        return self._commit(statement, committed, result)
-
-    def _begin(self) -> str:
-        """The SQL that begins a transaction and writes the next token. Each call uses up a number."""
-        return f"BEGIN IMMEDIATE; {self._next().advance}"
-
-    def _commit_open(self, connection: Connection, statement: Statement, send: Send) -> Result:
-        """Commit the user's transaction with a token. A failure of the token ends the transaction.
-
-        Busy is an exception. If writing the token gets Busy, another client has the write lock. So this transaction has
-        written nothing, and is committed without a token. But if the token's number is taken, the token was written,
-        and the Busy has come from the COMMIT. Then it is raised.
-        """
-        try:
-            return self._commit(statement, partial(send, f"{self._next().advance}; "), Result(connection.address))
-        except Busy:
-            if not self._has_rows(connection, CommitToken(self._session, self._number).is_free):
-                raise
-            return send()
-        except DatabaseError as error:
-            if self.in_doubt is None and self._has_no_row(error, connection):
-                connection.close()
-                raise self._without_row(connection) from None
-            raise
-
-    def _commit(self, statement: Statement, send: Callable[[], Result], result: Result | None = None) -> Result:
-        """Send a COMMIT. `result`: the statement's result, if it is already known."""
+    @contextmanager
+    def committing(self, statement: Statement, result: Result | None = None) -> Iterator[None]:
+        """Around the request with the COMMIT. `result`: the statement's result, if it is already known."""
         members = [(member.id, member.address) for member in self._link.members]
-        token = CommitToken(self._session, self._number)
-        self.in_doubt = Doubt(token, statement.sql, self._database, self._link.addresses, members)
+        self.in_doubt = Doubt(self._token, statement.sql, self._database, self._link.addresses, members)
         self._result = result
         self._lacks_row_count = result is None and statement.changes_rows
-        _log.debug("committing with the token %r", token)
+        _log.debug("committing with the token %r", self._token)
         try:
-            answer = send()
+            yield
         except Error as error:
             if not isinstance(error, (OutcomeUnknown, TimedOut)):
                 self.in_doubt = None
             raise
         self.in_doubt = None
-        return answer
 
-    def _prepare(self, connection: Connection, transaction: Transaction) -> None:
+    def prepare(self, connection: Connection, transaction: Transaction) -> None:
         """Create the table and the session's row if necessary. Raises NotSent, Busy, Refused.
 
         Normally this runs before the user's transaction begins. It runs inside it only if that transaction began before
@@ -225,26 +128,21 @@ class ExactlyOnce:
             _log.info("creating the table %s for commit tokens", TABLE)
             self._exec(connection, self.create)
 
-    def _next(self) -> CommitToken:
-        self._number += 1
-        return CommitToken(self._session, self._number)
-
-    def _has_no_row(self, error: Error, connection: Connection) -> bool:
-        """Whether a token failed because the table or the session's row was removed or changed."""
+    def check_row(self, connection: Connection, error: Error, transaction: Transaction) -> None:
+        """Raise NotApplied if a token has failed with this error because the table or the session's row was removed or
+        changed. That ends the user's transaction."""
         if connection.closed or not (isinstance(error, ProgrammingError) or error.code == ADVANCE_FAILED_CODE):
-            return False
+            return
         # A token that has succeeded has taken its number. So the row is checked only if the token itself has failed,
         # and otherwise just the table.
-        is_there = (
-            CommitToken(self._session, self._number).is_free if error.code == ADVANCE_FAILED_CODE else TABLE_EXISTS
-        )
-        return not self._has_rows(connection, is_there)
-
-    def _without_row(self, connection: Connection) -> NotApplied:
+        if self._has_rows(connection, self._token.is_free if error.code == ADVANCE_FAILED_CODE else TABLE_EXISTS):
+            return
+        if transaction.is_open:
+            connection.close()
         self._session = ""
-        return NotApplied(f"the session's row was removed or changed in {TABLE}", node=connection.address)
+        raise NotApplied(f"the session's row was removed or changed in {TABLE}", node=connection.address) from None
 
-    def _undo(self, connection: Connection) -> None:
+    def undo(self, connection: Connection) -> None:
         """End the transaction around a failed statement, if it is still open."""
         if connection.closed:
             return
