@@ -18,7 +18,7 @@ Unless the caller has a transaction, each of these methods calls the next:
     flush     nothing
     _settle   BadRow                    halves a very large batch, or calls `_commit` carefully for a few packs each
     _commit   BadRow, only if careful   calls itself for each half of the rows, through `_commit_halves`
-              TransactionLost           sends the same batch again
+    _insist   TransactionLost           sends the same batch again
     _attempt  the COMMIT's violation    raises BadRow; for a table that refers to itself, it first tries once more
 
 A batch that was rolled back is never counted. `_account_for` counts the others, and reports their bad rows.
@@ -138,14 +138,19 @@ class Bulk:
     def check(self) -> None:
         """Compile the statement without running it, to find errors that affect all rows. Raises Error."""
         for sql, parameters in self._insert.samples():
-            attempts = Attempts(self._session.retry_rule, is_short=True)  # EXPLAIN runs nothing
-            attempts.repeat(partial(self._explain, sql, [None] * parameters), after=ReadCutOff)
+            self._explain(sql, [None] * parameters)
 
     def _explain(self, sql: str, params: Row) -> None:
-        try:
-            self._session.run(f"EXPLAIN {sql}", params).fetchall()
-        except ProgrammingError as error:
-            if error.code != _SQLITE_ROW:  # 1.18.1 answers every EXPLAIN of a write like this, after compiling it
+        attempts = Attempts(self._session.retry_rule, is_short=True)  # EXPLAIN runs nothing
+        while True:
+            try:
+                self._session.run(f"EXPLAIN {sql}", params).fetchall()
+                return
+            except ReadCutOff as error:
+                attempts.failed(error)
+            except ProgrammingError as error:
+                if error.code == _SQLITE_ROW:  # 1.18.1 answers every EXPLAIN of a write like this, after compiling it
+                    return
                 raise
 
     def add(self, row: Row, origin: object = None) -> None:
@@ -235,7 +240,7 @@ class Bulk:
         """
         batch = self._batch(packs)
         try:
-            Attempts(self._session.retry_rule).repeat(partial(self._attempt, batch, careful), after=TransactionLost)
+            self._insist(batch, careful)
         except OutcomeUnknown:
             self.doubtful = self._settled_rows(batch)
             # Report the bad rows although the batch may have to be repeated: twice is better than never.
@@ -294,6 +299,15 @@ class Bulk:
                 self.fell_short = batch.fell_short
                 raise rejected.error
             self._reject(rejected)
+
+    def _insist(self, batch: Batch, careful: bool) -> None:
+        """Repeat the attempt after a failover, as long as that is safe. Raises Error, BadRow."""
+        attempts = Attempts(self._session.retry_rule)
+        while True:
+            try:
+                return self._attempt(batch, careful)
+            except TransactionLost as error:
+                attempts.failed(error)
 
     def _attempt(self, batch: Batch, careful: bool) -> None:
         """Insert the batch in one transaction, and count its rows. Raises Error, BadRow.

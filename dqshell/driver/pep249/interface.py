@@ -77,7 +77,11 @@ def run_transaction[T](connection: DatabaseConnection, function: Callable[[Datab
         raise ProgrammingError("a transaction is open already; commit it or roll it back first")
     attempts = Attempts(connection.session.retry_rule)
     with connection.session.load.running():
-        return attempts.repeat(lambda: _attempt(connection, function), after=NotApplied)
+        while True:
+            try:
+                return _attempt(connection, function)
+            except NotApplied as error:
+                attempts.failed(error)
 
 
 def _attempt[T](connection: DatabaseConnection, function: Callable[[DatabaseConnection], T]) -> T:

@@ -24,7 +24,7 @@ is only held back until the cluster can afford another failure (see large_loads.
 """
 
 import logging
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -330,19 +330,10 @@ class Attempts:
         self._earlier = rule.suspect  # a suspect from before this work, which does not count against it
         self._failures = self._deaths = 0  # all failed attempts, and those that got no answer from the node
 
-    def repeat[T](self, attempt: Callable[[], T], after: type[Error]) -> T:
-        """Call `attempt`, and again after each error of this class that has applied nothing, while that is safe."""
-        while True:
-            try:
-                return attempt()
-            except after as error:
-                if error.outcome is not Outcome.NOT_APPLIED:
-                    raise
-                self.failed(error)
-                _log.info("the work was not applied (%s), and is run again", error.for_log)
-
     def failed(self, error: Error) -> None:
-        """An attempt was certainly not applied. Returns when the next one may begin, and otherwise raises the error."""
+        """An attempt has failed. Returns when the next one may begin, and otherwise raises the error."""
+        if error.outcome is not Outcome.NOT_APPLIED:
+            raise error
         self._failures += 1
         if error.code is None:  # the node did not answer
             self._deaths += 1
@@ -350,6 +341,7 @@ class Attempts:
             raise error
         self.check(error)
         clock.sleep(0.02 * self._failures)
+        _log.info("the work was not applied (%s), and is run again", error.for_log)
 
     def check(self, error: Error) -> None:
         """Raise the error, with the reason in its advice, if the work may have stopped a node. Raises NoLeader."""

@@ -34,9 +34,10 @@ def keeping_copies_safe(session: Session) -> Iterator[None]:
 def change_schema(session: Session, sql: str) -> None:
     """Run one statement: in the open transaction, or in one that is repeated once if it is lost. Raises Error."""
     attempts = Attempts(session.retry_rule, most=1 if session.transaction.in_progress else 2)
-    attempts.repeat(lambda: _change(session, sql), after=TransactionLost)
-
-
-def _change(session: Session, sql: str) -> None:
-    with session.atomic(write=True), keeping_copies_safe(session):
-        session.run(sql)
+    while True:
+        try:
+            with session.atomic(write=True), keeping_copies_safe(session):
+                session.run(sql)
+            return
+        except TransactionLost as error:
+            attempts.failed(error)
