@@ -118,7 +118,7 @@ def _no_object_in_a_message(_messages_with_objects: list[str]) -> Iterator[None]
 @pytest.fixture(autouse=True)
 def _no_query_of_an_earlier_test() -> None:
     """While a process discards the result of an interrupted query, its commands leave out the quorum check."""
-    from dqshell.driver.node import cut_results
+    from dqshell.driver.quirks import cut_results
 
     cut_results._unfinished.clear()
 

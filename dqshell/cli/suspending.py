@@ -23,7 +23,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 lazy from subprocess import Popen
 
-from ..driver.node.cut_results import is_discarding
+from ..driver.quirks.cut_results import is_discarding
 from ..driver.sessions.background import Keeper, blocks_writers, readers
 from ..errors.classes import Cancelled, reason_of
 from ..system import clock, interrupts

@@ -27,7 +27,7 @@ from prompt_toolkit.output import Output
 
 from ..commands.framework.call import Quit
 from ..commands.prompt.queries import last_statement
-from ..driver.node.cut_results import harmless_end
+from ..driver.quirks.cut_results import harmless_end
 from ..driver.routing.database_names import which_databases
 from ..driver.sessions.background import finish_all
 from ..errors.classes import Cancelled

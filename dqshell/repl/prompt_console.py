@@ -13,9 +13,9 @@ from contextlib import suppress
 from typing import Any
 
 from ..config.setting_keys import FLAG
-from ..driver.node.advice import KEEP_THE_LEADER
-from ..driver.node.cut_results import is_discarding
+from ..driver.quirks.cut_results import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
+from ..driver.quirks.restart_marker import KEEP_THE_LEADER
 from ..driver.sessions.further_rows import MeasuredDelete
 from ..errors import Abandoned, Error, Interrupted
 from ..errors.facts import Effect

@@ -14,8 +14,8 @@ from contextlib import suppress
 
 from ..driver import Session
 from ..driver.node.crashes import with_one_more_leader
+from ..driver.quirks.shrinking import keeping_copies_safe
 from ..driver.sessions.exactly_once.token import CREATE_FOR_LOAD, TABLE, TABLE_EXISTS, TABLE_IS_OF_LOAD, end_session
-from ..driver.sessions.schema_changes import change_schema
 from ..errors import Error, Interrupted, NodeUnreachable, NoLeader, Outcome
 from ..errors.classes import Cancelled
 from ..sqltext.statement import Statement
@@ -35,7 +35,8 @@ def drop_if_empty(session: Session, table: str) -> bool:
         if ask(session, f"SELECT 1 FROM {table} LIMIT 1"):
             block.discard()
             return False
-        change_schema(session, f"DROP TABLE {table}")
+        with session.atomic(write=True), keeping_copies_safe(session):
+            session.run(f"DROP TABLE {table}")
     return True
 
 

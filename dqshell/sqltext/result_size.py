@@ -1,7 +1,7 @@
 """Tell from the text of a query whether its result is certainly small, or may have no end.
 
 A server sends a large result in several frames. If the connection closes in between, the result is cut, and on some
-releases the query stays open on the node. driver/node/cut_results.py prevents that by reading the rest first. It uses
+releases the query stays open on the node. driver/quirks/cut_results.py prevents that by reading the rest first. It uses
 these checks to judge the risk of a query:
 
     SELECT 1                    ends_at_once: it reads nothing

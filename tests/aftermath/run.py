@@ -12,7 +12,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 from dqshell.config.sandbox_file import SandboxNode
-from dqshell.driver.node.restart_marker import split_weight
+from dqshell.driver.quirks.restart_marker import split_weight
 from dqshell.errors.classes import SandboxError
 from dqshell.sandbox import processes
 from dqshell.sandbox.local import Sandbox

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from dqshell.driver import Connection, Limits, Session
+from dqshell.driver.quirks import lost_commits
 from dqshell.driver.quirks.releases import REFUSES_CHECKING_ALTER
-from dqshell.driver.sessions import large_commits
 from dqshell.errors import Busy, Error, IntegrityError, ProgrammingError
 from dqshell.sandbox.local import Sandbox
 from tests.aftermath.check import check, newest_snapshot, on_leader
@@ -52,14 +52,14 @@ class Accident:
     @contextmanager
     def before_the_commit(self, accident: Callable[[], None]) -> Iterator[None]:
         """The accident happens just before the request that really commits, or vacuums."""
-        send = large_commits.LargeCommits._send
+        send = lost_commits.LargeCommits._send
 
-        def send_after_accident(commits: large_commits.LargeCommits, *arguments: object) -> object:
+        def send_after_accident(commits: lost_commits.LargeCommits, *arguments: object) -> object:
             accident()
             return send(commits, *arguments)
 
         with self._patch.context() as patch:
-            patch.setattr(large_commits.LargeCommits, "_send", send_after_accident)
+            patch.setattr(lost_commits.LargeCommits, "_send", send_after_accident)
             yield
 
     def lose(self, statements: list[str], accident: Callable[[], None] | None = None) -> None:
@@ -192,17 +192,17 @@ def test_after_a_snapshot_compare_shows_that_a_restart_was_not_enough(accident: 
 def test_a_commit_that_a_failed_transfer_refuses_is_not_repeated_on_that_node(
     accident: Accident, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster, send = accident.cluster, large_commits.LargeCommits._send
+    cluster, send = accident.cluster, lost_commits.LargeCommits._send
     cluster.kill(accident.others[0])
 
-    def send_during_a_transfer(commits: large_commits.LargeCommits, *arguments: object) -> object:
+    def send_during_a_transfer(commits: lost_commits.LargeCommits, *arguments: object) -> object:
         with Client(cluster, accident.node) as client:
             client.send(TRANSFER, cluster.nodes[accident.others[0] - 1].id)
             with Client(cluster, accident.node) as later:
                 later.leader()  # by its answer, the transfer has begun
             return send(commits, *arguments)
 
-    monkeypatch.setattr(large_commits.LargeCommits, "_send", send_during_a_transfer)
+    monkeypatch.setattr(lost_commits.LargeCommits, "_send", send_during_a_transfer)
     done = within("-s", accident.servers, "d", "UPDATE t SET v = v + 2")
     assert (done.code, done.stderr) == (7, Facts("not applied", "dqshell transfer", f"Restart {accident.node}"))
     cluster.start(accident.others[0])
@@ -268,7 +268,7 @@ def test_only_the_transaction_itself_makes_its_commit_large(
         ["BEGIN", "SELECT count(*) FROM t", insert, "COMMIT"],
         ["SAVEPOINT a", insert, "RELEASE a"],
     ]
-    caplog.set_level("DEBUG", large_commits.__name__)
+    caplog.set_level("DEBUG", lost_commits.__name__)
     with (
         Session(cluster.addresses, database, create=True) as other,
         Session(cluster.addresses, database, exactly_once=exactly_once) as session,

@@ -12,7 +12,6 @@ import pytest
 
 from dqshell.driver import VOTER, Connection, Session
 from dqshell.driver.node.exchange import Exchange
-from dqshell.driver.sessions import padding
 from dqshell.errors.classes import Cancelled
 from dqshell.errors.server_codes import from_failure
 from dqshell.node_data.copying import dump, followers
@@ -95,7 +94,7 @@ def shrink(cluster: Sandbox, database: str, rows: int = 300) -> None:
 
 def pad(cluster: Sandbox, database: str) -> None:
     with Session(cluster.addresses, database) as session:
-        assert padding.pad(session)
+        assert session.pad()
 
 
 def follower(cluster: Sandbox) -> str:

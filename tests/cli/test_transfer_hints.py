@@ -5,7 +5,7 @@ On later releases, a transfer that is to end a transaction needs --unsafe, becau
 
 import pytest
 
-from dqshell.driver.node.restart_marker import RestartMark, set_mark
+from dqshell.driver.quirks.restart_marker import RestartMark, set_mark
 from dqshell.errors import Busy, OutcomeUnknown
 from tests.driver.simulated import CTRL_C, N1, NEWEST, V1_18_1, V1_18_2
 from tests.facts import Facts

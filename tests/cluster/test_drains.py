@@ -9,7 +9,7 @@ from dqshell.cluster.status import drain_marker
 from dqshell.cluster.status.drain_marker import DrainMarker, read_marker
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT, Member
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection
-from dqshell.driver.node.restart_marker import RestartMark, set_mark, set_weight, split_weight
+from dqshell.driver.quirks.restart_marker import RestartMark, set_mark, set_weight, split_weight
 from dqshell.errors import ConfigurationError
 from dqshell.sandbox.local import Sandbox
 

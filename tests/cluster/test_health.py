@@ -10,7 +10,7 @@ from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.health_findings import HealthFindings
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.driver import SPARE, STANDBY, VOTER, ServerInfo
-from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.driver.quirks.restart_marker import RestartMark
 from dqshell.driver.routing.advice.absent import NotAwaited
 from dqshell.driver.routing.advice.finding import Finding
 from dqshell.driver.transport.dial import NotAccepted, NotConnected

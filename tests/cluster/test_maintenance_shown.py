@@ -9,7 +9,7 @@ from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Connection, Network
-from dqshell.driver.node.restart_marker import RestartMark, set_mark
+from dqshell.driver.quirks.restart_marker import RestartMark, set_mark
 from dqshell.monitoring.node_table import show_nodes
 from dqshell.system.environment import Environment
 from tests.cli.program import within

@@ -12,7 +12,7 @@ from dqshell.cluster.status.health import Health
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.restart_advice import advise_restart
 from dqshell.driver import SPARE, STANDBY, VOTER
-from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.driver.quirks.restart_marker import RestartMark
 from tests.cluster.views import Cluster, voters
 from tests.config import machines
 from tests.driver.simulated import NEWEST, V1_18_2

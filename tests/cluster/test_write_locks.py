@@ -12,7 +12,7 @@ from unittest.mock import patch
 import pytest
 
 from dqshell.driver import SPARE, Connection
-from dqshell.driver.node.restart_marker import RestartMark, set_mark
+from dqshell.driver.quirks.restart_marker import RestartMark, set_mark
 from dqshell.errors.classes import Cancelled
 from tests.aftermath.client import ASSIGN, BUSY, EXEC_SQL, Failure
 from tests.cluster.reboots import term_of

@@ -418,6 +418,6 @@ def sim(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[SimulatedCl
         cluster.clock.install(monkeypatch)
         # The watcher looks at real intervals, so it would act by chance. The fixture `threads` has one that does not.
         monkeypatch.setattr("dqshell.driver.sessions.background._watcher.add", lambda *_, **__: None)
-        monkeypatch.setattr("dqshell.driver.routing.lost_locks._of_this_process", {})
+        monkeypatch.setattr("dqshell.driver.quirks.lost_locks._of_this_process", {})
         monkeypatch.setattr("dqshell.driver.routing.cluster_cache._unwritten", defaultdict(list))
         yield cluster

@@ -10,8 +10,8 @@ import pytest
 
 from dqshell import driver
 from dqshell.driver import Limits, Session
-from dqshell.driver.node.cut_results import _Rest
 from dqshell.driver.pep249.connection import DatabaseConnection
+from dqshell.driver.quirks.cut_results import _Rest
 from dqshell.errors.classes import Cancelled, Interrupted, TimedOut, TransactionLost
 from dqshell.sandbox.local import Sandbox
 from tests.conftest import ClusterFactory

@@ -6,7 +6,7 @@ import pytest
 
 from dqshell import driver
 from dqshell.driver import Connection, Session
-from dqshell.driver.sessions import padding
+from dqshell.driver.quirks import shrinking
 from dqshell.errors import Error, NotApplied, Outcome
 from dqshell.errors.classes import ConnectionLost
 from tests.aftermath.check import cluster_in_memory, on_leader
@@ -102,9 +102,9 @@ def test_a_table_with_the_name_of_the_padding_keeps_its_rows(cluster, database, 
 
 
 def test_if_the_padding_fails_the_vacuum_is_reported_as_applied(cluster, database, session, monkeypatch):
-    pad = padding.pad
+    pad = shrinking.pad
     with Client(cluster, cluster.addresses[leader_of(cluster) - 1], database) as other:
-        monkeypatch.setattr(padding, "pad", lambda session: other.execute("BEGIN IMMEDIATE") or pad(session))
+        monkeypatch.setattr(shrinking, "pad", lambda session: other.execute("BEGIN IMMEDIATE") or pad(session))
         session.limits.busy = session.limits.wait = 0.1
         with pytest.raises(Error) as caught:
             session.run("VACUUM")

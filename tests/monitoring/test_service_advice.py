@@ -6,7 +6,7 @@ import pytest
 
 from dqshell import applications
 from dqshell.cluster.status.health import Health
-from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.driver.quirks.restart_marker import RestartMark
 from dqshell.node_data.places import disk
 from tests.cli.program import within
 from tests.cluster.views import voters

@@ -7,7 +7,6 @@ transfer, and moves the leadership on if so.
 from collections.abc import Sequence
 
 from ...driver import Connection, Listener, Network
-from ...driver.node.restart_marker import RestartMark, set_mark
 from ...driver.quirks.releases import (
     HANGS_ON_CUT_RESULTS,
     KEEPS_TRANSACTIONS,
@@ -15,6 +14,7 @@ from ...driver.quirks.releases import (
     identify,
     is_harmed_by_transfers,
 )
+from ...driver.quirks.restart_marker import RestartMark, set_mark
 from ...driver.routing.kept_connections import borrow
 from ...errors.classes import Busy, ConnectionDropped, ConnectionLost, DatabaseError, NoAnswer, NodeUnreachable
 from .write_locks import data_version, try_lock

@@ -19,7 +19,7 @@ import logging
 from collections.abc import Mapping, Sequence
 
 from ...driver import SPARE, VOTER
-from ...driver.node.restart_marker import set_weight
+from ...driver.quirks.restart_marker import set_weight
 from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError, Error, Interrupted
 from ...errors.facts import NOTHING_CHANGED

@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from copy import copy
 
 from ...driver import SPARE, Connection, Listener
-from ...driver.node.restart_marker import set_weight
+from ...driver.quirks.restart_marker import set_weight
 from ...driver.routing.advice.absent import Presence
 from ...driver.routing.countdown import Countdown
 from ...driver.routing.kept_connections import borrow

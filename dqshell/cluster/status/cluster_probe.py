@@ -19,8 +19,8 @@ from functools import cache, partial
 from time import time
 
 from ...driver import Connection, Listener, Network
-from ...driver.node.restart_marker import split_weight
 from ...driver.quirks.releases import QUESTIONS, identify
+from ...driver.quirks.restart_marker import split_weight
 from ...driver.routing.advice.absent import NotAwaited, Replaced
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.known_cluster import Census, KnownCluster, believed

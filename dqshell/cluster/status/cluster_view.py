@@ -18,8 +18,8 @@ from dataclasses import dataclass
 from errno import ECONNREFUSED
 from math import inf
 
-from ...driver.node.restart_marker import KEEPS_A_QUERY, RestartMark
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
+from ...driver.quirks.restart_marker import KEEPS_A_QUERY, RestartMark
 from ...driver.routing.advice.absent import Absent, Presence, Replaced, answer_in, presence_after
 from ...driver.routing.advice.next_steps import no_leader_error
 from ...driver.routing.advice.outage import Outage
@@ -61,7 +61,7 @@ class Node(NodeReply):
     temporary_spare   the id of a roll call's spare, which its list of members leaves out; None if the node lists none
     is_stranger       that list is not of the cluster that is meant (see driver/routing/known_cluster.py)
     certificate_days  how long its certificate is valid; None without one
-    restart_mark      why it must be restarted, if a client has noted that on it (see driver/node/restart_marker.py)
+    restart_mark      why it must be restarted, if a client has noted that on it (see driver/quirks/restart_marker.py)
     application_state
                       what the application's tables say about it; None if they were not read, or do not list it
     drain_marker      who has drained it and when; None if nobody has since its last start

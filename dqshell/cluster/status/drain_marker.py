@@ -22,7 +22,7 @@ from string import ascii_lowercase
 from time import time
 
 from ...driver import Connection
-from ...driver.node.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, split_weight
+from ...driver.quirks.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, split_weight
 from ...wording import ago
 
 _TRUNCATION_MARK = "*"  # stands for the part of a name that does not fit

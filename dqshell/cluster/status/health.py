@@ -25,8 +25,8 @@ from dataclasses import replace
 
 from ... import temporary_spare
 from ...driver import STANDBY, VOTER
-from ...driver.node.restart_marker import RestartMark, how_to_mend
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS
+from ...driver.quirks.restart_marker import RestartMark, how_to_mend
 from ...driver.routing.advice.absent import Presence, run_health_on
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose

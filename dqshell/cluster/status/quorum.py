@@ -17,7 +17,7 @@ from math import inf
 from typing import Any
 
 from ...driver import VOTER
-from ...driver.node import restart_marker
+from ...driver.quirks import restart_marker
 from ...driver.routing.advice.absent import Presence
 from ...wording import counted, listed, plural
 from .drain_marker import DrainMarker

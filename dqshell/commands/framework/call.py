@@ -24,9 +24,9 @@ from ...config import settings
 from ...config.setting_keys import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
 from ...driver import Limits
+from ...driver.quirks.lost_locks import LostLocks
 from ...driver.routing.cluster_cache import Databases, Remembered
 from ...driver.routing.from_settings import application_of, credentials, idle_limit, network_of, select, usable
-from ...driver.routing.lost_locks import LostLocks
 from ...driver.routing.network import SILENCE
 from ...errors import ConfigurationError, Error, InterfaceError, Refused
 from ...errors.classes import Cancelled

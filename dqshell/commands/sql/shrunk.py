@@ -11,9 +11,8 @@ from ...cluster.status.poller import ClusterPoller
 from ...cluster.status.target import Target
 from ...driver import SPARE, Session
 from ...driver.quirks.releases import CRASHES_ON_DUMP
-from ...driver.quirks.shrinking import SHAPE, Shape, how_to_end_auto_vacuum
+from ...driver.quirks.shrinking import PADDING, SHAPE, Shape, how_to_end_auto_vacuum
 from ...driver.routing.member_releases import some_member_runs
-from ...driver.sessions.padding import PADDING
 from ...errors import Error, Interrupted
 from ...errors.classes import Cancelled
 from ...output.console import Console

@@ -1,11 +1,10 @@
-"""Talk to one node: send a request, wait for its answer, and close the connection without harming the node.
+"""Talk to one node: send a request, wait for its answer, and limit that wait.
 
     connection.py, requests.py   the requests of dqlite's protocol: those that run SQL, and all others
     exchange.py                  the bytes and time limits below them
     silence.py                   tells a slow node from a lost connection
-    cut_results.py, spool.py     read results that the caller wants late, or not at all
+    spool.py                     stores results that the caller wants late
     crashes.py, wide_rows.py     keep requests from crashing nodes
-    restart_marker.py            records on a node that it must be restarted; advice.py words such advice
     signals.py                   adds the statement's outcome to the exception of a signal handler
     limits.py, listener.py       the time limits and the callbacks that all layers of the driver share
     trace.py                     writes the requests and answers to a trace file

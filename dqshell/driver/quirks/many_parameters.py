@@ -12,16 +12,16 @@ with 7, 8, ... is sent as `WHERE id IN ((7), (8), ...)`. The statement must keep
 """
 
 import logging
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from math import copysign, isfinite, isinf, isnan
 
 from ...errors.classes import LocalProtocolError
 from ...sqltext.placeholders import parameters
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.tokens import Token, read_tokens
-from ...wire.rows import Page
 from ...wire.values import Value
 from .result_columns import result_columns
+lazy from ...sqltext.schema import Ask
 
 _log = logging.getLogger(__name__)
 
@@ -30,7 +30,7 @@ type Edit = tuple[int, int, str]  # replaces the SQL from one offset to another 
 _MAX_POWER_OF_TWO = 1 << 62  # the greatest power of two that is an integer in SQL
 
 
-def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | None) -> str:
+def with_values(sql: str, values: Sequence[Value], ask: Ask | None) -> str:
     """The statement with these values in place of its parameters. The caller must have checked that it compiles.
 
     `ask` runs a query on the server, and is None if there is no server to ask. Raises LocalProtocolError.
@@ -52,7 +52,7 @@ def with_values(sql: str, values: Sequence[Value], ask: Callable[[str], Page] | 
     return "".join(pieces) + sql[done:]
 
 
-def _exact_floats(values: Sequence[Value], ask: Callable[[str], Page] | None) -> set[float]:
+def _exact_floats(values: Sequence[Value], ask: Ask | None) -> set[float]:
     """The floats among these values that the server reads from their decimal digits without rounding them."""
     floats = list({value for value in values if type(value) is float and value and isfinite(value)})
     if ask is None or not floats:

@@ -67,7 +67,7 @@ _FORESEES_FUNCTIONS = (3, 39, 3)  # from this release on, SQLite also keeps a jo
 
 
 def may_be_under_fail(error: DatabaseError) -> bool:
-    """Whether FAIL applies to this kind of error. Only then does wrapping.py commit what the statement has left."""
+    """Whether FAIL applies to this kind of error. Only then does a session commit what the statement has left."""
     return _is_constraint(error) and error.code != SQLITE_CONSTRAINT_FOREIGNKEY
 
 

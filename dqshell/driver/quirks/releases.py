@@ -27,7 +27,7 @@ from ...errors import DatabaseError, NodeUnreachable
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
 from ..node.connection import Connection
-from ..node.cut_results import Cleanup
+from .cut_results import Cleanup
 
 _log = logging.getLogger(__name__)
 
@@ -135,7 +135,7 @@ danger."""
 
 KEEPS_LOST_COMMITS = Releases("1.18.3", "")
 """The commit that brings the WAL to 1,000 pages is copied into the leader's database before it is replicated. If the
-node loses the leadership then, it keeps these pages, and damages all nodes when it leads again (see large_commits.py).
+node loses the leadership then, it keeps these pages, and damages all nodes when it leads again (see lost_commits.py).
 """
 
 KEEPS_TRANSACTIONS = Releases("1.18.2", "1.18.2")

@@ -1,4 +1,4 @@
-"""Tell whether DUMP is safe on servers that crash when they copy a database that has shrunk (CRASHES_ON_DUMP).
+"""Tell whether DUMP is safe on servers that crash when they copy a shrunk database (CRASHES_ON_DUMP), and make it so.
 
 DUMP is the request by which a backup gets a copy of a database from a node. From dqlite 1.18.3 on, it can crash that
 node after a VACUUM, as long as the VACUUM is only in the node's write-ahead log (WAL). So commands that make copies
@@ -11,7 +11,7 @@ danger out in two cases, unless auto_vacuum is on, with which any transaction ca
 
     never vacuumed  Each CREATE and each VACUUM counts in the schema's version, and that equals the number of objects.
                     ALTER and DROP would spoil that. So after them, dqshell sets the version to the number of objects
-                    plus a multiple of _VERSIONS_PER_LEAP, which is a "leap" (see sessions/schema_changes.py).
+                    plus a multiple of _VERSIONS_PER_LEAP, which is a "leap" (see `keeping_copies_safe`).
     1,000 pages     The database has at least that many. VACUUM writes every page that remains, and a database grows by
                     writing pages. So there was a checkpoint, unless a reader held it up, and only a leader has readers.
                     But a follower that lags may not have reached that checkpoint (see node_data/copying/followers.py).
@@ -24,16 +24,24 @@ LXD 6 drops and creates its triggers at each start, after which the schema versi
 """
 
 import logging
-from collections.abc import Sequence
-from typing import NamedTuple
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from typing import Any, NamedTuple, Protocol
 
+from ...errors import Abandoned, Error, Interrupted
+from ...errors.classes import PartlyDone
+from ...errors.facts import Effect
 from ...shell_command import shell_command
+from ...sqltext.statement import Statement
 from ..node.connection import Connection
+from .declared_types import SchemaQuery
+from .releases import CRASHES_ON_DUMP, Releases
 from .write_lock import when_unlocked
 
 _log = logging.getLogger(__name__)
 
 CHECKPOINT_PAGES = 1000
+PADDING = "4.2 MB of free pages"
 _MAX_WAL_PAGES = 8200
 _VERSIONS_PER_LEAP = 1 << 20  # versions of the schema; far more than statements bring about
 _MAX_LEAPS = 2047  # the version has 31 bits
@@ -119,5 +127,61 @@ class Shape(NamedTuple):
 
     @property
     def needs_padding(self) -> bool:
-        """Whether there is a danger that more pages would end (see sessions/padding.py)."""
+        """Whether there is a danger that more pages would end (see `pad`)."""
         return bool(self.danger) and not self.auto_vacuum
+
+
+class _Session(Protocol):
+    @property
+    def kind(self) -> Releases: ...
+
+    def run(self, sql: str | Statement) -> Any: ...
+
+    def atomic(self, *, write: bool) -> AbstractContextManager[object]: ...
+
+
+def _shape_of(session: _Session) -> Shape:
+    return Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0])
+
+
+def pad(session: _Session) -> bool:
+    """Add free pages to a small database, unless that is needless or cannot help. Returns whether it has. Raises Error.
+
+    No request brings a checkpoint about, but a commit of CHECKPOINT_PAGES does. So one transaction fills a table with
+    that many pages, and drops it again. No other client ever sees the table. The pages stay in the database as free
+    ones, by which later commands can tell that the danger is over. That also ends CRASHES_ON_SHRUNK_SNAPSHOTS.
+    """
+    if not _shape_of(session).needs_padding:
+        return False
+    with session.atomic(write=True):
+        session.run("CREATE TABLE dqshell_pad AS SELECT zeroblob(4200000)")
+        session.run("DROP TABLE dqshell_pad")
+    return True
+
+
+def after_vacuum(error: Error) -> Error:
+    """The error of a padding that has followed a VACUUM. It has the outcome of the VACUUM."""
+    failure = error if isinstance(error, (Interrupted, Abandoned)) else PartlyDone(error.reason, code=error.code)
+    return failure.amended(
+        Effect.APPLIED,
+        context=f"VACUUM has run, but dqshell could not add {PADDING} afterwards",
+        advice="Run VACUUM again. Until then, a node may crash.",
+        statement=None,
+        stays=True,
+    )
+
+
+@contextmanager
+def keeping_copies_safe(session: _Session) -> Iterator[None]:
+    """Around our own ALTER and DROP, inside a transaction, so that they do not look like a VACUUM. Raises Error.
+
+    Otherwise, the database could no longer be copied from followers. So if there was no VACUUM before, the version
+    advances to the next one that says so. With 5 objects at version 5, a DROP leaves 4 objects at version 6, and we set
+    2**20 + 4. Setting it back to 4 would make other connections trust a schema that they have cached earlier.
+    """
+    was_safe = session.kind.may(CRASHES_ON_DUMP) and _shape_of(session).was_never_vacuumed
+    yield
+    if was_safe:
+        shape = _shape_of(session)
+        if not shape.was_never_vacuumed:
+            session.run(f"PRAGMA schema_version={shape.next_unvacuumed_version}")

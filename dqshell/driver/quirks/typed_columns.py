@@ -10,20 +10,17 @@ questions. After `CREATE TABLE loans(id INTEGER, due DATE)`:
 A name is *folded* if its ASCII letters are in one case, because SQLite ignores their case when it compares names.
 """
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise
 
 from ...errors import ProgrammingError
 from ...sqltext.quoting import fold, folded_name, quoted, text_literal
 from ...sqltext.result_size import is_recursive
 from ...sqltext.tokens import tokens
-from ...wire.rows import Page
 from .releases import OUR_NAME_PREFIX
 from .wide_tables import WideTables, views_and_wide_tables
+lazy from ...sqltext.schema import Ask
 lazy from ...sqltext.side_effects import RowChange
-
-type Ask = Callable[[str], Page]
-"""Runs a query, and returns all its rows. Raises DatabaseError."""
 
 type Column = tuple[str, str, bool]
 """The name of a typed column, its declared type in capitals, and whether it is generated."""
@@ -112,7 +109,7 @@ class TypedColumns:
             self._add(ask(_columns_query("main", f"s.name COLLATE NOCASE IN ({names}) AND {_IS_STORED}")), "main")
             self._tables_read |= unread
 
-    def _add(self, rows: Page, schema: str) -> None:
+    def _add(self, rows: Iterable[Sequence[object]], schema: str) -> None:
         for name, column, kind, is_generated, is_stored in rows:
             table = fold(str(name))
             self._columns.setdefault(table, set()).add(fold(str(column)))

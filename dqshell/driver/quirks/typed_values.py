@@ -11,14 +11,13 @@ and NULL, and the other three also take texts that are no numbers. But files con
 
 import logging
 import re
-from collections.abc import Callable
 
 from ...errors.classes import DataError, EndangersServer, ProgrammingError, how_to_send_anyway
 from ...sqltext.quoting import unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens, tokens
-from ...wire.rows import Page
 from ...wire.values import Value
+lazy from ...sqltext.schema import Ask
 
 _log = logging.getLogger(__name__)
 
@@ -103,7 +102,7 @@ def check_default(sql: str) -> None:
         )
 
 
-def check_generated(alter: Statement, ask: Callable[[str], Page]) -> None:
+def check_generated(alter: Statement, ask: Ask) -> None:
     """Refuse an ALTER TABLE that adds a generated column of such a type, if some row would get an invalid value.
 
     Raises EndangersServer, and what `ask` raises.

@@ -22,7 +22,8 @@ from ...sqltext.statement import ROLLBACK, Statement
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, QUEUES_LATER_WRITES, identify
-from .typed_columns import Ask, GuardedTable, TypedColumns
+from .typed_columns import GuardedTable, TypedColumns
+lazy from ...sqltext.schema import Ask
 
 _log = logging.getLogger(__name__)
 

@@ -8,7 +8,7 @@ The server cannot be asked for names that fill a page, because that answer would
 machine names the columns, from empty tables with the same columns.
 """
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from contextlib import closing
 from itertools import pairwise
 lazy import sqlite3
@@ -17,9 +17,9 @@ from ...errors import ProgrammingError
 from ...sqltext.placeholders import parameters
 from ...sqltext.quoting import folded_name, quoted, text_literal
 from ...sqltext.tokens import tokens
-from ...wire.rows import Page
 from ..node.wide_rows import BEFORE_STAR, MAX_SAFE_COLUMNS
 from .result_columns import fill_a_page
+lazy from ...sqltext.schema import Ask
 lazy from ...sqltext.statement_target import tables_read
 lazy from .expressions import names_of
 lazy from .many_parameters import with_values
@@ -79,7 +79,7 @@ class WideTables:
             return False
         return any(name in tables or name in self.views for name in map(folded_name, words))
 
-    def long_names(self, sql: str, ask: Callable[[str], Page]) -> list[str] | None:
+    def long_names(self, sql: str, ask: Ask) -> list[str] | None:
         """The names of the columns of a query, if they fill a page and can be found. Raises DatabaseError.
 
         `ask` runs a query on the server, to get the columns of the tables that `sql` reads.

@@ -6,7 +6,7 @@ A session uses a `Link` (link.py), which is its connection to whichever node lea
     the right cluster     cluster_identity.py, known_cluster.py, named_servers.py, witness.py
     reaching nodes        network.py, from_settings.py, kept_connections.py
     asking many nodes     probe.py; countdown.py repeats that until something has happened
-    waiting for answers   reply.py, packet_loss.py, lost_locks.py
+    waiting for answers   reply.py, packet_loss.py
     stale reads           stale_reads.py
     existing databases    databases.py, database_names.py; cluster_cache.py stores them, and the members
     mixed releases        member_releases.py

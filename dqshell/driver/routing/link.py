@@ -34,10 +34,9 @@ from ...errors.facts import Contact
 from ...sqltext.statement import Statement
 from ...system import clock
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
-from ..node.advice import how_to_restart
 from ..node.connection import Connection
 from ..node.crashes import died_in_routine, may_ask_another, suspecting
-from ..node.cut_results import Cleanup
+from ..quirks.cut_results import Cleanup
 from ..quirks.refusals import check_statement, danger_of_name
 from ..quirks.releases import (
     DIES_OF_READERS,
@@ -50,6 +49,7 @@ from ..quirks.releases import (
     narrowing_queries,
     needs_cleanup,
 )
+from ..quirks.restart_marker import how_to_restart
 from .cluster_identity import another_cluster, distinctive, going_on_with, keys
 from .databases import has_tables
 from .known_cluster import KnownCluster, go_to

@@ -13,11 +13,11 @@ from ..node.connection import Connection
 from ..node.limits import SILENCE, Limits
 from ..node.listener import Listener
 from ..node.silence import Awaited
+from ..quirks.lost_locks import LostLocks
 from ..transport.dial import Dial, dial
 from ..transport.via import Via
 from .cluster_cache import Remembered
 from .cluster_identity import about_stranger, same_cluster
-from .lost_locks import LostLocks
 lazy from ...applications import Application
 lazy from .packet_loss import find_loss
 

@@ -36,7 +36,7 @@ from ...system.deadline import Deadline
 from ...system.interrupts import note
 from ...system.threads import start_thread
 from ...wire.rows import Page
-from ..node.cut_results import finish_discarding, may_never_end
+from ..quirks.cut_results import finish_discarding, may_never_end
 from ..quirks.releases import DIES_OF_READERS
 lazy from .idle_timeout import IdleTransaction
 lazy from .state import State
@@ -124,7 +124,7 @@ class Keeper:
         """Discard the pages. A query that may never end gets `limits.discard` seconds.
 
         If the time runs out, the last request is marked as `overdue`. Then the cleanup of the connection does not wait
-        as long again for the same result (see node/cut_results.py).
+        as long again for the same result (see quirks/cut_results.py).
         """
         connection = self._state.link.connection
         is_limited = connection is not None and may_never_end(connection)

@@ -8,7 +8,7 @@ transaction back. The first line that fits decides when:
     it has the write lock                     never: it keeps other writers out, so it does no harm to the node
     the server survives readers               never (see releases.DIES_OF_READERS)
     it has only read, at the prompt           after USUAL_IDLE_SECONDS
-    others write much (see other_writers.py)  as soon as the program pauses
+    others write much (see deadly_readers.py)  as soon as the program pauses
     others may write steadily                 after USUAL_IDLE_SECONDS without a statement
 
 A transaction that has only read just gives up its snapshot: it is rolled back, and begun again without reading. PRAGMA
@@ -26,9 +26,9 @@ from ...errors import BusySnapshot, DatabaseError
 from ...sqltext.statement import COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
 from ..node.connection import Connection
+from ..quirks.deadly_readers import CrashRisk, OtherWriters, WatchedPlace
 from ..quirks.releases import DIES_OF_READERS
 from ..routing.reply import DATA_VERSION
-from .other_writers import CrashRisk, OtherWriters
 from .state import State
 from .transaction import BEGIN_AGAIN, Lock
 
@@ -112,7 +112,8 @@ class IdleTransaction:
             self._others = None
         elif (self._others is None or self._watched != began) and clock.monotonic() - began >= _MIN_PAUSE_SECONDS:
             others = OtherWriters()
-            others.watch(link, node)
+            ids = frozenset(member.id for member in link.members)
+            others.watch(WatchedPlace(node, link.database, ids, repr(link.network.via.routes)), link.network.connect)
             self._others, self._watched = others, began
 
     def _danger(self) -> str:

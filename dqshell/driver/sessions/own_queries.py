@@ -14,6 +14,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ...errors.classes import Cancelled, DatabaseError, NotLeader, OperationalError, ProgrammingError, interrupted
+from ...sqltext.schema import Ask
 from ...sqltext.statement import ROLLBACK, Statement
 from ...wire.messages import ExecSql, QuerySql
 from ..node.connection import Connection, Unsent
@@ -38,7 +39,7 @@ class OwnQueries:
     `with keeper` locks the connection, which the session also uses in the background.
     """
 
-    def __init__(self, state: State, keeper: Keeper, connect: Callable[[], None], query: Callable[[str], Rows]) -> None:
+    def __init__(self, state: State, keeper: Keeper, connect: Callable[[], None], query: Ask) -> None:
         self._state = state
         self._keeper = keeper
         self._connect = connect

@@ -13,7 +13,7 @@ from ...sqltext.statement import Statement
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params
 from ..node.connection import Connection, Unsent
 from ..node.crashes import died_in_routine, may_ask_another, suspected
-from ..node.cut_results import safe_to_send_ahead
+from ..quirks.cut_results import safe_to_send_ahead
 from ..quirks.refusals import check_statement, spills
 from ..quirks.releases import COUNTS_IN_A_BYTE, needs_cleanup
 from ..routing.member_releases import check_members

@@ -3,14 +3,14 @@
 Every statement has exactly one outcome. A statement that may have been applied is never sent again. One that certainly
 was not is run on the next leader, but only if the cluster caused the failure.
 
-    Run (this module)   tries one leader after another
-      preparing.py      begins each attempt, with the refusals and the questions that must precede the statement
-      send_plan.py      has the rules for how the statement is sent
-      wrapping.py       sends the transaction or the commit token that the plan puts around it
-      sending.py        sends the statement, and knows at each moment how far it has come
-      outcome.py        has the rules: what an error means, and whether another attempt is safe
-      retry_rule.py     forbids another attempt if the statement may have stopped its node
-      settling.py       applies the rules after the last attempt, and brings the session's state up to date
+    Run (this module)     tries one leader after another
+      preparing.py        begins each attempt, with the refusals and the questions that must precede the statement
+      send_plan.py        has the rules for how the statement is sent
+      wrapped_sending.py  sends the transaction or the commit token that the plan puts around it
+      sending.py          sends the statement, and knows at each moment how far it has come
+      outcome.py          has the rules for a failure: what an error means, and whether another attempt is safe
+      retry_rule.py       forbids another attempt if the statement may have stopped its node
+      settling.py         applies the rules after the last attempt, and brings the session's state up to date
 
 For example, if an INSERT is refused because its node has lost the leadership, it is sent to the next leader. If the
 connection breaks after it was sent, the caller gets OutcomeUnknown. `Session.run` makes one `Run` for each statement.
@@ -46,7 +46,7 @@ from .send_plan import Phase
 from .sending import Order, Sender
 from .settling import Settlement
 from .state import GIVEN_UP, State
-from .wrapping import send_wrapped
+from .wrapped_sending import send_wrapped
 
 _log = logging.getLogger(__name__)
 

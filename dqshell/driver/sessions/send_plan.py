@@ -19,7 +19,7 @@ The first row that applies says what goes around the statement. Square brackets 
 From 1.18.3 on, ROLLBACK does not undo PRAGMA delete_database, and the server crashes if the connection ends before the
 COMMIT. So it goes in one request, and never inside the user's own transaction.
 
-wrapping.py and sending.py carry the plan out.
+wrapped_sending.py and sending.py carry the plan out.
 """
 
 from enum import Enum, auto

@@ -1,6 +1,6 @@
 """Send a statement as its plan says (send_plan.py), and read the answer.
 
-wrapping.py calls `Sender.send` for the request that has the statement, and `Sender.commit` for a COMMIT of our own.
+wrapped_sending.py calls `Sender.send` for the statement's request, and `Sender.commit` for a COMMIT of our own.
 Errors pass through as the connection raises them. What they mean for the statement depends on `Sender.phase`.
 """
 
@@ -18,11 +18,11 @@ from ...wire import messages
 from ...wire.rows import Rows
 from ...wire.values import Params
 from ..node.connection import Connection, Meanwhile, Unsent
+from ..quirks.lost_commits import REWRITING
 from ..quirks.releases import BEGINS_WRITES_WITH_ROWS
 from ..routing.reply import DATA_VERSION, DataVersion, ReplyTimeout, Result
 from .binding import BulkWork
 from .further_rows import MeasuredDelete
-from .large_commits import REWRITING
 from .send_plan import Begin, Commit, FirstCheck, Phase, SendPlan, Situation, Via, Wrapping, plan_for
 from .state import State
 

@@ -22,14 +22,15 @@ from dataclasses import replace
 from functools import partial
 from os import getpid
 
-from ...errors import DatabaseError, Error, Outdated, Refused
+from ...errors import Abandoned, DatabaseError, Error, NotApplied, OutcomeUnknown, Outdated, Refused
 from ...errors.classes import interrupted
 from ...sqltext.statement import BEGIN, Statement, parsed
 from ...sqltext.tokens import code_spans
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
-from ..node.cut_results import may_never_end
+from ..quirks import shrinking
+from ..quirks.cut_results import may_never_end
 from ..quirks.declared_types import FIRST_LOOK
 from ..quirks.refusals import check_database
 from ..quirks.releases import (
@@ -47,12 +48,12 @@ from ..routing.member_releases import some_member_runs
 from ..routing.network import Limits, Listener, Network
 from ..routing.reply import Result
 from ..routing.stale_reads import ReadCheck
-from . import padding
 from .atomic import Atomic
 from .background import Keeper
 from .binding import BulkWork
 from .creation import Creation, is_new
 from .idle_timeout import IdleTransaction
+from .retry_rule import Attempts
 from .run import Run
 from .sending import Order
 from .state import State
@@ -147,7 +148,7 @@ class Session:
         self.transaction, self.temporary, self.reads = state.transaction, state.temporary, state.reads
         self.counters, self.declared, self.foreign_keys = state.counters, state.declared, state.foreign_keys
         self.retry_rule, self.load = state.retry_rule, state.load
-        self.was_padded = False  # whether free pages were added after the last VACUUM (see padding.py)
+        self.was_padded = False  # whether free pages were added after the last VACUUM (see quirks/shrinking.py)
         self._process = getpid()
         self._run: Run | None = None  # that of the latest statement, for `in_flight`
         self.exactly_once = exactly_once
@@ -243,11 +244,19 @@ class Session:
         """Add free pages if a copy of the database could crash a node. Returns whether it has. Raises Error.
 
         A second session keeps the user's settings and counters out of this, and waits longer for the write lock.
+        Padding twice does no harm, so even an attempt with an unknown outcome is repeated, once.
         """
         limits = replace(self.limits, busy=max(self.limits.busy, self.limits.wait), statement=None)
         with self._like_this(self.cluster, self.database, limits=limits) as own:
             own.creation.is_settled = True  # the database exists
-            return padding.pad(own)
+            attempts = Attempts(own.retry_rule)
+            try:
+                return shrinking.pad(own)
+            except (NotApplied, OutcomeUnknown) as error:
+                if isinstance(error, Abandoned):
+                    raise
+                attempts.check(error)
+                return shrinking.pad(own)
 
     @property
     def known_databases(self) -> list[str]:
@@ -449,7 +458,7 @@ class Session:
             )
             self.was_padded = has_flaw and self.pad()
         except Error as error:
-            raise padding.after_vacuum(error) from error.__cause__
+            raise shrinking.after_vacuum(error) from error.__cause__
 
     def _result_of(self, order: Order, params: Params | Mapping[str, Value] | BulkWork) -> Result:
         self._run = run = Run(self._state, self.keeper, self.creation, order)

@@ -39,9 +39,9 @@ from ...errors.facts import Effect
 from ...sqltext.statement import ROLLBACK
 from ..node.connection import Connection
 from ..quirks import partial_effects
+from ..quirks.lost_locks import needs_restart
 from ..quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..quirks.write_lock import despite_lock
-from ..routing.lost_locks import needs_restart
 from ..routing.reply import Result
 from .outcome import judge
 from .retry_rule import Attempts

@@ -19,14 +19,14 @@ from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
 from ..node.connection import SCHEMA_VERSION, Connection
 from ..quirks.declared_types import DeclaredTypes
+from ..quirks.lost_commits import LargeCommits
+from ..quirks.lost_locks import how_to_release
 from ..quirks.releases import KEEPS_TRANSACTIONS
 from ..routing.link import Link
-from ..routing.lost_locks import how_to_release
 from ..routing.reply import ReplyTimeout
 from ..routing.stale_reads import QUICK_ANSWER_SECONDS, VOTE_BEFORE_READ_SECONDS
 from .counters import Counters
 from .foreign_keys import ForeignKeys
-from .large_commits import LargeCommits
 from .large_loads import Load
 from .retry_rule import RetryRule
 from .temporary import TemporaryObjects
@@ -83,7 +83,7 @@ class State:
         self.unsafe = unsafe
         self.declared = DeclaredTypes(partial(ReplyTimeout, link), unguarded=unsafe or readonly)
         self.transaction = Transaction()
-        self.commits = LargeCommits(link, is_off=unsafe)
+        self.commits = LargeCommits(link, link.network.connect, partial(ReplyTimeout, link), is_off=unsafe)
         self.temporary = TemporaryObjects()
         self.counters = Counters(partial(ReplyTimeout, link), self.declared, self.temporary)
         self.reads = Reads()
@@ -102,7 +102,7 @@ class State:
         only a leader answers.
 
         That question comes sooner before the prompt's own queries. If the node has fallen silent, the question can be
-        abandoned without harm, whereas the result of a query would have to be awaited (see node/cut_results.py).
+        abandoned without harm, whereas the result of a query would have to be awaited (see quirks/cut_results.py).
         """
         idle = _CHECK_BEFORE_OWN_QUERIES_SECONDS if self.link.listener.is_checking else _CHECK_AFTER_IDLE_SECONDS
         if self.rows is not None:

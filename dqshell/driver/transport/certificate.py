@@ -21,6 +21,7 @@ _MAX_NAME_CHARACTERS = 100  # characters that a message shows; certificates may 
 _MAX_SHOWN_NAMES = 8
 
 # DER tags and encoded object identifiers.
+_SEQUENCE = 0x30
 _EXTENSIONS = 0xA3
 _VERSION = 0xA0
 _UTC_TIME = 0x17
@@ -176,6 +177,14 @@ def text_of(pem: str) -> str:
             advice=f"Check the settings cert, key, ca and pin. PEM begins with a line like {_BEGIN}",
         )
     return small_files.read_configured(pem).decode("utf-8", "replace")
+
+
+def is_whole_der(data: bytes) -> bool:
+    """Whether the data are one SEQUENCE in DER, with the length that its header states."""
+    try:
+        return [tag for tag, _ in _elements(data)] == [_SEQUENCE]
+    except IndexError, ValueError:
+        return False
 
 
 def _elements(data: bytes) -> Iterator[tuple[int, bytes]]:

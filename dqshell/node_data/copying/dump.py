@@ -33,9 +33,9 @@ from ...cluster.status.target import Target
 from ...data_directory.header import MAGIC
 from ...driver import STANDBY, VOTER, Connection, Listener, Network
 from ...driver.node.crashes import during_copy, may_ask_another, suspected, suspecting
-from ...driver.node.restart_marker import RestartMark, split_weight
 from ...driver.quirks.refusals import check_database
 from ...driver.quirks.releases import COMPARES_BEGINNINGS, CRASHES_ON_DUMP, DIES_OF_READERS, identify, narrow
+from ...driver.quirks.restart_marker import RestartMark, split_weight
 from ...driver.quirks.shrinking import CHECKPOINT_PAGES, Shape, how_to_end_auto_vacuum
 from ...driver.quirks.write_lock import when_unlocked
 from ...driver.routing.cluster_cache import Databases
@@ -210,7 +210,7 @@ class DumpUnsafe(EndangersServer):
 
 
 class NeedsPadding(DumpUnsafe):
-    """DUMP would be safe if the database had more pages (see driver/sessions/padding.py)."""
+    """DUMP would be safe if the database had more pages (see driver/quirks/shrinking.py)."""
 
 
 class DumpUnsafeNow(DumpUnsafe):

@@ -16,10 +16,10 @@ from typing import Any
 from ...driver import Result, Session
 from ...driver.node.crashes import with_one_more_leader
 from ...driver.quirks.declared_types import SchemaQuery
+from ...driver.quirks.shrinking import keeping_copies_safe
 from ...driver.sessions.atomic import Atomic
 from ...driver.sessions.exactly_once.token import TABLE
 from ...driver.sessions.retry_rule import Attempts
-from ...driver.sessions.schema_changes import keeping_copies_safe
 from ...driver.sessions.transaction import Transaction
 from ...errors import TransactionLost
 from ...node_data.sqlite_files.unfinished_restore import staged_among

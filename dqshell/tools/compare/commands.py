@@ -18,7 +18,7 @@ from ...commands.data.node_to_copy import check_one_cluster
 from ...commands.framework.call import Call
 from ...commands.framework.options import show_options, yes_option
 from ...commands.framework.parsing import DIRECTORY, Command, ValueKind
-from ...driver.sessions.padding import PADDING
+from ...driver.quirks.shrinking import PADDING
 from ...errors import InterfaceError
 from ...errors.facts import ExitCode
 from ...node_data.copying.dump import CopyOptions, NeedsPadding

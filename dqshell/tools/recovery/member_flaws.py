@@ -25,7 +25,7 @@ lazy import ssl
 
 lazy import yaml
 
-from ...driver.transport.certificate import Certificate
+from ...driver.transport.certificate import Certificate, is_whole_der
 from ...system import small_files
 from .member_database import is_sound_database
 
@@ -139,7 +139,7 @@ def _check_encoded(content: bytes, label: bytes, is_right: Callable[[bytes], boo
     In PEM, the label of at least one block must end with `label`. `is_right` tells whether a value in DER is of the
     expected kind, and `kind` names that kind in the flaw.
     """
-    if _is_whole_der(content) and is_right(content):
+    if is_whole_der(content) and is_right(content):
         return None
     if flaw := _check_blocks(content):
         return flaw
@@ -157,7 +157,7 @@ def _check_blocks(content: bytes) -> Flaw | None:
     if len(blocks) < content.count(_BEGIN):
         return CUT_SHORT
     try:
-        is_whole = all(_is_opaque(name, body) or _is_whole_der(binascii.a2b_base64(body)) for name, body in blocks)
+        is_whole = all(_is_opaque(name, body) or is_whole_der(binascii.a2b_base64(body)) for name, body in blocks)
     except ValueError:
         is_whole = False
     return None if is_whole else _DAMAGED
@@ -166,16 +166,6 @@ def _check_blocks(content: bytes) -> Flaw | None:
 def _is_opaque(label: bytes, body: bytes) -> bool:
     """Whether a block of PEM holds something other than one value in DER, such as an encrypted key of the old kind."""
     return label.startswith((b"OPENSSH", b"PGP", b"TRUSTED", b"EC PARAMETERS")) or b"Proc-Type:" in body
-
-
-def _is_whole_der(data: bytes) -> bool:
-    """Whether the data begin like a SEQUENCE in DER (0x30), and have the length that their header states."""
-    if len(data) < 2 or data[0] != 0x30:
-        return False
-    if data[1] < 0x80:  # the short form: this byte is the length, and follows a tag of one byte
-        return len(data) == 2 + data[1]
-    start = 2 + data[1] - 0x80  # the long form says how many bytes the length has
-    return len(data) == start + int.from_bytes(data[2:start], "big")
 
 
 def _is_certificate(der: bytes) -> bool:

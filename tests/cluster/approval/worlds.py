@@ -10,7 +10,7 @@ from itertools import count
 from typing import Any
 
 from dqshell.driver import SPARE, STANDBY, VOTER, Connection, ServerInfo
-from dqshell.driver.node.restart_marker import DRAINED_WEIGHT, split_weight
+from dqshell.driver.quirks.restart_marker import DRAINED_WEIGHT, split_weight
 from dqshell.errors import Error, NodeUnreachable
 from dqshell.sandbox.local import Sandbox
 from dqshell.sandbox.starting import wait_for_port

@@ -11,8 +11,8 @@ from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.readiness.write_probe import prove_write
 from dqshell.cluster.status.target import Target
 from dqshell.driver import Network
-from dqshell.driver.node.restart_marker import RestartMark, split_weight
 from dqshell.driver.quirks.releases import HANGS_ON_CUT_RESULTS, KEEPS_TRANSACTIONS, KINDS
+from dqshell.driver.quirks.restart_marker import RestartMark, split_weight
 from dqshell.driver.routing.cluster_cache import Databases
 from dqshell.errors.classes import EndangersServer
 from tests.cluster.views import voters

@@ -17,9 +17,9 @@ from dqshell.cluster.planning.policy import Policy
 from dqshell.cluster.status.stall import with_cure
 from dqshell.cluster.status.target import Target
 from dqshell.driver import VOTER, Limits
+from dqshell.driver.quirks.lost_locks import needs_restart
 from dqshell.driver.quirks.releases import KINDS, NARROW_KINDS, identify
 from dqshell.driver.routing.databases import found_by, may_confuse
-from dqshell.driver.routing.lost_locks import needs_restart
 from dqshell.driver.routing.member_releases import check_members, risk_of_another_database
 from dqshell.driver.sessions import large_loads
 from dqshell.errors import Error, Outcome

@@ -7,7 +7,7 @@ import pytest
 
 from dqshell.cluster.leadership import old_leader
 from dqshell.driver import SPARE, ServerInfo
-from dqshell.driver.node.restart_marker import RestartMark, set_mark, split_weight
+from dqshell.driver.quirks.restart_marker import RestartMark, set_mark, split_weight
 from dqshell.wire import messages
 from tests.cli.conftest import on_sim
 from tests.driver import simulated

@@ -10,7 +10,7 @@ from dqshell.cluster.leadership.old_leader import TransferWithheld
 from dqshell.cluster.planning.approval import Approval, ApprovalLapsed
 from dqshell.cluster.planning.plan import Plan
 from dqshell.cluster.status.elections_result import CHECK_THE_NETWORK, likely_causes
-from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.driver.quirks.restart_marker import RestartMark
 from dqshell.errors.classes import AdministrationFailed, LeaderElsewhere
 from tests.cluster.verdicts.voters import Voters, address
 from tests.driver.simulated import N1, N2, N3, N4, N5, V1_18_2

@@ -6,7 +6,7 @@ from dqshell.cluster.leadership import transfer
 from dqshell.cluster.leadership.old_leader import TransferWithheld
 from dqshell.cluster.membership.cluster_admin import ClusterAdmin
 from dqshell.cluster.planning.plan import Plan, TransferStep
-from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.driver.quirks.restart_marker import RestartMark
 from dqshell.errors.classes import LeaderElsewhere, PartlyDone, Refused, TimedOut
 from tests.cluster.verdicts.voters import Voters, address
 from tests.facts import Facts

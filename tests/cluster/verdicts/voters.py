@@ -15,7 +15,7 @@ from dqshell.cluster.status.elections_result import ElectionsResult
 from dqshell.cluster.status.poller import ClusterPoller
 from dqshell.cluster.status.quorum import DRAINED_WEIGHT
 from dqshell.cluster.status.target import Target
-from dqshell.driver.node.restart_marker import RestartMark
+from dqshell.driver.quirks.restart_marker import RestartMark
 from dqshell.errors import Error, Refused
 from tests.cluster.views import voters
 from tests.driver.simulated import V1_18_2, SimulatedCluster

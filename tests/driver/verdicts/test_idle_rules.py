@@ -5,7 +5,7 @@ from contextlib import suppress
 import pytest
 
 from dqshell.driver import DatabaseConnection, Limits
-from dqshell.driver.sessions.other_writers import OtherWriters
+from dqshell.driver.quirks.deadly_readers import OtherWriters
 from dqshell.errors import BusySnapshot, DatabaseError, TransactionLost
 from tests.driver.simulated import CRASH, N1, NEWEST, OLDEST, SYNTAX
 from tests.driver.verdicts.test_failures import INSERT, MANY_ROWS, SELECT, failure

@@ -7,7 +7,7 @@ import pytest
 from dqshell import errors
 from dqshell.driver import SPARE, ServerInfo
 from dqshell.driver.bulk.insert import Bulk
-from dqshell.driver.node.restart_marker import RestartMark, split_weight
+from dqshell.driver.quirks.restart_marker import RestartMark, split_weight
 from dqshell.wire.messages import Failure
 from tests.driver.simulated import (
     CRASH,

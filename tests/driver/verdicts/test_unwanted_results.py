@@ -7,8 +7,8 @@ from time import sleep
 import pytest
 
 from dqshell.driver import Limits
-from dqshell.driver.node.cut_results import is_discarding
-from dqshell.driver.node.restart_marker import RestartMark, split_weight
+from dqshell.driver.quirks.cut_results import is_discarding
+from dqshell.driver.quirks.restart_marker import RestartMark, split_weight
 from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions.background import finish_all
 from dqshell.errors.classes import Cancelled, Interrupted

@@ -6,7 +6,7 @@ from weakref import WeakSet
 
 import pytest
 
-from dqshell.driver.node import cut_results
+from dqshell.driver.quirks import cut_results
 from dqshell.driver.sessions import background
 from dqshell.errors import OperationalError
 from dqshell.system import clock

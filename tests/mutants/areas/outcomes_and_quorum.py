@@ -9,6 +9,9 @@ AREAS = {
             "dqshell/driver/sessions/outcome.py": "*",
             "dqshell/driver/sessions/settling.py": "*",
             "dqshell/driver/sessions/run.py": "*",
+            "dqshell/driver/sessions/preparing.py": "*",
+            "dqshell/driver/sessions/send_plan.py": "*",
+            "dqshell/driver/sessions/wrapped_sending.py": "*",
             "dqshell/driver/sessions/sending.py": "*",
             "dqshell/driver/sessions/exactly_once/token.py": "*",
             "dqshell/driver/sessions/exactly_once/writes.py": "*",
@@ -22,6 +25,7 @@ AREAS = {
         },
         tests=[
             "tests/driver/verdicts",
+            "tests/driver/test_send_plan.py",
             "tests/driver/test_transaction.py",
             "tests/test_error_facts.py",
         ],

@@ -19,7 +19,7 @@ from subprocess import Popen
 from time import time
 
 from ....driver import Connection, Listener, Network
-from ....driver.node.restart_marker import exact_weight, set_weight
+from ....driver.quirks.restart_marker import exact_weight, set_weight
 from ....errors import DatabaseError, Error, Refused, TimedOut
 from ....system import clock
 from ....system.deadline import Deadline

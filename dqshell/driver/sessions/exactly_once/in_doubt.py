@@ -31,12 +31,12 @@ from ....system import clock
 from ....system.deadline import Deadline
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
+from ...quirks.lost_locks import needs_restart
 from ...quirks.write_lock import write_when_unlocked
 from ...routing.cluster_identity import another_cluster, keys, same_cluster
 from ...routing.known_cluster import KnownCluster
 from ...routing.leader import Search
 from ...routing.link import Link
-from ...routing.lost_locks import needs_restart
 from ...routing.network import Limits, Listener, Network
 from ...routing.reply import ReplyTimeout
 from .token import CommitToken, Fate

@@ -2,7 +2,7 @@
 
 If the answer to a COMMIT is lost, the client cannot tell whether the transaction was applied. So with exactly_once,
 each transaction also writes its number, the commit token, into the session's row of the table dqshell_sessions (see
-token.py). wrapping.py gets the tokens from this module, and sends:
+token.py). wrapped_sending.py gets the tokens from this module, and sends:
 
     for a single INSERT    BEGIN IMMEDIATE; (write the token); INSERT ...; COMMIT
     for the user's COMMIT  (write the token); COMMIT

@@ -14,8 +14,8 @@ from time import localtime, strftime, time
 from ...errors import Busy
 from ...system import directories
 from ...wire.messages import ServerInfo
-from ..node.advice import how_to_transfer, is_only_voter
-from ..quirks.releases import KEEPS_TRANSACTIONS, Releases, needs_lock_for_handover
+from .releases import KEEPS_TRANSACTIONS, Releases, needs_lock_for_handover
+from .restart_marker import how_to_transfer, is_only_voter
 
 _MAX_LOSS_AGE_SECONDS = 24 * 3600.0  # seconds after which a loss is no likely cause any more
 

@@ -36,11 +36,10 @@ from ...system.interrupts import note
 from ...system.threads import start_thread
 from ...wire.messages import ServerInfo
 from ...wording import readable_size
-from .advice import KEEP_THE_LEADER, how_to_restart, how_to_transfer, is_only_voter
-from .connection import Connection
-from .limits import SILENCE, Limits
-from .listener import Listener
-from .restart_marker import RestartMark, set_mark
+from ..node.connection import Connection
+from ..node.limits import SILENCE, Limits
+from ..node.listener import Listener
+from .restart_marker import KEEP_THE_LEADER, RestartMark, how_to_restart, how_to_transfer, is_only_voter, set_mark
 
 _log = logging.getLogger(__name__)
 

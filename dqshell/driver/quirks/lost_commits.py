@@ -2,7 +2,7 @@
 
 From dqlite 1.18.3 on, the leader copies the commit that brings its write-ahead log (WAL) to 1,000 pages into its
 database before it is replicated. If the node loses the leadership then, it keeps data that the cluster does not have,
-and damages the others when it leads again. A restart mends that, so we set its restart marker (node/restart_marker.py).
+and damages the others when it leads again. A restart mends that, so we set its restart marker (restart_marker.py).
 No client sees the WAL, so for a commit of N pages the chance is N in 1,000. Nothing is said about small ones.
 
 The size must be known beforehand, because a node that has lost the leadership answers no query. So a check goes in the
@@ -31,6 +31,7 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
+from typing import Protocol
 
 from ...errors import (
     Busy,
@@ -48,14 +49,14 @@ from ...shell_command import shell_command
 from ...sqltext.statement import COMMIT, ROLLBACK
 from ...sqltext.tokens import terminated
 from ...system.interrupts import COMMIT_GRACE_SECONDS
-from ...wire.messages import VOTER, ExecSql, Result, ServerInfo
+from ...wire.messages import ExecSql, Result, ServerInfo, voters_in
 from ...wire.values import Params
-from ..node.advice import is_only_voter
 from ..node.connection import Connection, Meanwhile, Unsent
-from ..node.restart_marker import RestartMark, how_to_mend, set_mark, split_weight
-from ..quirks.releases import KEEPS_LOST_COMMITS
-from ..routing.link import Link
-from ..routing.reply import ReplyTimeout
+from ..node.exchange import Patience
+from ..node.limits import Limits
+from ..node.listener import Listener
+from .releases import KEEPS_LOST_COMMITS, Releases
+from .restart_marker import RestartMark, how_to_mend, is_only_voter, set_mark, split_weight
 
 _log = logging.getLogger(__name__)
 
@@ -93,22 +94,42 @@ def _size_of(sql: str, params: Params) -> int:
     return size
 
 
+class _Link(Protocol):
+    """What is needed of a session's link to the leader (routing/link.py)."""
+
+    address: str | None
+    members: list[ServerInfo]
+    kind: Releases
+    is_bare: bool
+    limits: Limits
+    listener: Listener
+
+
 class LargeCommits:
     """Sends a session's BEGINs and COMMITs with the checks of their size. With `is_off`, no checks are sent.
 
-    The session (sending.py) reads and updates these attributes:
+    `connect` makes a further connection to a node, and `reply_timeout(moment=...)` the timeout for a request. The
+    session reads and updates these attributes:
 
     are_dangerous  the connected node can keep a lost commit
     rows           how many rows the statements of the present transaction have reported as changed
     rewrites       that transaction has run one of REWRITING
     """
 
-    def __init__(self, link: Link, is_off: bool) -> None:
+    def __init__(
+        self,
+        link: _Link,
+        connect: Callable[[str, float], Connection],
+        reply_timeout: Callable[..., Patience],
+        is_off: bool,
+    ) -> None:
         self.are_dangerous = False
         self.rows = 0
         self.rewrites = False
         self._damaged = ""  # a node that may have kept a commit of ours which the cluster does not have
         self._link = link
+        self._connect = connect
+        self._reply_timeout = reply_timeout
         self._is_off = is_off
         # total_changes(), the bytes sent and the pages in use at the beginning of the transaction, as far as we know.
         self._rows_before = self._bytes_before = self._pages_before = 0
@@ -119,7 +140,7 @@ class LargeCommits:
         """Whether the checks are needed: they are on, the leader may have the flaw, and it can lose the leadership."""
         if self._is_off or not self._link.kind.may(KEEPS_LOST_COMMITS):
             return False
-        return sum(member.role == VOTER for member in members) > 1  # a single voter never loses the leadership
+        return len(voters_in(members)) > 1  # a single voter never loses the leadership
 
     def questions(self, members: Sequence[ServerInfo]) -> tuple[str, ...]:
         """What `connected` will ask, so that it can be sent along with the opening of the database."""
@@ -162,7 +183,7 @@ class LargeCommits:
         self._bytes_before = connection.bytes_sent
         return send("")
 
-    def begin_with_lock(self, connection: Connection, begin: str, limit: ReplyTimeout, behind: Sequence[str]) -> Result:
+    def begin_with_lock(self, connection: Connection, begin: str, limit: Patience, behind: Sequence[str]) -> Result:
         """Send the user's BEGIN IMMEDIATE, with the first check. The queries `behind` are sent along."""
         self._bytes_before = connection.bytes_sent
         try:
@@ -175,7 +196,7 @@ class LargeCommits:
                     connection.exec(ROLLBACK)
             raise
 
-    def begin_without_lock(self, connection: Connection, begin: str, limit: ReplyTimeout) -> Result:
+    def begin_without_lock(self, connection: Connection, begin: str, limit: Patience) -> Result:
         """Send a plain BEGIN or a SAVEPOINT.
 
         The first check precedes it, because inside the transaction it would take SQLite's read snapshot too early.
@@ -218,7 +239,7 @@ class LargeCommits:
 
     def commit_open(self, connection: Connection) -> Result:
         """Commit a transaction that we have begun for a statement. Raises as Connection.exec does."""
-        limit = ReplyTimeout(self._link, moment=COMMIT_GRACE_SECONDS)
+        limit = self._reply_timeout(moment=COMMIT_GRACE_SECONDS)
         return self.commit(connection, first="", commit=COMMIT, params=(), meanwhile=None, limit=limit)
 
     def commit(
@@ -228,7 +249,7 @@ class LargeCommits:
         commit: str,
         params: Params,
         meanwhile: Meanwhile | None,
-        limit: ReplyTimeout,
+        limit: Patience,
     ) -> Result:
         """Run the statements `first`, which have these `params`, and then `commit`. Raises as Connection.exec does.
 
@@ -247,7 +268,7 @@ class LargeCommits:
             error.with_traceback(None)  # the traceback would keep the caller's rows in memory
         self._was_measured = True
         # Even after Ctrl-C, wait a while: the commit goes on, and only its answer shows that the node is sound.
-        patience = ReplyTimeout(self._link, moment=self._link.limits.step)
+        patience = self._reply_timeout(moment=self._link.limits.step)
         return self._send(connection, partial(connection.exec, commit, (), meanwhile, patience))
 
     def _check(self, bytes_sent: int) -> str:
@@ -318,7 +339,7 @@ class LargeCommits:
 
     def _still_leads(self, node: str) -> bool:
         try:
-            with self._link.network.connect(node, _STEP_TIMEOUT_SECONDS) as connection:
+            with self._connect(node, _STEP_TIMEOUT_SECONDS) as connection:
                 return connection.leader().address == node
         except Error:
             return False
@@ -333,7 +354,7 @@ class LargeCommits:
         _log.info("a large commit has lost its leader; marking %s for a restart", node)
         unmarked = " The node could not be marked for a restart, so no later command will remind you."
         try:
-            with suppress(Error), self._link.network.connect(node, _STEP_TIMEOUT_SECONDS) as connection:
+            with suppress(Error), self._connect(node, _STEP_TIMEOUT_SECONDS) as connection:
                 set_mark(connection, RestartMark.LOST_COMMIT)
                 unmarked = ""
         finally:

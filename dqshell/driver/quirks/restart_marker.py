@@ -1,4 +1,4 @@
-"""Mark a node that must be restarted, on the node itself.
+"""Mark a node that must be restarted, on the node itself, and word the advice to restart it.
 
 Some flaws of dqlite leave a node in a state that only a restart mends, such as a query that stays open. The client that
 notices this may exit, but later commands, also on other machines, must still warn about that node.
@@ -13,10 +13,12 @@ a low weight as voters, so they avoid a marked one.
 For example, a node of weight 5 that keeps a query open gets the weight (0x2D3 << 53) + 5.
 """
 
+from collections.abc import Sequence
 from enum import Enum
 
 from ...shell_command import shell_command
-from .connection import Connection
+from ...wire.messages import ServerInfo, voters_in
+from ..node.connection import Connection
 
 _WEIGHT_BITS = 53
 
@@ -112,3 +114,30 @@ def set_weight(connection: Connection, weight: int) -> None:
     """Change the node's weight, and keep its mark. Raises DatabaseError."""
     _, mark = _split(connection.describe().weight)
     connection.weight(_joined(weight, mark))
+
+
+# Parts of sentences about a node that keeps a query or a lock open. A transfer needs another voter.
+
+# From 1.18.3 on, a node that loses the leadership waits for its running statements (releases.WAITS_FOR_STATEMENTS).
+KEEP_THE_LEADER = "Do not move the leadership yet, because the node would stop answering while it runs the statement"
+
+
+def is_only_voter(members: Sequence[ServerInfo]) -> bool:
+    return len(voters_in(members)) == 1
+
+
+def how_to_transfer(node: str, *options: str) -> str:
+    """The advice to move the leadership away from `node`. It stays right if the node loses the leadership meanwhile."""
+    return f"run `{shell_command('dqshell', 'transfer', *options, '--away-from', node)}`"
+
+
+def how_to_restart(node: str, members: Sequence[ServerInfo]) -> str:
+    """The advice to restart a node that may be the leader, after a transfer if there is another voter.
+
+    `members` is empty if the members are not known.
+    """
+    if is_only_voter(members):
+        return f"restart {node}"
+    if not members:
+        return f"{how_to_transfer(node)} if there is another voter, and then restart {node}"
+    return f"{how_to_transfer(node)}, and then restart {node}"

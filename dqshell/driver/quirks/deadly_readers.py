@@ -2,7 +2,7 @@
 
 On dqlite 1.18.2 to 1.18.7, a node crashes if about 8,000 pages are written while a transaction keeps reading an older
 state (see releases.DIES_OF_READERS). That state is the transaction's snapshot, in SQLite's sense and not in Raft's.
-idle_timeout.py ends our transaction before the crash, and asks here how near the danger is.
+sessions/idle_timeout.py ends our transaction before the crash, and asks here how near the danger is.
 
 No request shows how many pages were written. So a second connection polls the size of the database, and whether anybody
 has committed since the last poll (or "look"). These are the signs of danger:
@@ -18,6 +18,7 @@ All sessions of a process share that connection, but each transaction counts for
 
 import logging
 import os
+from collections.abc import Callable
 from contextlib import suppress
 from enum import IntEnum
 from threading import Lock
@@ -29,8 +30,6 @@ from ...system import clock
 from ...system.threads import start_thread
 from ..node.connection import Connection
 from ..node.limits import SILENCE
-from ..routing.link import Link
-from ..routing.network import Network
 
 _log = logging.getLogger(__name__)
 
@@ -47,6 +46,8 @@ _SERIES_LOOKS, _SERIES_PAGES = 3, 2500
 # A pause of this many seconds ends a series, so that a client which commits only every 10 s never makes one.
 _SERIES_GAP_SECONDS = 9.5
 
+type _Connect = Callable[[str, float], Connection]  # takes an address and a timeout
+
 
 class CrashRisk(IntEnum):
     """Whether others have written so much that an open read endangers the node."""
@@ -56,7 +57,7 @@ class CrashRisk(IntEnum):
     CERTAIN = 2
 
 
-class _Place(NamedTuple):
+class WatchedPlace(NamedTuple):
     """A database on a node. Behind tunnels, the nodes of different clusters may have the same address."""
 
     node: str
@@ -81,10 +82,9 @@ class OtherWriters:
         self._series = 0  # those of them since the last pause of _SERIES_GAP_SECONDS
         self._last_commit = 0.0  # the time of the last one
 
-    def watch(self, link: Link, node: str) -> None:
+    def watch(self, place: WatchedPlace, connect: _Connect) -> None:
         """Poll from a thread, for as long as anybody keeps this object."""
-        ids = frozenset(member.id for member in link.members)
-        _watches.add(self, _Place(node, link.database, ids, repr(link.network.via.routes)), link.network)
+        _watches.add(self, place, connect)
 
     def see(self, now: float, version: int, pages: int) -> None:
         """Take note of a poll that began at the time `now`, and found this PRAGMA data_version and so many `pages`.
@@ -122,35 +122,35 @@ class _Watches:
 
     def reset(self) -> None:
         self._lock = Lock()
-        self._served: dict[_Place, WeakSet[OtherWriters]] = {}
+        self._served: dict[WatchedPlace, WeakSet[OtherWriters]] = {}
 
-    def add(self, writers: OtherWriters, place: _Place, network: Network) -> None:
+    def add(self, writers: OtherWriters, place: WatchedPlace, connect: _Connect) -> None:
         with self._lock:
             is_new = place not in self._served
             self._served.setdefault(place, WeakSet()).add(writers)
         if is_new:  # start the thread outside the lock: gevent may not have patched that lock
             try:
-                start_thread(self._keep_looking, (place, network))
+                start_thread(self._keep_looking, (place, connect))
             except Error as error:
                 self._give_up(place, error)
 
-    def _give_up(self, place: _Place, error: Error) -> None:
+    def _give_up(self, place: WatchedPlace, error: Error) -> None:
         _log.info("the other writers on %s cannot be watched: %s", place.node, error.for_log)
         with self._lock:
             for writers in self._served.pop(place):
                 writers.lose_sight()
 
-    def _keep_looking(self, place: _Place, network: Network) -> None:
+    def _keep_looking(self, place: WatchedPlace, connect: _Connect) -> None:
         """Poll until nobody needs it. The timeout is long (SILENCE), as a node may answer nobody during a statement."""
         try:
-            with network.connect(place.node, SILENCE) as connection:
+            with connect(place.node, SILENCE) as connection:
                 connection.open(place.database)
                 while self._look(place, connection):
                     clock.sleep_uninterrupted(_POLL_SECONDS)
         except Error as error:
             self._give_up(place, error)
 
-    def _look(self, place: _Place, connection: Connection) -> bool:
+    def _look(self, place: WatchedPlace, connection: Connection) -> bool:
         """Poll once. Returns False, without a poll, if no OtherWriters is left for this place."""
         with self._lock:
             served = list(self._served[place])
