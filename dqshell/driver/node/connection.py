@@ -444,6 +444,13 @@ class Unsent:
             raise NotSent(error.message, code=error.code, node=error.node) from None
 
 
+def roll_back(connection: Connection, reply_timeout: Patience | None = None) -> None:
+    """End the transaction, if the connection is open and has one. Raises DatabaseError."""
+    if not connection.closed:
+        with suppress(ProgrammingError):
+            connection.exec("ROLLBACK", reply_timeout=reply_timeout)
+
+
 def make_room(
     connection: Connection, queries: Iterable[str], reply_timeout: Patience | None = None, at_least: int = 0
 ) -> None:

@@ -46,12 +46,12 @@ from ...errors import (
 )
 from ...errors.classes import LeadershipLost, NotSent, StoppedByServer
 from ...shell_command import shell_command
-from ...sqltext.statement import COMMIT, ROLLBACK
+from ...sqltext.statement import COMMIT
 from ...sqltext.tokens import terminated
 from ...system.interrupts import COMMIT_GRACE_SECONDS
 from ...wire.messages import ExecSql, Result, ServerInfo, voters_in
 from ...wire.values import Params
-from ..node.connection import Connection, Meanwhile, Unsent
+from ..node.connection import Connection, Meanwhile, Unsent, roll_back
 from ..node.exchange import Patience
 from ..node.limits import Limits
 from ..node.listener import Listener
@@ -191,9 +191,8 @@ class LargeCommits:
         except DatabaseError as error:
             if self._take_numbers(error):
                 return Result(0, 0)  # the BEGIN has succeeded; it has no last_insert_id and no changed rows
-            if not connection.closed and not isinstance(error, Busy):
-                with suppress(ProgrammingError):  # ROLLBACK fails if it was the BEGIN that had failed
-                    connection.exec(ROLLBACK)
+            if not isinstance(error, Busy):
+                roll_back(connection)
             raise
 
     def begin_without_lock(self, connection: Connection, begin: str, limit: Patience) -> Result:
@@ -212,8 +211,7 @@ class LargeCommits:
                 raise
             self._take_numbers(error)
         if connection.requests != requests:  # a checkpoint made `exec` resend the check, and skip the answer to `begin`
-            with suppress(ProgrammingError):  # that `begin` may have run, and is sent again below
-                connection.exec(ROLLBACK, reply_timeout=limit)
+            roll_back(connection, limit)  # that `begin` may have run, and is sent again below
         return connection.exec(begin, reply_timeout=limit)
 
     def _first_check(self) -> str:

@@ -34,9 +34,9 @@ from ...errors.facts import Effect
 from ...shell_command import shell_command
 from ...sqltext.statement import Statement
 from ..node.connection import Connection
-from .declared_types import SchemaQuery
 from .releases import CRASHES_ON_DUMP, Releases
 from .write_lock import when_unlocked
+lazy from .declared_types import SchemaQuery
 
 _log = logging.getLogger(__name__)
 

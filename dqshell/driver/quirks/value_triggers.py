@@ -18,8 +18,8 @@ from contextlib import suppress
 
 from ...errors import Busy, DatabaseError, ProgrammingError
 from ...sqltext.quoting import fold, quoted, text_literal
-from ...sqltext.statement import ROLLBACK, Statement
-from ..node.connection import Connection
+from ...sqltext.statement import Statement
+from ..node.connection import Connection, roll_back
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, QUEUES_LATER_WRITES, identify
 from .typed_columns import GuardedTable, TypedColumns
@@ -202,9 +202,8 @@ class ValueTriggers:
             try:
                 self._exec(f"BEGIN IMMEDIATE;{script};COMMIT")
             except DatabaseError as error:
-                if not self._connection.closed and not isinstance(error, Busy):
-                    with suppress(ProgrammingError):  # there is no transaction if BEGIN has failed
-                        self._connection.exec(ROLLBACK)
+                if not isinstance(error, Busy):
+                    roll_back(self._connection)
                 raise
 
     def _exec(self, sql: str) -> None:

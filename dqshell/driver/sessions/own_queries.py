@@ -14,15 +14,15 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ...errors.classes import Cancelled, DatabaseError, NotLeader, OperationalError, ProgrammingError, interrupted
-from ...sqltext.schema import Ask
 from ...sqltext.statement import ROLLBACK, Statement
 from ...wire.messages import ExecSql, QuerySql
-from ..node.connection import Connection, Unsent
+from ..node.connection import Connection, Unsent, roll_back
 from ..quirks import partial_effects
 from ..quirks.refusals import spills
 from ..routing.reply import ReplyTimeout
 from .background import Keeper
 from .state import State
+lazy from ...sqltext.schema import Ask
 
 type Rows = Sequence[Sequence[Any]]
 
@@ -155,8 +155,7 @@ def _begin_again(connection: Connection, openers: Sequence[str], requests: int) 
         if connection.requests == requests:
             return
     # A request has failed or was repeated, so it is unknown which of the requests behind it took effect.
-    with suppress(ProgrammingError):
-        connection.exec(ROLLBACK)
+    roll_back(connection)
     for sql in openers:
         connection.exec(sql)
 

@@ -97,9 +97,7 @@ class Run:
                 if not self._endangers_outcome(error):
                     raise
                 verdict = self.settlement.after_unexpected(error)
-                self._log_outcome(verdict)
-                self._state.counters.failed(verdict)
-                self._note_failed_begin(verdict)
+                self._note_verdict(verdict)
                 raise verdict from error
             finally:
                 self._state.link.listener.waiting("")
@@ -273,30 +271,25 @@ class Run:
         if state.temporary.are_there or statement.makes_temporary:
             state.temporary.ran(statement, state.link.connection, state.transaction.is_open)
 
-    def _after_failure(self, error: Error) -> None:
-        """Protect the statements that follow, if they rely on this one.
+    def _note_verdict(self, error: Error) -> None:
+        """Log the outcome, and protect the statements that follow, if they rely on this one.
 
-        They are refused if this was a BEGIN. They are also refused if this was to make a temporary object, and has
-        failed by a time limit or a lost connection (the error's `survives` is false). But after a mistake in the SQL,
-        such as `BEGIN IMMEDIATELY`, they run, as in SQLite.
+        They are refused if this was a BEGIN, because they were meant for its transaction. But after a mistake in the
+        SQL, such as `BEGIN IMMEDIATELY`, they run, as in SQLite.
         """
-        self._log_outcome(error)
+        kind, transaction = kind_of(self._statement), self._state.transaction
+        outcome, state = error.outcome.value, transaction.state.value
+        _log.info("the %s failed with %s; outcome: %s; state: %s", kind, error.for_log, outcome, state)
         self._state.counters.failed(error)
+        if self._statement.may_begin and not isinstance(error, ProgrammingError):
+            transaction.did_not_begin(self._statement, error.message)
+
+    def _after_failure(self, error: Error) -> None:
+        """The statements that follow are also refused if this one was to make a temporary object, and has failed by a
+        time limit or a lost connection (the error's `survives` is false)."""
+        self._note_verdict(error)
         if self._statement.makes_temporary and (not error.survives or isinstance(error, TimedOut)):
             self._state.temporary.failed(self._statement)
-        if not isinstance(error, ProgrammingError):
-            self._note_failed_begin(error)
-
-    def _log_outcome(self, error: Error) -> None:
-        kind, state = kind_of(self._statement), self._state.transaction.state
-        _log.info(
-            "the %s failed with %s; outcome: %s; state: %s", kind, error.for_log, error.outcome.value, state.value
-        )
-
-    def _note_failed_begin(self, error: Error) -> None:
-        """If a BEGIN failed, stop the statements after it, which were meant for its transaction."""
-        if self._statement.may_begin:
-            self._state.transaction.did_not_begin(self._statement, error.message)
 
     def _endangers_outcome(self, error: Exception) -> bool:
         """Whether an exception that is not one of ours must be replaced by an error that has an outcome.
@@ -319,9 +312,7 @@ class Run:
         if has_succeeded and self._statement.lasts and not self._state.transaction.in_progress:
             return interrupted_behind(self._statement.sql)
         verdict = self.settlement.after_interrupt(self._sender.phase)
-        self._log_outcome(verdict)
-        self._state.counters.failed(verdict)
-        self._note_failed_begin(verdict)
+        self._note_verdict(verdict)
         return verdict
 
     # Rows that arrive after `result` has returned.

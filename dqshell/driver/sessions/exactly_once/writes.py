@@ -26,7 +26,7 @@ from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, P
 from ....errors.classes import Cancelled
 from ....sqltext.statement import ROLLBACK, Statement
 from ....wire.values import Value
-from ...node.connection import Connection, Unsent
+from ...node.connection import Connection, Unsent, roll_back
 from ...quirks.write_lock import write_when_unlocked
 from ...routing.link import Link
 from ...routing.network import Listener
@@ -144,12 +144,9 @@ class ExactlyOnce:
 
     def undo(self, connection: Connection) -> None:
         """End the transaction around a failed statement, if it is still open."""
-        if connection.closed:
-            return
         try:
-            self._exec(connection, ROLLBACK)
-        except ProgrammingError:
-            pass  # it is not open
+            with Unsent(connection):
+                roll_back(connection, ReplyTimeout(self._link))
         except DatabaseError:
             connection.close()
 
