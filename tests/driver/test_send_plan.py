@@ -31,7 +31,7 @@ def plan(sql: str, earlier: tuple[str, ...], situation: Situation) -> SendPlan:
     return plan_for(Statement(sql), opened(*earlier), situation)
 
 
-# The statement, those before it, and the situation. Then: wrapping, via, begin, commit, first check, phase; - is NONE.
+# The statement, those before it, and the situation. Then: wrapping, request, begin, commit, first check, phase; - is NONE.
 TABLE = [
     # Reads, and what concerns only the connection, get nothing.
     ("SELECT 1", (), once(NEW), "- QUERY - - - HARMLESS"),

@@ -46,7 +46,7 @@ class Wrapping(Enum):
     VACUUM = auto()
 
 
-class Via(Enum):
+class RequestKind(Enum):
     """The kind of request that has the statement."""
 
     EXEC = auto()
@@ -101,7 +101,7 @@ class SendPlan(NamedTuple):
     """
 
     wrapping: Wrapping
-    via: Via
+    request: RequestKind
     begin: Begin
     commit: Commit
     first_check: FirstCheck
@@ -130,9 +130,9 @@ class Situation(NamedTuple):
 
 def plan_for(statement: Statement, transaction: Transaction, situation: Situation) -> SendPlan:
     wrapping = _wrapping(statement, transaction, situation)
-    via = _via(statement, situation)
+    request = _request_kind(statement, situation)
     if wrapping in (Wrapping.TRANSACTION, Wrapping.TOKEN, Wrapping.DELETION):
-        begin, commit = _own_transaction(statement, wrapping, via, situation)
+        begin, commit = _own_transaction(statement, wrapping, request, situation)
     elif not transaction.would_commit(statement):
         begin, commit = Begin.NONE, Commit.NONE
     elif transaction.is_open and transaction.may_have_written:
@@ -144,15 +144,17 @@ def plan_for(statement: Statement, transaction: Transaction, situation: Situatio
     if situation.checked and not transaction.is_open and wrapping is not Wrapping.DELETION:
         first_check = _first_check(statement, begin, commit, situation)
     has_check = first_check in (FirstCheck.BEHIND, FirstCheck.EARLIER)
-    if via is Via.PREPARED and (has_check or commit in (Commit.USERS, Commit.BEHIND)):  # more SQL may go with it
-        via = Via.EXEC
+    if request is RequestKind.PREPARED and (
+        has_check or commit in (Commit.USERS, Commit.BEHIND)
+    ):  # more SQL may go with it
+        request = RequestKind.EXEC
 
     # The COMMIT of a transaction that has written nothing leaves nothing in doubt.
     leaves_doubt = commit is not Commit.NONE and not (commit is Commit.ITSELF and transaction.is_open)
     has_token = wrapping in (Wrapping.TOKEN, Wrapping.TOKEN_FIRST)
     phase = Phase.COMMITTING if leaves_doubt and not has_token else Phase.HARMLESS
     holds_lock = begin is Begin.EARLIER or statement.returning or (statement.changes_rows and commit is Commit.LATER)
-    return SendPlan(wrapping, via, begin, commit, first_check, phase, holds_lock)
+    return SendPlan(wrapping, request, begin, commit, first_check, phase, holds_lock)
 
 
 def _wrapping(statement: Statement, transaction: Transaction, situation: Situation) -> Wrapping:
@@ -178,16 +180,18 @@ def _wrapping(statement: Statement, transaction: Transaction, situation: Situati
     return Wrapping.NONE
 
 
-def _via(statement: Statement, situation: Situation) -> Via:
+def _request_kind(statement: Statement, situation: Situation) -> RequestKind:
     if statement.yields_rows:
-        return Via.QUERY
+        return RequestKind.QUERY
     # Whether an ALTER TABLE must check the old rows depends on the schema and on SQLite's release, so all count.
     if statement.verb == "ALTER" and situation.release.may(REFUSES_CHECKING_ALTER):
-        return Via.QUERY_WITHOUT_ROWS
-    return Via.PREPARED if situation.is_repeated else Via.EXEC
+        return RequestKind.QUERY_WITHOUT_ROWS
+    return RequestKind.PREPARED if situation.is_repeated else RequestKind.EXEC
 
 
-def _own_transaction(statement: Statement, wrapping: Wrapping, via: Via, situation: Situation) -> tuple[Begin, Commit]:
+def _own_transaction(
+    statement: Statement, wrapping: Wrapping, request: RequestKind, situation: Situation
+) -> tuple[Begin, Commit]:
     """Where our BEGIN and COMMIT go. They share the statement's request, unless one of these reasons forbids it.
 
     - A query holds no other SQL.
@@ -199,12 +203,17 @@ def _own_transaction(statement: Statement, wrapping: Wrapping, via: Via, situati
     """
     if wrapping is Wrapping.DELETION:
         return Begin.IN_FRONT, Commit.BEHIND
-    if via is Via.QUERY:
+    if request is RequestKind.QUERY:
         return Begin.EARLIER, Commit.LATER
     may_lose_count = statement.changes_rows and situation.has_virtual_tables
     if wrapping is Wrapping.TRANSACTION:
         return Begin.IN_FRONT, Commit.BEHIND if statement.changes_rows and not may_lose_count else Commit.LATER
-    if may_lose_count or via is Via.QUERY_WITHOUT_ROWS or situation.goes_alone or has_open_comment(statement.sql):
+    if (
+        may_lose_count
+        or request is RequestKind.QUERY_WITHOUT_ROWS
+        or situation.goes_alone
+        or has_open_comment(statement.sql)
+    ):
         return Begin.EARLIER, Commit.LATER
     return Begin.EARLIER if situation.has_params else Begin.IN_FRONT, Commit.BEHIND
 

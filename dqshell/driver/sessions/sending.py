@@ -23,7 +23,7 @@ from ..quirks.releases import BEGINS_WRITES_WITH_ROWS
 from ..routing.reply import DATA_VERSION, DataVersion, ReplyTimeout, Result
 from .binding import BulkWork
 from .further_rows import MeasuredDelete
-from .send_plan import Begin, Commit, FirstCheck, Phase, SendPlan, Situation, Via, Wrapping, plan_for
+from .send_plan import Begin, Commit, FirstCheck, Phase, RequestKind, SendPlan, Situation, Wrapping, plan_for
 from .state import State
 
 _log = logging.getLogger(__name__)
@@ -132,7 +132,7 @@ class Sender:
             assert state.transaction.is_open
             params.send(connection, statement, partial(ReplyTimeout, state.link))
             return Result(connection.address)
-        if plan.via is Via.QUERY:
+        if plan.request is RequestKind.QUERY:
             result = self._query_perhaps_with_version(connection, params, limit, is_confirmed)
         else:
             result = self._note_success(connection, self._execute_with_check(connection, plan, params, limit, before))
@@ -187,7 +187,7 @@ class Sender:
         self, connection: Connection, plan: SendPlan, params: Params, limit: ReplyTimeout, before: str
     ) -> messages.Result:
         state, statement, meanwhile = self.state, self.order.statement, self.order.meanwhile
-        if plan.via is Via.QUERY_WITHOUT_ROWS:
+        if plan.request is RequestKind.QUERY_WITHOUT_ROWS:
             if before:
                 with Unsent(connection):
                     connection.exec(before, reply_timeout=ReplyTimeout(state.link))
@@ -202,7 +202,7 @@ class Sender:
             return state.commits.commit(connection, first, COMMIT, params, meanwhile, limit)
         if plan.commit is Commit.USERS:
             return state.commits.commit(connection, before, statement.sql, params, meanwhile, limit)
-        if plan.via is Via.PREPARED and not before:
+        if plan.request is RequestKind.PREPARED and not before:
             return connection.exec_again(statement.sql, params, meanwhile, limit)
         behind = self.order.behind if statement.control == BEGIN and statement.takes_write_lock else ()
         return connection.exec(before + statement.sql, params, meanwhile, limit, behind)
