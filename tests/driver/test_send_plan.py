@@ -31,7 +31,8 @@ def plan(sql: str, earlier: tuple[str, ...], situation: Situation) -> SendPlan:
     return plan_for(Statement(sql), opened(*earlier), situation)
 
 
-# The statement, those before it, and the situation. Then: wrapping, request, begin, commit, first check, phase; - is NONE.
+# The statement, those before it, and the situation. Then the wrapping, request, begin, commit, first check and phase.
+# A dash stands for NONE.
 TABLE = [
     # Reads, and what concerns only the connection, get nothing.
     ("SELECT 1", (), once(NEW), "- QUERY - - - HARMLESS"),
