@@ -22,6 +22,7 @@ set the end of the flaw's range: the guard stays on until a new kind begins with
 """
 
 import logging
+from functools import cache
 
 from ...errors import DatabaseError, NodeUnreachable
 from ...wire.framing import FILES
@@ -78,6 +79,7 @@ class Releases:
         return not (_is_before(self.first, other.first) or _is_before(other.last, self.last))
 
 
+@cache  # most statements ask for a flaw
 def _is_before(version: str, other: str) -> bool:
     """Compare two versions. An open end of a range is neither before nor after any, nor is "1.17" before 1.17.4."""
     if not version or not other:

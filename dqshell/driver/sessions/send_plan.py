@@ -46,6 +46,9 @@ class Wrapping(Enum):
     VACUUM = auto()
 
 
+_WITH_OWN_TRANSACTION = Wrapping.TRANSACTION, Wrapping.TOKEN, Wrapping.DELETION
+
+
 class RequestKind(Enum):
     """The kind of request that has the statement."""
 
@@ -131,7 +134,7 @@ class Situation(NamedTuple):
 def plan_for(statement: Statement, transaction: Transaction, situation: Situation) -> SendPlan:
     wrapping = _wrapping(statement, transaction, situation)
     request = _request_kind(statement, situation)
-    if wrapping in (Wrapping.TRANSACTION, Wrapping.TOKEN, Wrapping.DELETION):
+    if wrapping in _WITH_OWN_TRANSACTION:
         begin, commit = _own_transaction(statement, wrapping, request, situation)
     elif not transaction.would_commit(statement):
         begin, commit = Begin.NONE, Commit.NONE
@@ -143,16 +146,15 @@ def plan_for(statement: Statement, transaction: Transaction, situation: Situatio
     first_check = FirstCheck.NONE
     if situation.checked and not transaction.is_open and wrapping is not Wrapping.DELETION:
         first_check = _first_check(statement, begin, commit, situation)
-    has_check = first_check in (FirstCheck.BEHIND, FirstCheck.EARLIER)
-    if request is RequestKind.PREPARED and (
-        has_check or commit in (Commit.USERS, Commit.BEHIND)
-    ):  # more SQL may go with it
-        request = RequestKind.EXEC
+    if request is RequestKind.PREPARED:
+        has_check = first_check in (FirstCheck.BEHIND, FirstCheck.EARLIER)
+        if has_check or commit in (Commit.USERS, Commit.BEHIND):  # more SQL may go with it
+            request = RequestKind.EXEC
 
     # The COMMIT of a transaction that has written nothing leaves nothing in doubt.
     leaves_doubt = commit is not Commit.NONE and not (commit is Commit.ITSELF and transaction.is_open)
-    has_token = wrapping in (Wrapping.TOKEN, Wrapping.TOKEN_FIRST)
-    phase = Phase.COMMITTING if leaves_doubt and not has_token else Phase.HARMLESS
+    is_committing = leaves_doubt and wrapping not in (Wrapping.TOKEN, Wrapping.TOKEN_FIRST)
+    phase = Phase.COMMITTING if is_committing else Phase.HARMLESS
     holds_lock = begin is Begin.EARLIER or statement.returning or (statement.changes_rows and commit is Commit.LATER)
     return SendPlan(wrapping, request, begin, commit, first_check, phase, holds_lock)
 
