@@ -49,7 +49,7 @@ EXIT_CODE_MEANINGS = {
     ExitCode.NOT_APPLIED: "leadership or the connection was lost; the statement (or the whole "
     "transaction) was not applied, and running it again is safe",
     ExitCode.UNKNOWN: "the outcome is unknown: the change may or may not have been applied",
-    ExitCode.NOT_HEALTHY: "a health check is not green",
+    ExitCode.NOT_HEALTHY: "a check has found a problem, or a difference",
     ExitCode.REFUSED: "refused by a safety check or by the user",
     ExitCode.TIMED_OUT: "a wait timed out",
     ExitCode.INTERRUPTED: "interrupted; no change is left in doubt",

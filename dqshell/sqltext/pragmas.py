@@ -28,5 +28,10 @@ LOCAL_PRAGMAS = frozenset(
 )
 # PRAGMAs that write to the database, as part of a transaction.
 WRITING_PRAGMAS = frozenset(("application_id", "user_version"))
+# PRAGMAs that newer servers deny, some only with an argument (dqlite src/vfs.c, vfsAuthorizer).
+DENIED_PRAGMAS = frozenset(
+    "busy_timeout journal_mode locking_mode page_size read_uncommitted synchronous wal_autocheckpoint "
+    "wal_checkpoint".split()
+)
 # PRAGMAs that can only be set, and never return columns.
 SILENT_PRAGMAS = frozenset(("case_sensitive_like",))

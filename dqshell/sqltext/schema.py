@@ -32,7 +32,7 @@ CHANGING_ACTIONS = ("CASCADE", "SET NULL", "SET DEFAULT")
 """The actions of a foreign key that change rows. The others make the statement fail."""
 
 ROWID_NAMES = ("rowid", "_rowid_", "oid")
-_VALUE_WORDS = ("NULL", "TRUE", "FALSE", "CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP")
+VALUE_WORDS = ("NULL", "TRUE", "FALSE", "CURRENT_DATE", "CURRENT_TIME", "CURRENT_TIMESTAMP")
 _IS_STORED_TABLE = "s.type = 'table' AND s.rootpage > 0"
 # `hidden` is 1 for the hidden columns of a virtual table, and 2 or 3 for generated columns.
 _COLUMN = 'c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden > 1'
@@ -340,7 +340,7 @@ def _of_table(table: str | None) -> tuple[str, list[str]]:
 def _default_expression(default: str) -> str:
     """Turn what follows DEFAULT into an expression. A single name there means a text."""
     first, *others = read_tokens(default)
-    if others or first[0] in ".0123456789" or first.upper() in _VALUE_WORDS:
+    if others or first[0] in ".0123456789" or first.upper() in VALUE_WORDS:
         return f"({default}\n)"  # it may end with a comment
     return text_literal(unquoted(first))
 

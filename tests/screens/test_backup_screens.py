@@ -20,7 +20,7 @@ def test_a_backup_and_its_restore(one_node):
         "sql-dry-run",
         'dqshell shop --dry-run "ALTER TABLE people ADD born DATE; DELETE FROM people WHERE id = 2"',
         'dqshell shop --dry-run "PRAGMA foreign_keys=OFF; DELETE FROM people"',
-        varying=[(r"(?s)\sThe\srehearsal\shas\sused.*?newer\sSQL\.", "")],
+        varying=[(r"(?s)\sThe\sserver's\sSQLite.*?newer\sSQL\.", "")],
     )
     desk.check("restore-sql", "dqshell restore shop.sql shop")
     desk.check("restore-table-refused", f"dqshell restore --force {FILE} shop --table people")

@@ -111,7 +111,9 @@ class Settlement:
 
     def _with_caution[AnyError: Error](self, error: AnyError) -> AnyError:
         """Begin the advice with a caution, if the statement may go on, and its node then does nothing else."""
-        if Effect.MAY_STILL_RUN not in error.effects or error.caution or not self._state.link.kind.may(RUNS_ALONE):
+        link = self._state.link
+        runs_alone = link.kind.may(RUNS_ALONE) and not link.network.is_file
+        if Effect.MAY_STILL_RUN not in error.effects or error.caution or not runs_alone:
             return error
         advice = f"{ANSWERS_NOTHING}\n{error.advice}".rstrip()
         return error.amended(advice=advice, caution=ANSWERS_NOTHING, asks_for_rollback=error.asks_for_rollback)
@@ -257,6 +259,8 @@ class Settlement:
         # Drop the connection if an answer is still to come, because it would be taken for that of the next statement.
         if phase is not Phase.UNSENT or not state.link.is_open:
             state.drop("interrupted", quietly=True)
+        if state.link.network.is_file:  # the statement has ended, and has changed at most a copy that is discarded
+            return interrupted(state.transaction.loss, statement=sql)
         if phase is Phase.COMMITTING:
             state.transaction.ended()  # it is not lost, because it may have been committed
             advice = advice or self._how_to_find_out(node, may_arrive=True)

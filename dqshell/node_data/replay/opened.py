@@ -19,11 +19,8 @@ from typing import Any, BinaryIO
 
 from ...data_directory.header import (
     CHANGE_COUNTER_OFFSET,
-    HEADER_SIZE,
     JOURNAL_MODE_OFFSET,
     database_size,
-    page_count,
-    page_size,
 )
 from ...data_directory.source import PIECE_BYTES
 from ...driver import Limits, Listener, Network, Session
@@ -35,6 +32,7 @@ from ...errors.server_codes import CORRUPT_VTAB, failure_class
 from ...shell_command import shell_command
 from ...sqltext.placeholders import parameter_names, with_numbers
 from ...sqltext.schema import SchemaObject
+from ...sqltext.statement import statements
 from ...system.atomic_file import MachineError, explained
 from ...system.interrupts import raise_if_interrupted
 from ...system.progress import ReportProgress, ignore
@@ -48,7 +46,7 @@ from ..places.packed import PackedFolder
 from ..sqlite_files import soundness
 from ..sqlite_files.companions import check_logs_are_readable, logs_of, reading_options
 from ..sqlite_files.compressed import unpacked
-from ..sqlite_files.page_file import make_interruptible, open_database, scratch_database
+from ..sqlite_files.page_file import is_cut_off, make_interruptible, open_database, scratch_database
 from ..sqlite_files.unknown_schema import skip_unknown
 from .moment import DatabasePages, Moment
 from .page_schema import SCHEMA_ROOT_PAGE
@@ -139,7 +137,7 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
                 options = "mode=ro"
             connection = stack.enter_context(closing(open_database(plain, options)))
         try:
-            if _is_cut_off(file):  # only with this setting does SQLite read the pages that are left
+            if is_cut_off(file):  # only with this setting does SQLite read the pages that are left
                 connection.execute("PRAGMA writable_schema=ON")
             unknown = skip_unknown(connection)
         except sqlite3.Error as error:
@@ -147,11 +145,6 @@ def open_file(path: str, address: str) -> Iterator[FileNode]:
         node = FileNode(connection, address, file, path, unknown)
         node.lacks = recorded_lacks(path)
         yield stack.enter_context(_explaining_surprises(node))
-
-
-def _is_cut_off(file: BinaryIO) -> bool:
-    header = os.pread(file.fileno(), HEADER_SIZE, 0)
-    return os.fstat(file.fileno()).st_size < page_count(header) * page_size(header)
 
 
 @contextmanager
@@ -299,7 +292,9 @@ class FileNode:
         return self._responses.get(type(request), _NOT_RUNNING)
 
     def _exec(self, sql: str, params: Any) -> messages.Result:
-        self.connection.execute(with_numbers(sql), params).fetchall()
+        """Run the statements until one fails. Those with parameters get the values."""
+        for part in [statement.sql for statement in statements(sql)] if ";" in sql else [sql]:
+            self.connection.execute(with_numbers(part), params if parameter_names(part) else ()).fetchall()
         return messages.Result(*self.connection.execute("SELECT last_insert_rowid(), changes()").fetchone())
 
     def _query(self, sql: str, params: Sequence[Value]) -> Iterator[bytes]:

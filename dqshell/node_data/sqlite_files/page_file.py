@@ -13,7 +13,15 @@ from tempfile import mkstemp
 from typing import BinaryIO
 from urllib.parse import quote
 
-from ...data_directory.header import JOURNAL_MODE_OFFSET, WITH_JOURNAL, database_size, written_by
+from ...data_directory.header import (
+    HEADER_SIZE,
+    JOURNAL_MODE_OFFSET,
+    WITH_JOURNAL,
+    database_size,
+    page_count,
+    page_size,
+    written_by,
+)
 from ...errors.classes import reason_of
 from ...system.atomic_file import MachineError, scratch_directory, scratch_error, scratch_space
 from ...system.interrupts import forget, note
@@ -89,6 +97,12 @@ class PageFile:
         self.flush()
         self.file.truncate(min(self.size, self.end))
         self.put(WITH_JOURNAL, JOURNAL_MODE_OFFSET)
+
+
+def is_cut_off(file: BinaryIO) -> bool:
+    """Whether an SQLite file is shorter than its header says."""
+    header = os.pread(file.fileno(), HEADER_SIZE, 0)
+    return os.fstat(file.fileno()).st_size < page_count(header) * page_size(header)
 
 
 def primary_code(error: sqlite3.Error) -> int:

@@ -15,15 +15,22 @@ from contextlib import ExitStack, closing, contextmanager
 from typing import NamedTuple
 
 from ...errors import Error
-from ...node_data.sqlite_files.companions import check_logs_are_readable, reading_options
-from ...node_data.sqlite_files.page_file import is_machine_failure, make_interruptible, open_database, uri_of
-from ...node_data.sqlite_files.soundness import cannot_open, is_damage
+from ...node_data.sqlite_files.companions import check_logs_are_readable, logs_of, reading_options
+from ...node_data.sqlite_files.page_file import (
+    is_cut_off,
+    is_machine_failure,
+    make_interruptible,
+    open_database,
+    uri_of,
+)
+from ...node_data.sqlite_files.soundness import cannot_open, check_file, is_damage
 from ...node_data.sqlite_files.unknown_schema import THIS_SQLITE, skip_unknown
 from ...sqltext.quoting import fold
 from ...sqltext.schema import SchemaObject
 from ...sqltext.virtual_tables import module_of, option, shadow_names
+from ...system.atomic_file import explained
 from ...system.interrupts import raise_if_interrupted
-from ...system.progress import ReportProgress
+from ...system.progress import ReportProgress, ignore
 from .row_differences import RowComparison, RowCounts, TableSide
 from .schema_differences import DatabaseSchema
 lazy from ..history.changes import Change
@@ -49,6 +56,9 @@ class TableDifference(NamedTuple):
 def schema_of_file(file: PlainFile) -> DatabaseSchema:
     """Raises Error."""
     check_logs_are_readable(file.path)
+    with explained("read", file.path), open(file.path, "rb") as content:
+        if is_cut_off(content) and not logs_of(file.path):  # SQLite would read the missing end of a page as zeros
+            raise Error(f"{file.name} is damaged: its end is missing", advice="Use another copy.")
     try:
         with closing(open_database(file.path, reading_options(file.path))) as connection:
             skip_unknown(connection)
@@ -71,8 +81,10 @@ def open_pair(old: PlainFile, new: PlainFile) -> Iterator[FilePair]:
             yield FilePair(connection, *schemas)
         except sqlite3.Error as error:
             raise_if_interrupted()
-            cause = f"one of them is damaged: {error}" if is_damage(error) else str(error)
-            raise Error(f"cannot compare {old.name} with {new.name}: {cause}") from None
+            if is_damage(error):
+                for file in old, new:
+                    check_file(file.path, ignore, options=reading_options(file.path)).refuse_damage(file.name)
+            raise Error(f"cannot compare {old.name} with {new.name}: {error}") from None
 
 
 class FilePair:

@@ -5,28 +5,32 @@ by token, because a table that was rebuilt, or restored from a dump, has the sam
 spacing, comments, the quotes of names, and the letter case of names and keywords do not count.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from ...driver.sessions.exactly_once.token import TABLE as TOKEN_TABLE
 from ...node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE, staged_among
-from ...sqltext.quoting import fold, folded_name, unquoted
-from ...sqltext.schema import Query, SchemaObject, SchemaReader
-from ...sqltext.tokens import Token, read_tokens
+from ...sqltext.quoting import fold, folded_name, text_literal, unquoted
+from ...sqltext.schema import VALUE_WORDS, Query, SchemaObject, SchemaReader
+from ...sqltext.tokens import Token, may_be_name, read_tokens
 from ...sqltext.virtual_tables import shadow_names
 
 ADDED, DROPPED, CHANGED = "added", "dropped", "changed"
 
 _SETTINGS = ("user_version", "application_id")
+# These are no texts. The X begins a blob, and the others may follow the SET DEFAULT of a foreign key.
+_AFTER_DEFAULT = (*VALUE_WORDS, "X", "ON", "NOT", "DEFERRABLE", "MATCH")
 _CONSTRAINTS = ("CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN")  # the first words of a table's constraints
 
 
 class SchemaDifference(NamedTuple):
     """Something that only one database has, or that the two define differently.
 
-    kind      "setting", "table", "column", "constraint", "index", "view" or "trigger"
+    kind      "setting", "table", "column", "constraint", "index", "view" or "trigger"; or the "order" of a table's
+              columns, or its "options", such as STRICT
     table     the table or view that it belongs to; "" for a setting
-    name      "" for a constraint
+    name      "" for a part of a table that is no column
     old, new  its definitions, for a column without its name; None where it is missing
     """
 
@@ -105,13 +109,16 @@ class _Comparer:
         old_columns, new_columns = _columns(old), _columns(new)
         old_order = [name for name in old_columns if name in new_columns]
         new_order = [name for name in new_columns if name in old_columns]
-        if old_order != new_order or self._normal(old.definition.options) != self._normal(new.definition.options):
-            yield _whole(new, old, new)
+        if old_order != new_order:
+            yield SchemaDifference("order", new.name, "", ", ".join(old_order), ", ".join(new_order))
+        old_options, new_options = old.definition.options, new.definition.options
+        if self._normal(old_options) != self._normal(new_options):
+            yield SchemaDifference("options", new.name, "", _text(old, old_options), _text(new, new_options))
         for name, part in (old_columns | new_columns).items():
             before, after = old_columns.get(name), new_columns.get(name)
             if not (before and after) or self._normal(before[1:]) != self._normal(after[1:]):
                 texts = _text(old, before, 1), _text(new, after, 1)
-                yield SchemaDifference("column", new.name, unquoted(part[0]), *texts)
+                yield SchemaDifference("column", new.name, str(unquoted(part[0])), *texts)
         old_constraints, new_constraints = self._constraints(old), self._constraints(new)
         for key in old_constraints | new_constraints:
             before, after = old_constraints.get(key), new_constraints.get(key)
@@ -121,13 +128,14 @@ class _Comparer:
     def _constraints(self, table: SchemaObject) -> dict[tuple[str, ...], list[Token]]:
         return {self._normal(part): part for part in table.definition.parts if _is_constraint(part)}
 
-    def _normal(self, words: Iterable[Token]) -> tuple[str, ...]:
-        return tuple(map(self._normal_word, words))
+    def _normal(self, words: Sequence[Token]) -> tuple[str, ...]:
+        return tuple(self._normal_word(word, before) for before, word in pairwise(["", *words]))
 
-    def _normal_word(self, word: Token) -> str:
-        """A word in double quotes that names nothing is a text, like one in single quotes."""
-        is_text = word[0] == "'" or (word[0] == '"' and folded_name(word) not in self._names)
-        return word if is_text else folded_name(word)
+    def _normal_word(self, word: str, before: str) -> str:
+        """A word in double quotes that names nothing is a text, and so is any name after DEFAULT."""
+        is_default = before.upper() == "DEFAULT" and may_be_name(word) and word.upper() not in _AFTER_DEFAULT
+        is_text = is_default or word[0] == "'" or (word[0] == '"' and folded_name(word) not in self._names)
+        return text_literal(unquoted(word)) if is_text else folded_name(word)
 
 
 def _columns(table: SchemaObject) -> dict[str, list[Token]]:

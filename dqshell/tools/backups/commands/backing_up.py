@@ -32,6 +32,7 @@ from ....errors.facts import ExitCode
 from ....node_data.copying.backup import (
     Examine,
     Manifest,
+    Notice,
     back_up,
     check_copy,
     extract,
@@ -196,7 +197,8 @@ def _tell_what_stays(console: Console, others: rotation.OtherBackups) -> None:
     if others.unconfirmed:
         # With -q, only a cluster's first backup tells, so that cron sends one mail, and not one every night.
         tell = console.notice if others.kept or others.expired else console.caveat
-        tell(f"{leaves(others.unconfirmed)}, because dqshell cannot confirm the cluster")
+        why = "no manifest confirms a sound backup of this cluster"
+        tell(f"{leaves(others.unconfirmed)}, because {why}. Remove such backups yourself")
     if others.later:
         console.notice(f"{leaves(others.later)}, because the new backup may have older data")
     for flaw in others.flawed:
@@ -350,11 +352,13 @@ def from_cluster(
     examine: Examine = ignore,
     is_named: bool = True,
     with_members: bool = False,
+    notice: Notice | None = None,
 ) -> _Backup:
     """Make a backup from a node of the running cluster; without `node`, from its leader.
 
     `examine` is called with the path of the plain copy. `is_named` says that the database was an argument.
-    `with_members`: also ask the node for its members, and whether it has a leader.
+    `with_members`: also ask the node for its members, and whether it has a leader. `notice` replaces the console for
+    what the check of the copy has left out.
     """
     console, target = call.console, call.target
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=is_named), cluster=target)
@@ -370,7 +374,7 @@ def from_cluster(
             progress=console.progress,
             leader_of=leader_of,
             options=options,
-            notice=console.notice,
+            notice=notice or console.notice,
             examine=examine,
         )
         return _Backup(manifest, members=members, is_left_behind=is_left_behind)

@@ -17,7 +17,7 @@ from ..schema_differences import CHANGED, SchemaDifference
 lazy from ...history.change_lines import shorten_pair
 
 _COLUMNS = ("kind", "table", "name", "change", "old", "new", *RowCounts._fields, "reason")
-_PARTS_OF_TABLES = ("column", "constraint")
+_PARTS_OF_TABLES = ("column", "constraint", "order", "options")
 _MIN_DEFINITION_CHARACTERS = 20
 
 
@@ -63,7 +63,7 @@ def _subject(difference: SchemaDifference) -> str:
     name = difference.name
     if difference.kind == "column":
         name = f"{difference.table}.{name}"
-    elif difference.kind == "constraint":
+    elif difference.kind in _PARTS_OF_TABLES:
         name = f"of {difference.table}"
     elif difference.kind in ("index", "trigger"):
         name += f" on {difference.table}"
@@ -71,7 +71,7 @@ def _subject(difference: SchemaDifference) -> str:
 
 
 def _on_one_line(sql: str) -> str:
-    return sanitize(" ".join(line.strip() for line in sql.splitlines())) or "(no type)"
+    return sanitize(" ".join(line.strip() for line in sql.splitlines())) or "(none)"
 
 
 def table_line(table: TableDifference) -> str:

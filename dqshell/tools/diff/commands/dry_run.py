@@ -10,7 +10,7 @@ Nothing leaves the copy. So only the dot-commands in _ALLOWED may run, and no st
 import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from shutil import copyfile
 from typing import Any, override
@@ -32,6 +32,7 @@ from ....node_data.sqlite_files.page_file import open_database
 from ....node_data.sqlite_files.unknown_schema import cannot_read, skip_unknown
 from ....sql.loads import ask
 from ....sql.script import Item
+from ....sqltext.pragmas import DENIED_PRAGMAS
 from ....sqltext.statement import Statement
 from ....sqltext.tokens import tokens
 from ....system.atomic_file import scratch_error, scratch_space
@@ -112,6 +113,7 @@ def _rehearsal(call: Call, statements: Sequence[str], database: str, before: str
         raise scratch_error(error) from None
     call.console.progress("")
     session = session_on(FileNode(connection, "rehearsal", file, after), database, call.console, readonly=False)
+    session.declared.unguarded = call.values["unsafe"] or "live" not in cluster
     call.console.attend(session)
     files = PlainFile(before, "the copy"), PlainFile(after, "its state after the script")
     return interpreter_for(call, statements, session, kind=partial(_Rehearsal, call, files, opened, **cluster))
@@ -136,6 +138,7 @@ class _Rehearsal(Interpreter):
         super().__init__(*arguments, **options)
         self.is_on_files = live is None
         opened.enter_context(self.console.agreeing(is_agreed=True))  # no answer could do harm
+        self.failures.has_told_what_stays = True  # nothing stays
         self._call = call
         self._files = files
         self._opened = opened
@@ -173,6 +176,9 @@ class _Rehearsal(Interpreter):
         if live is None or self._call.values["unsafe"]:
             return
         check_statement(statement, live.kind)
+        if statement.pragma and statement.pragma[0] in DENIED_PRAGMAS and not live.is_missing():
+            with suppress(Refused):  # by read_only
+                live.run(statement.sql).fetchall()  # if the server allows it, it sets only our own connection
         if statement.verb == "VACUUM":
             with live.network.connect(live.node or live.addresses[0]) as leader:
                 check_members(statement, leader, live.kind, live.network, self.console)
@@ -189,7 +195,7 @@ class _Rehearsal(Interpreter):
         """End the input, and show what it has changed. Raises Error."""
         code = super().finish()
         self._opened.close()
-        if code == ExitCode.INTERRUPTED:
+        if self.failures.interrupted or code == ExitCode.INTERRUPTED:
             self.console.narrate("Nothing was changed.", is_needed=True)
             return code
         console = self.console
@@ -219,13 +225,13 @@ class _Rehearsal(Interpreter):
         return f"A real run would make {effect}{', and break foreign keys' if has_violations else ''}."
 
     def _about_versions(self) -> str:
-        version = self._server_version
-        if not version or tuple(map(int, version.split("."))) >= sqlite3.sqlite_version_info:
+        if self._live is None:
             return ""
-        return (
-            f" The rehearsal has used SQLite {sqlite3.sqlite_version}; the server has the older {version}, and may "
-            "refuse newer SQL."
-        )
+        if not self._server_version:
+            return " The server's SQLite may be older than ours, and refuse newer SQL."
+        if tuple(map(int, self._server_version.split("."))) >= sqlite3.sqlite_version_info:
+            return ""
+        return f" The server's SQLite {self._server_version} is older than ours, and may refuse newer SQL."
 
 
 def _errors_for(violations: Sequence[Violation]) -> list[Error]:

@@ -21,11 +21,11 @@ from ....errors import ConfigurationError, Error, ProgrammingError
 from ....node_data.sqlite_files.companions import manifest_of
 from ....node_data.sqlite_files.compressed import is_sqlite_file, scratch_path, unpacked, why_not_sqlite_file
 from ....shell_command import UserChoices
-from ....wording import listed
+from ....system.progress import ignore
 from ..file_pair import PlainFile, schema_of_file
 from ..schema_differences import DatabaseSchema
-lazy from ....applications import by_name
-lazy from ....node_data.copying.backup import recorded_lacks
+lazy from ....applications import PROFILES
+lazy from ....node_data.copying.backup import compare_with_manifest, has_manifest
 lazy from ....sql.executor import check_reads
 lazy from ....sql.loads import ask
 lazy from ...backups.commands.backing_up import from_cluster
@@ -43,8 +43,8 @@ class FileSide:
     @contextmanager
     def file(self) -> Iterator[PlainFile]:
         console = self.call.console
-        if os.path.exists(manifest_of(self.name)) and (lacks := recorded_lacks(self.name)):
-            console.caveat(f"{self.name} was made from a damaged data directory, and lacks {listed(lacks)}")
+        if os.path.exists(manifest_of(self.name)) and has_manifest(self.name):
+            compare_with_manifest(self.name, console.progress)  # damage would look like a change of the data
         with unpacked(self.name, console.progress) as path:
             yield PlainFile(path, self.name)
 
@@ -96,8 +96,8 @@ class LiveSide:
         except Error as error:
             if self.cluster:
                 raise error.amended(context=self.name) from None
-            if "." in self.name and isinstance(error, ProgrammingError):
-                raise error.amended(context=f"there is no file {self.name}") from None
+            if ("." in self.name or os.path.lexists(self.name)) and isinstance(error, ProgrammingError):
+                raise error.amended(context=f"there is no SQLite file {self.name}") from None
             raise
         finally:
             environment.choices = choices
@@ -106,7 +106,7 @@ class LiveSide:
 def copy_database(call: Call, database: str, path: str) -> None:
     """Make a backup in a temporary place. Raises Error."""
     try:
-        from_cluster(call, database, path, node=None, is_named=False)
+        from_cluster(call, database, path, node=None, is_named=False, notice=ignore)
     except Error as error:
         if os.path.exists(path):  # it is damaged, and the usual advice would name this temporary file
             raise error.amended(advice="A backup keeps what can still be read.") from None
@@ -143,4 +143,4 @@ def _is_cluster(call: Call, name: str) -> bool:
     if not name.strip("."):  # the word begins with /, ./ or ../
         return False
     configuration = settings.load(call.environment.variables)
-    return by_name(name) is not None or (configuration is not None and name in configuration.clusters)
+    return name in (*(profile.name for profile in PROFILES), *(configuration.clusters if configuration else ()))

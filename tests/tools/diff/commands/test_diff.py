@@ -52,7 +52,7 @@ def after(change, *options, before=SHOP, start=within):
         (
             """CREATE TABLE u (id INTEGER PRIMARY KEY, mail TEXT, name TEXT NOT NULL);
             INSERT INTO u SELECT id, mail, name FROM users; DROP TABLE users; ALTER TABLE u RENAME TO users""",
-            ["changed table users"],
+            ["changed order of users: id, name, mail -> id, mail, name"],
         ),
     ],
 )
@@ -77,7 +77,7 @@ def test_what_changes_neither_rows_nor_meaning_is_equal(change):
     assert (done.code, done.stdout) == (0, ""), done
 
 
-@pytest.mark.parametrize("texts", [("'a'", "'A'"), ('"yes"', '"YES"')])
+@pytest.mark.parametrize("texts", [("'a'", "'A'"), ("pending", "PENDING"), ('"yes"', '"YES"')])
 def test_the_letter_case_of_a_default_text_counts(texts):
     old, new = (f"CREATE TABLE t (a DEFAULT {text})" for text in texts)
     assert after(f"DROP TABLE t; {new}", before=old).code == 6
@@ -175,7 +175,35 @@ def test_a_damaged_file_is_an_error_and_no_difference():
         file.seek(4096)
         file.write(b"\xff" * 4096)
     done = within("diff", "old.db", "new.db")
-    assert (done.code, "damaged" in done.stderr) == (1, True), done
+    assert (done.code, "new.db is damaged" in done.stderr) == (1, True), done
+    Path("cut.db").write_bytes(Path("old.db").read_bytes()[:-1000])
+    done = within("diff", "cut.db", "old.db")
+    assert (done.code, "cut.db is damaged" in done.stderr) == (1, True), done
+
+
+def test_a_backup_that_differs_from_its_manifest_is_refused(servers, database):
+    assert within("-s", servers, database, SHOP).code == within("-s", servers, "backup", database, "night.db").code == 0
+    Path("night.db").write_bytes(Path("night.db").read_bytes().replace(b"Ada", b"Adb"))
+    done = within("-s", servers, "diff", "night.db", database)
+    assert (done.code, done.stdout) == (1, ""), done
+
+
+@pytest.mark.parametrize("mode", ["table", "csv", "list", "line", "markdown", "html", "insert", "jsonl"])
+def test_every_format_shows_every_kind_of_difference(mode):
+    rebuild = "DROP TABLE cards; CREATE TABLE cards (number ANY, user ANY, UNIQUE (user)) STRICT"
+    done = after(f"ALTER TABLE users ADD age; PRAGMA user_version = 1; {rebuild}", "-f", mode)
+    assert done.code == 6, done
+    assert all(word in done.stdout for word in ("age", "user_version", "STRICT", "UNIQUE", "cards_by_user", "order"))
+
+
+def test_a_text_is_the_same_in_either_kind_of_quotes():
+    trigger = """CREATE TRIGGER g BEFORE DELETE ON users BEGIN SELECT RAISE(FAIL, "not allowed"); END"""
+    assert after(f"DROP TRIGGER g; {trigger.replace('"', "'")}", before=f"{SHOP} {trigger}").code == 0
+
+
+def test_the_sandbox_is_a_cluster_with_a_name():
+    run(Path("old.db"), SHOP)
+    assert "no cluster has the name" not in within("diff", "old.db", "sandbox/demo").stderr
 
 
 def test_a_backup_and_the_live_database(servers, database, tmp_path, monkeypatch):
@@ -208,7 +236,7 @@ def test_a_mistyped_name_creates_nothing(servers, cluster, database, options):
     assert done.code == 1, done
     assert f"{database}typo" in done.first
     assert within("-s", servers, "backup", f"{database}typo", "copy.db").code == 1
-    assert "no file" in within("-s", servers, "diff", "nigth.db", database, *options).first
+    assert "no SQLite file" in within("-s", servers, "diff", "nigth.db", database, *options).first
 
 
 def test_two_named_clusters_whatever_the_environment_selects(fresh_cluster, tmp_path):

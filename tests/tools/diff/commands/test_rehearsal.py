@@ -2,12 +2,14 @@
 
 import os
 import re
+import signal
+import subprocess
 from pathlib import Path
 from random import Random
 
 import pytest
 
-from tests.cli.program import within
+from tests.cli.program import Running, within
 from tests.driver import random_schemas
 from tests.tools.diff.referee import counts_in, run, true_counts
 
@@ -51,6 +53,7 @@ def rehearse_and_run(dqshell, database, script, *options):
     assert counts_in(rehearsed) == true_counts(Path("before.db"), Path("after.db")), rehearsed
     assert rehearsed.stdout.startswith(real.stdout)
     assert rehearsed.stderr.splitlines()[-1].startswith("Nothing was changed.")
+    assert "stay applied" not in rehearsed.stderr
     return rehearsed
 
 
@@ -76,6 +79,12 @@ def rehearse_and_run(dqshell, database, script, *options):
         ("ALTER TABLE users ADD age INT CHECK (age > 0); UPDATE users SET age = 0", (), 1),
         ("DELETE FROM log; SELEC 1", (), 1),
         ("PRAGMA optimize", (), 7),
+        ("ALTER TABLE users ADD active BOOLEAN; UPDATE users SET active = 'true'", (), 1),
+        ("UPDATE users SET seen = julianday('2026-01-02')", (), 1),
+        ("UPDATE users SET seen = '2026-01-02 03:04:05'; ALTER TABLE users RENAME seen TO last; DROP TABLE log", (), 0),
+        ("PRAGMA busy_timeout=5000; DELETE FROM log", (), None),
+        ("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA journal_mode=DELETE; DELETE FROM cards", (), None),
+        ("PRAGMA locking_mode=NORMAL; PRAGMA wal_checkpoint(TRUNCATE); DELETE FROM cards", (), None),
         ("DELETE FROM cards RETURNING number", (), None),
         ("DELETE FROM cards; VACUUM", (), None),
         (".changes on\nWITH old AS (SELECT 1) DELETE FROM users WHERE id IN old;\n.tables\n.quit 3", (), 3),
@@ -96,7 +105,8 @@ def test_a_random_script_ends_as_on_the_cluster(servers, database, seed):
     def dqshell(*words, **more):
         return within("-s", servers, *words, **more)
 
-    assert dqshell(database, stdin=";\n".join(random_schemas.schema(chance)) + ";").code == 0
+    schema = random_schemas.schema(chance, kind=chance.choice(("INT", "DATETIME", "BOOLEAN")))
+    assert dqshell(database, stdin=";\n".join(schema) + ";").code == 0
     statements = [random_schemas.statement(chance, [*random_schemas.TABLES, "v"]) for _ in range(15)]
     options = chance.choice((["--keep-going"], ["--keep-going"], ["--transaction"]))
     rehearse_and_run(dqshell, database, ";\n".join(statements) + ";", *options)
@@ -174,3 +184,17 @@ def test_the_directory_of_a_stopped_node_stays_as_it_is(fresh_cluster):
     done = within("--directory", str(home), "shop", "--dry-run", "--yes", "DELETE FROM log; DROP TABLE cards")
     assert (done.code, "cards: 3 deleted" in done.stdout) == (0, True), done
     assert {path: path.read_bytes() for path in home.iterdir() if path.is_file()} == files
+
+
+@pytest.mark.parametrize("verb", ["", "INSERT INTO log"])
+def test_an_interrupt_leaves_no_doubt_and_blames_no_node(shop, servers, database, verb):
+    endless = f"WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) {verb} SELECT count(*) FROM n"
+    with Running(
+        "-s", servers, database, "--dry-run", "DELETE FROM cards", ".shell true", "--keep-going", endless
+    ) as running:
+        assert b"cannot be rehearsed" in running.process.stderr.readline()
+        with pytest.raises(subprocess.TimeoutExpired):
+            running.process.wait(0.5)
+        running.process.send_signal(signal.SIGINT)
+        rest = running.process.stderr.read().decode()
+    assert (re.findall("node|UNKNOWN|stay applied", rest), rest.splitlines()[-1]) == ([], "Nothing was changed."), rest
