@@ -174,7 +174,8 @@ def _differ(old: TableSide, new: TableSide) -> str:
         declared = after.type.upper()
         is_converted = before.type.upper() == declared and any(word in declared for word in _CONVERTING_TYPES)
         if old.is_virtual or not is_converted:
-            terms.append(f"{_exact_type(o)} IS NOT {_exact_type(n)}")
+            is_number = f"+{o} < '' COLLATE BINARY"  # which is quicker than asking for the type
+            terms.append(f"({is_number} AND {_exact_type(o)} IS NOT {_exact_type(n)})")
     return joined(" OR ", terms)
 
 
@@ -196,7 +197,7 @@ def _surplus(old: TableSide, new: TableSide) -> str:
     rows = f"{of_old} UNION ALL {of_new}"
     if old.rowid and new.rowid:
         o, n = f"o.{old.rowid}", f"n.{new.rowid}"
-        rows = f"""WITH unmatched AS (
+        rows = f"""WITH unmatched AS MATERIALIZED (
                 SELECT {o} FROM {old.sql} AS o LEFT JOIN {new.sql} AS n ON {o} = {n}
                 WHERE {n} IS NULL OR {_differ(old, new)})
             {of_old} WHERE {o} IN unmatched
