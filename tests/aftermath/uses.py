@@ -82,7 +82,7 @@ USES = {
     "compare": Use("compare", 12 * MB),
     "diff": Use(f"diff {DATABASE} {DATABASE}", 12 * MB, codes=(0, 6)),
     "diff-schema": Use(f"diff {DATABASE} {DATABASE} --schema"),
-    "rehearsal": Use(f"{DATABASE} --dry-run 'CREATE TABLE rehearsed (a)'", 12 * MB),
+    "rehearsal": Use("sql --dry-run -e 'CREATE TABLE rehearsed (a)'", 12 * MB),
     "backup": Use(f"backup {DATABASE} copy.db", 12 * MB),
     "backup-follower": Use(f"backup {DATABASE} copy.db --node {{follower}}"),
     "dump": Use(f"dump --leader {DATABASE}", 12 * MB),

@@ -131,7 +131,7 @@ def test_no_code_outside_the_package_names_an_application():
     files = [
         path
         for path in (ROOT / "dqshell").rglob("*.py")
-        if not {"applications", "kube", "kubernetes"} & {path.parent.name, path.stem}
+        if not {"applications", "kube", "kubernetes_guard"} & {path.parent.name, path.stem}
     ]
     lines = [line for path in files for line in path.read_text("utf-8").splitlines() if names.search(line)]
     assert [line for line in lines if "TRANSPORTS" not in line and "dialer(" not in line] == []

@@ -156,10 +156,7 @@ def test_7_refused_because_nobody_confirmed_it(cluster: Sandbox) -> None:
     leader = leader_of(cluster)
     done = dqshell("-s", servers(cluster), "transfer", "--unsafe", stdin="y\n")
     assert done.code == 7
-    assert done.first.startswith(
-        'error: not done without confirmation. The question is: "'
-        f"leadership moves from {cluster.addresses[leader - 1]} to "
-    )
+    assert done.stderr == Facts("not done without confirmation", f"moves from {cluster.addresses[leader - 1]}")
     assert leader_of(cluster) == leader
 
 

@@ -77,7 +77,8 @@ READERS = [
     Use("health --directory", "health --directory {}", "data", "metadata*", partly=True, ends_at="voter"),
     Use("report --directory", "report --directory {}", "data.tgz", partly=True),
     Use("archive dir", "archive {} new", "data", "0*-0*", partly=True),
-    Use("archive dir", "archive --verify {}", "archive", "0*-0*"),
+    # The sample has the table kine, so the archive also needs the certificates of MicroK8s.
+    Use("archive dir", "archive --verify {}", "archive", "0*-0*", ends_at="every point in time can be restored"),
     Use("archive --directory", "archive --directory {} new", "data", "0*-0*", partly=True),
     Use("kube get --directory", "kube get configmaps -A --directory {}", "k8s.db"),
     Use("kube get --directory", "kube get configmaps -A --directory {}", "k8s.db.gz"),

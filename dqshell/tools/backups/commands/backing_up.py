@@ -197,8 +197,7 @@ def _tell_what_stays(console: Console, others: rotation.OtherBackups) -> None:
     if others.unconfirmed:
         # With -q, only a cluster's first backup tells, so that cron sends one mail, and not one every night.
         tell = console.notice if others.kept or others.expired else console.caveat
-        why = "no manifest confirms a sound backup of this cluster"
-        tell(f"{leaves(others.unconfirmed)}, because {why}. Remove such backups yourself")
+        tell(f"{leaves(others.unconfirmed)}, because no manifest confirms a sound backup of this cluster")
     if others.later:
         console.notice(f"{leaves(others.later)}, because the new backup may have older data")
     for flaw in others.flawed:
