@@ -81,7 +81,7 @@ def _schema_differences(old: DatabaseSchema, new: DatabaseSchema, table: str | N
     tables = old.tables | new.tables
     if fold(table) not in tables:
         near = [repr(tables[name].name) for name in similar(fold(table), tables, most=3)]
-        raise ProgrammingError(f"neither side has a table {table!r} that is compared", advice=did_you_mean(near))
+        raise ProgrammingError(f"neither side has a table {table!r}", advice=did_you_mean(near))
     return [difference for difference in differences if fold(difference.table) == fold(table)]
 
 

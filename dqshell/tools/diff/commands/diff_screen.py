@@ -49,7 +49,7 @@ def schema_lines(console: Console, schema: Sequence[SchemaDifference], in_full: 
             for sign, sql in ("-", difference.old), ("+", difference.new):
                 if sql is not None:
                     yield f"  {sign} {_on_one_line(sql)}"
-        elif difference.kind in _PARTS_OF_TABLES:
+        elif difference.kind in _PARTS_OF_TABLES and (difference.old or difference.new):
             room = None
             if width is not None:
                 room = max((width - len(f"{subject}:  -> ")) // len(definitions), _MIN_DEFINITION_CHARACTERS)

@@ -18,7 +18,7 @@ from typing import Any, override
 from ....commands.data.arguments import is_empty, is_node_address
 from ....commands.framework.call import Call
 from ....commands.framework.dot_command import DotCommandSpec
-from ....commands.prompt.psql_words import path_of
+from ....commands.prompt.psql_words import copy_parts, path_of
 from ....commands.sql.feeding import interpreter_for, opens_prompt
 from ....commands.sql.interpreter import Interpreter
 from ....driver import Session
@@ -149,7 +149,11 @@ class _Rehearsal(Interpreter):
     @override
     def check_command(self, command: DotCommandSpec, words: Sequence[str]) -> None:
         name = command.name if command.name.startswith("\\") else f".{command.name}"
-        if command.name not in _ALLOWED:
+        if command.name == r"\copy":
+            _, is_export, path = copy_parts(" ".join(words))
+            if is_export or path.startswith("|"):
+                raise self._refusal(f"this {name}")
+        elif command.name not in _ALLOWED:
             raise self._refusal(name)
         if command.name in _READ_A_FILE and any(path_of(word).startswith("|") for word in words):
             raise self._refusal(f"{name} with a shell command")
@@ -219,14 +223,14 @@ class _Rehearsal(Interpreter):
             return "Not all of the script was rehearsed."
         if has_changes and self._call.readonly:
             return "A real run would be refused, because this session is read-only."
-        effect = "the changes above" if has_changes else "no change to rows or definitions"
         if code:
-            return f"A real run would fail, and leave {effect}."
-        return f"A real run would make {effect}{', and break foreign keys' if has_violations else ''}."
+            return f"A real run would fail, {'after the changes above' if has_changes else 'and apply nothing'}."
+        effect = "make the changes above" if has_changes else "change no row and no definition"
+        return f"A real run would {effect}{', and break foreign keys' if has_violations else ''}."
 
     def _about_versions(self) -> str:
         if self._live is None:
-            return ""
+            return " No cluster was asked, and a server may refuse what a file allows."
         if not self._server_version:
             return " The server's SQLite may be older than ours, and refuse newer SQL."
         if tuple(map(int, self._server_version.split("."))) >= sqlite3.sqlite_version_info:

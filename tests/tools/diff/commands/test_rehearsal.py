@@ -79,6 +79,7 @@ def rehearse_and_run(dqshell, database, script, *options):
         ("ALTER TABLE users ADD age INT CHECK (age > 0); UPDATE users SET age = 0", (), 1),
         ("DELETE FROM log; SELEC 1", (), 1),
         ("PRAGMA optimize", (), 7),
+        ("\\copy cards from rows.txt csv delimiter '|'\n", (), 0),
         ("ALTER TABLE users ADD active BOOLEAN; UPDATE users SET active = 'true'", (), 1),
         ("UPDATE users SET seen = julianday('2026-01-02')", (), 1),
         ("UPDATE users SET seen = '2026-01-02 03:04:05'; ALTER TABLE users RENAME seen TO last; DROP TABLE log", (), 0),
@@ -172,6 +173,7 @@ def test_a_file_is_rehearsed_on_a_copy_too():
     content = run(Path("shop.db"), SHOP).read_bytes()
     done = within("./shop.db", "--dry-run", "DELETE FROM users WHERE id = 2")
     assert done.stdout.splitlines() == ["cards: 1 deleted", "log: 1 added", "users: 1 deleted"], done
+    assert "No cluster was asked" in done.stderr
     assert Path("shop.db").read_bytes() == content
 
 
