@@ -49,6 +49,7 @@ LINES = {
     "restore": "restore d.db {database} --force",
     "restore --dry-run": "restore d.db {database} --force --dry-run",
     "sql": "sql {database} 'CREATE TABLE u(n); DROP TABLE u; SELECT * FROM t'",
+    "sql --dry-run": "sql d --dry-run 'DELETE FROM t'",
     "import": "import {database} t.csv --table t --columns n",
     "sessions": "sessions controller",
     "sessions --remove": "sessions controller --remove a",
