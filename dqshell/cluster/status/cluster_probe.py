@@ -43,6 +43,7 @@ type WaitRule = Callable[[Sequence[Node], Sequence[str]], float | None]
 
 _SLOW_FAILURE_SECONDS = 0.5  # a node that fails later than this has delayed us
 _ASK_AGAIN_SECONDS = 1.0
+_MARGIN_SECONDS = 0.1  # by which the wait for a silent node outlasts its timeout
 _SHARE_OF_TIMEOUT = 0.4  # how long silent nodes are waited for after the leader is known
 
 
@@ -67,7 +68,9 @@ def probe(
     leader, `target.cluster` is updated with its list of members. The listener hears the answers.
     """
     network, cluster, servers = target.network, target.cluster, target.cluster.servers
-    until = until or once_led(network.brief(_SHARE_OF_TIMEOUT * network.timeout))
+    # A --timeout that was given must end first, because only its error tells that the node has accepted the connection.
+    grace = network.timeout + _MARGIN_SECONDS if network.is_timeout_given else _SHARE_OF_TIMEOUT * network.timeout
+    until = until or once_led(grace)
     silence = {} if silence is None else silence
 
     def ask(addresses: Sequence[str], cluster: KnownCluster) -> tuple[View, Census]:
