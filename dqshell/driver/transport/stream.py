@@ -26,6 +26,12 @@ _QUICKACK = getattr(socket, "TCP_QUICKACK", None)
 
 MAX_SEND_BYTES = 1 << 16  # per system call. This bounds what was sent if a signal hides the result of the call
 
+# A node sends a long result in frames of 4 KiB, more slowly than we can take them. To wake up for each of them would
+# double our work. So within a long answer, a short read is followed by a pause, in which more frames gather.
+_LONG_ANSWER_BYTES = 1 << 20
+_SHORT_READ_BYTES = 1 << 15
+_GATHERING_SECONDS = 0.001
+
 _PERHAPS_TLS = (
     "If the node expects TLS, name your certificate with --cert and --key (for LXD or Incus, add "
     "--transport lxd or incus)."
@@ -71,6 +77,7 @@ class Stream:
 
     # If true, the first read after a request waits before it tries, because the answer cannot have arrived yet.
     _answers_later = True
+    _reads_all = True  # whether one read takes all that has arrived
 
     def __init__(self, sock: socket.socket) -> None:
         self.if_ended = f"Check that the port is that of a dqlite node. {_PERHAPS_TLS}"
@@ -79,6 +86,8 @@ class Stream:
         self._socket = sock
         self._poll: poll | None = None
         self._quickack = False
+        self._answer_bytes = 0  # received since the last request
+        self._last_read_bytes = 0
         sock.setblocking(False)
         if sock.family != socket.AF_UNIX:
             self.tcp = Tcp(sock)
@@ -127,7 +136,7 @@ class Stream:
         After Ctrl-C, the wait goes on for `moment` more seconds, in which the answer to a COMMIT may still arrive.
         """
         if self.has_asked:  # this is the first read after a request
-            self.has_asked = False
+            self.has_asked, self._answer_bytes = False, 0
             if self._answers_later and not clock.wait(self._socket.fileno(), POLLIN, timeout, moment):
                 raise WaitExpired
         else:
@@ -135,7 +144,16 @@ class Stream:
                 self._socket.setsockopt(socket.IPPROTO_TCP, _QUICKACK, 1)  # type: ignore[arg-type]
             if not moment:
                 raise_if_interrupted()
-        return self._when_ready(self._socket.recv_into, buffer, POLLIN, timeout, moment)
+            if timeout and self._answer_bytes > _LONG_ANSWER_BYTES:
+                self._let_more_arrive()
+        self._last_read_bytes = self._when_ready(self._socket.recv_into, buffer, POLLIN, timeout, moment)
+        self._answer_bytes += self._last_read_bytes
+        return self._last_read_bytes
+
+    def _let_more_arrive(self) -> None:
+        if self._reads_all and self._last_read_bytes < _SHORT_READ_BYTES:
+            clock.sleep_uninterrupted(_GATHERING_SECONDS)
+            self.last_wait = clock.monotonic()
 
     def _when_ready[A, R](
         self, do: Callable[[A], R], argument: A, events: int, timeout: float, moment: float = 0.0

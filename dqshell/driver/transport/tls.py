@@ -63,6 +63,7 @@ class TlsStream(Stream):
     """
 
     _answers_later = False  # read before waiting for the socket, because TLS may have buffered the data already
+    _reads_all = False  # but one record
 
     def __init__(self, sock: ssl.SSLSocket, address: str, client: Client, deadline: float) -> None:
         super().__init__(sock)
