@@ -1,12 +1,14 @@
-"""Adds to a package what is not among the sources: the commit of the clone, and the optional compiled module.
+"""Adds to a package what is not among the sources: the commit of the clone, and the optional compiled modules.
 
-That is dqshell/wire/row_values.py, compiled by mypyc. Only the version of Python that has built it imports it. Any
-other takes the source, which is in the package, too. An editable installation never gets the module, because it would
-hide changes of the source.
+mypyc compiles the modules in COMPILED, which work on each value of a result. Only the version of Python that has built
+them imports them. Any other takes their source, which is in the package, too. An editable installation never gets
+them, because they would hide changes of the source.
 
 Without a compiler, Python's headers or mypy the package is complete all the same, and slower with long results.
-`dqshell doctor` tells which it is. DQSHELL_COMPILE=no leaves the module out; DQSHELL_COMPILE=yes makes a failure an
+`dqshell doctor` tells which it is. DQSHELL_COMPILE=no leaves the modules out; DQSHELL_COMPILE=yes makes a failure an
 error.
+
+Run as a script, this puts the compiled modules into the clone, for the tests.
 """
 
 import os
@@ -22,7 +24,23 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-SOURCE = "dqshell/wire/row_values.py"
+# A class that is not compiled cannot inherit from one that is, so all formats are here.
+_FORMATS = "auto delimited json_text lines literals renderer sheet table tabulated".split()
+COMPILED = [
+    *(f"dqshell/render/{name}.py" for name in (*_FORMATS, "conversions", "formulas")),
+    *(f"dqshell/wire/{name}.py" for name in ("row_values", "values")),
+    "dqshell/node_data/copying/copy_rows.py",
+    "dqshell/tools/import_export/marked_texts.py",
+]
+
+# The modules share one library, which has to lie within the package.
+_SETUP = """
+import sys, setuptools, mypyc.build
+modules = mypyc.build.mypycify(
+    ["--follow-imports=silent", *sys.argv[1:]], opt_level="2", debug_level="0", group_name="dqshell.compiled"
+)
+setuptools.setup(name="dqshell", packages=[], ext_modules=modules, script_args=["build_ext", "--inplace"])
+"""
 
 # pip runs this before it looks at `requires-python`, and an older Python would stumble over the program's syntax.
 if sys.version_info < (3, 15):
@@ -45,7 +63,7 @@ class Additions(BuildHookInterface):  # type: ignore[type-arg]
             return
         self._add_commit(build_data)
         if self.target_name == "wheel":
-            self._add_compiled_module(build_data)
+            self._add_compiled_modules(build_data)
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self._scratch.cleanup()
@@ -59,7 +77,7 @@ class Additions(BuildHookInterface):  # type: ignore[type-arg]
             file.write_text(commit, "ascii")
             build_data["force_include"][str(file)] = f"dqshell/{file.name}"
 
-    def _add_compiled_module(self, build_data: dict[str, Any]) -> None:
+    def _add_compiled_modules(self, build_data: dict[str, Any]) -> None:
         choice = os.environ.get("DQSHELL_COMPILE", "")
         if choice == "no":
             return
@@ -83,23 +101,32 @@ def _has_compiler() -> bool:
 
 
 def compile_copy(root: Path, folder: Path) -> list[Path]:
-    """Copy the package from `root` into `folder`, and compile the module there. Returns the new files.
+    """Copy the package from `root` into `folder`, and compile the modules there. Returns the new files.
 
     Raises RuntimeError with what mypyc has said.
     """
     shutil.copytree(root / "dqshell", folder / "dqshell", ignore=shutil.ignore_patterns("__pycache__", "*.so"))
-    # The name of the folder must not get into the module, so that each build gives the same bytes.
+    # The name of the folder must not get into the modules, so that each build gives the same bytes.
     flags = f"{os.environ.get('CPPFLAGS', '')} {shlex.quote(f'-ffile-prefix-map={folder}=.')}"
     compiler = os.environ.get("CC") or "cc"
     done = subprocess.run(
-        [sys.executable, "-m", "mypyc", "--follow-imports=silent", SOURCE],
+        [sys.executable, "-c", _SETUP, *COMPILED],
         cwd=folder,
-        # With the LDSHARED of conda's Python, the module would search for libraries in that Python's folder.
+        # With the LDSHARED of conda's Python, the modules would search for libraries in that Python's folder.
         env={**os.environ, "CC": compiler, "LDSHARED": f"{compiler} -shared", "CPPFLAGS": flags},
         capture_output=True,
         text=True,
         check=False,
     )
     if done.returncode:
-        raise RuntimeError(f"mypyc cannot compile {SOURCE}:\n{done.stdout}{done.stderr}")
+        raise RuntimeError(f"mypyc has failed:\n{done.stdout}{done.stderr}")
+    if ": warning: " in done.stdout:  # as for a generator that would become a list, and so may never end
+        raise RuntimeError(f"the compiled modules may not do what their source does:\n{done.stdout}")
     return sorted(folder.glob("dqshell/**/*.so"))
+
+
+if __name__ == "__main__":
+    clone = Path(__file__).parent.parent
+    with tempfile.TemporaryDirectory() as scratch:
+        for module in compile_copy(clone, Path(scratch)):
+            shutil.copy(module, clone / module.relative_to(scratch))

@@ -66,13 +66,14 @@ def test_the_wheel_holds_completions_and_manual_pages_and_no_tests(built: Path) 
     assert f"dqshell/wire/row_values{sysconfig.get_config_var('EXT_SUFFIX')}" in names
 
 
-def test_the_compiled_module_passes_the_tests_of_its_source(built: Path, tmp_path: Path) -> None:
+def test_the_compiled_modules_pass_the_tests_of_their_source(built: Path, tmp_path: Path) -> None:
     installed = copy_source(tmp_path / "source")
     shutil.unpack_archive(built / WHEEL, installed, "zip")
     variables = surroundings(PYTHONPATH=str(installed))
     which = "from dqshell.wire import row_values; print(row_values.__file__, end='')"
     assert subprocess.check_output([sys.executable, "-c", which], cwd=installed, env=variables).endswith(b".so")
-    tests = [sys.executable, "-m", "pytest", "-q", "tests/wire/test_rows.py", "tests/wire/test_messages.py"]
+    tests = [sys.executable, "-m", "pytest", "-q", "-m", "not slow and not nodes", "tests/wire", "tests/render"]
+    tests.append("--hypothesis-profile=quick")
     done = subprocess.run(tests, cwd=installed, env=variables, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 

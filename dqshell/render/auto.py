@@ -44,7 +44,7 @@ def open_auto(settings: Settings, write: Write) -> Renderer:
 class FittedTable(TableRenderer):
     """A table that is at most `screen` characters wide, or else the vertical form."""
 
-    _blob_shown = Renderer._blob_shown  # long blobs are abbreviated, which a plain table does not do
+    _shortens_blobs = True  # which a plain table does not do
 
     def __init__(self, settings: Settings, write: Write, screen: int) -> None:
         super().__init__(settings, write)

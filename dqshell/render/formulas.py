@@ -10,11 +10,9 @@ these texts gets a mark.
 """
 
 import re
-from collections.abc import Sequence
 
 # A spreadsheet may drop blanks and double quotes before the sign, and also knows the wide forms of the signs.
 _BEGINS_FORMULA = re.compile(r"""'*["\s]*[=+\-@\uff1d\uff0b\uff0d\uff20]""")
-_MAY_HAVE_FORMULA = re.compile(r"""\n['"\s=+\-@\uff1d\uff0b\uff0d\uff20]""").search
 _NUMBER = r"[+-][0-9., ]+(?:[eE][+-]?[0-9]+|%)?"
 _TELEPHONE_NUMBER = r"\+[0-9 ()./-]*[0-9](?: ?(?:x|ext\.?) ?[0-9]+)?"
 _HARMLESS = re.compile(rf"'* *(?:{_NUMBER}|{_TELEPHONE_NUMBER}|-+|\+)")
@@ -22,6 +20,8 @@ _HARMLESS = re.compile(rf"'* *(?:{_NUMBER}|{_TELEPHONE_NUMBER}|-+|\+)")
 
 def marked(text: str) -> str:
     """The text with an apostrophe before it, if it would be a formula after any apostrophes that it begins with."""
+    if text[:1].isalnum():  # as in most texts; this is much quicker than the pattern
+        return text
     if _BEGINS_FORMULA.match(text) and not _HARMLESS.fullmatch(text):
         return f"'{text}"
     return text
@@ -32,16 +32,3 @@ def unmarked(text: str) -> str:
     if text.startswith("'") and marked(text[1:]) == text:
         return text[1:]
     return text
-
-
-def marked_for_spreadsheets(texts: Sequence[str]) -> Sequence[str]:
-    """Return `marked` of each text. Few need a mark, so all are searched together first."""
-    return list(map(marked, texts)) if _MAY_HAVE_FORMULA("\n" + "\n".join(texts)) else texts
-
-
-def marked_for_programs(texts: Sequence[str]) -> Sequence[str]:
-    """The texts, of which only those get a mark that an import would take for marked."""
-    lines = "\n" + "\n".join(texts)
-    if "'" not in lines or "\n'" not in lines:  # the search for a single character is much faster
-        return texts
-    return [marked(text) if text.startswith("'") else text for text in texts]

@@ -7,8 +7,6 @@ a table:
        id = 1       ************************** 1. row **************************
      name = Ada       id: 1
                     name: Ada
-
-Both build `_row`, a template with %s for each value, which is then filled for each row (see renderer.py).
 """
 
 from collections.abc import Sequence
@@ -16,42 +14,44 @@ from collections.abc import Sequence
 from .renderer import Page, Renderer
 
 
-def _template(names: Sequence[str], sizes: Sequence[int], width: int, rest: str) -> str:
-    """Return a row's template for the % operator. Each line has a name, right-aligned in `width`, and `rest`."""
-    lines = [" " * (width - size) + name.replace("%", "%%") + rest for name, size in zip(names, sizes, strict=True)]
-    return "".join(lines)
+def _aligned(names: Sequence[str], sizes: Sequence[int], width: int) -> list[str]:
+    """The names, which have these sizes, aligned to the right in `width`."""
+    return [" " * (width - size) + name for name, size in zip(names, sizes, strict=True)]
 
 
 class Line(Renderer):
     """line: `name = value`, with right-aligned names and an empty line between rows."""
 
     def _prepare(self) -> None:
-        self._between = self._settings.row_separator
+        end = self._between = self._settings.row_separator
         # sqlite3 pads names by their number of bytes, to at least 5.
         sizes = [len(name.encode("utf-8", "surrogateescape")) for name in self._names]
-        self._row = _template(self._names, sizes, max([5, *sizes]), " = %s" + self._between.replace("%", "%%"))
+        labels = [f"{name} = " for name in _aligned(self._names, sizes, max([5, *sizes]))]
+        self._lay_out_row("".join(labels[:1]), [end + label for label in labels[1:]], end)
 
 
 class Vertical(Renderer):
     """vertical: a numbered block for each row, with `name: value`. Further lines of a value are indented."""
 
-    _nul = ""  # a text is not cut at a NUL
+    _cuts_at_nul = False
+    _count = 0  # of the rows so far
+    _new_line = "\n"  # with the blanks that begin a further line
 
     def _prepare(self) -> None:
         self._count = 0
         sizes = [self._settings.cell_width(name) for name in self._names]
         width = max(sizes, default=0)
-        self._indent = "\n" + " " * (width + 2)
-        self._row = _template(self._names, sizes, width, ": %s\n")
+        self._new_line = "\n" + " " * (width + 2)
+        labels = [f"\n{name}: " for name in _aligned(self._names, sizes, width)]
+        self._lay_out_row("".join(labels[:1]), labels[1:], "\n")
 
     def _page(self, page: Page) -> str:
-        blocks = []
-        for number, row in enumerate(zip(*self._cells(page), strict=True), self._count + 1):
-            blocks.append(f"{f' {number}. row ':*^60}\n{self._row % row}")
-        self._count += len(page)
-        return "".join(blocks)
+        pieces = []
+        for row in page:
+            self._count += 1
+            pieces.append(f"{f' {self._count}. row ':*^60}")
+            pieces.append(super()._page([row]))
+        return "".join(pieces)
 
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        if "\n" in "".join(column):
-            column = [cell.replace("\n", self._indent) for cell in column]
-        return super()._texts(column)
+    def _text(self, text: str) -> str:
+        return super()._text(text.replace("\n", self._new_line))

@@ -8,15 +8,14 @@ expression is written: a text with a NUL becomes 'a'||char(0)||'b' under the set
 tiny REAL becomes a product. Other packages use `expression` and `identifier` to write a single value or name.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from decimal import Decimal
-from itertools import count
 from math import isfinite, ulp
 
 from ..sqltext.quoting import quoted, text_literal
+from .conversions import blob_literal, real_text
 from .delimited import List
-from .renderer import Page, Renderer
-from .value_text import Value, blob_literal, escaped, is_utf_8, real_text
+from .value_text import Value, is_utf_8
 
 _MAX_NULS = 100  # each makes an expression deeper by 2, and SQLite allows 1,000
 _MIN_PLAIN_REAL = 1e-288  # SQLite 3.40 misreads many smaller numbers, however many digits they have
@@ -27,51 +26,51 @@ _LINE_BREAK_MARKS = (("\n", ("\\n", "\\012")), ("\r", ("\\r", "\\015")))
 class Quote(List):
     """quote: a row is a line of SQL literals."""
 
-    _null = "NULL"
-    keeps_nul = True  # only with `lossless`; otherwise a text ends at its first NUL, as in sqlite3
+    keeps_nul = True
     _has_blob_literals = False
     keeps_line_breaks = True  # if False, a text with line breaks becomes an expression on one line
-    _integers = Renderer._integers  # skip the changes that List makes for spreadsheets: SQL reads any integer
 
-    def _reals(self, column: Sequence[float]) -> Sequence[str]:
-        return list(map(_real_literal, column))
+    def _integer(self, number: int) -> str:
+        return str(number)  # without the mark that List makes for spreadsheets: SQL reads any integer
 
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        # One search in all texts together tells whether any of them needs more than a pair of quotes.
-        together = "".join(column)
-        is_literal = self.keeps_line_breaks or ("\n" not in together and "\r" not in together)
-        literal = text_literal if is_literal else _text_on_one_line
-        if self._settings.lossless and ("\0" in together or not is_utf_8(together)):
-            return [_exact_text(cell, literal) for cell in column]
-        if is_literal:
-            return [f"'{cell}'" for cell in escaped(column, [("'", "''")])]
-        return list(map(literal, column))
+    def _real(self, number: float) -> str:
+        return _real_literal(number)
 
-    def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
-        return list(map(blob_literal, column))
+    def _text(self, text: str) -> str:
+        if self._is_lossless and ("\0" in text or not (text.isascii() or is_utf_8(text))):
+            return _exact_text(text, self._text_literal)
+        return self._text_literal(text)
+
+    def _text_literal(self, text: str) -> str:
+        if self.keeps_line_breaks or ("\n" not in text and "\r" not in text):
+            return text_literal(text)
+        return _text_on_one_line(text)
+
+    def _blob(self, blob: bytes) -> str:
+        return blob_literal(blob)
+
+    def _null(self) -> str:
+        return "NULL"
 
 
 class Insert(Quote):
     """insert: an INSERT statement for each row. With headers, it names the columns."""
 
-    _start, _end = "", ");\n"
     keeps_line_breaks = False
+    verb = "INSERT"  # or REPLACE
 
     def _prepare(self) -> None:
         columns = ""
         if self._settings.headers:
             columns = f"({','.join(map(identifier, self._names))})"
-        self._start = f"INSERT INTO {identifier(self._settings.table)}{columns} VALUES("
-
-    def _reals(self, column: Sequence[float]) -> Sequence[str]:
-        return list(map(_real_expression, column))
+        start = f"{self.verb} INTO {identifier(self._settings.table)}{columns} VALUES("
+        self._lay_out_row(start, [","] * (len(self._names) - 1), ");\n")
 
     def _head(self) -> str:
         return ""
 
-    def _page(self, page: Page) -> str:
-        rows = (self._end + self._start).join(map(",".join, zip(*self._cells(page), strict=True)))
-        return self._start + rows + self._end
+    def _real(self, number: float) -> str:
+        return _real_expression(number)
 
 
 def expression(value: Value) -> str:
@@ -135,8 +134,10 @@ def _unused_mark(text: str, usual: str, octal: str) -> str:
         return usual
     if octal not in text:
         return octal
-    numbered = (f"({usual}{number})" for number in count())
-    return next(mark for mark in numbered if mark not in text)
+    number = 0
+    while f"({usual}{number})" in text:
+        number += 1
+    return f"({usual}{number})"
 
 
 def identifier(name: str) -> str:

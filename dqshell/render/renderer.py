@@ -11,14 +11,15 @@ A result may be larger than the memory, so it is written while it arrives. A pag
 from collections.abc import Callable, Sequence
 from functools import cache
 from importlib import import_module
-from typing import Any
 
+from .conversions import blob_text, real_text
 from .format_settings import MODES, Settings
-from .value_text import MarkedText, Value, blob_text, reals, safe_rows, sanitize, without_nul
+from .value_text import MarkedText, sanitize
 
-type Page = Sequence[tuple[Value, ...]]
+type Page = Sequence[tuple[object, ...]]  # values of SQL; JSON also takes nested objects and lists
 type Write = Callable[[str], object]
-type Texts = Callable[[Sequence[Any]], Sequence[str]]
+
+_SHOWN_BLOB_BYTES = 32
 
 
 class Renderer:
@@ -27,48 +28,47 @@ class Renderer:
     As in sqlite3, a result without rows produces no output, unless it must be `lossless`. Texts may contain lone
     surrogates for invalid UTF-8 (PEP 383), which are passed on.
 
-    A format overrides the hooks `_prepare`, `_head`, `_page` and `_tail`. `_page` gets all rows of a page, so that it
-    can work column by column: a decision for the whole page costs nothing per cell. `_cells` converts them to
-    texts with a hook for each type, such as `_integers`. If all values of a column have the same type, which is common,
-    one call converts them. A format also sets these attributes:
+    A format says two things. How a value looks: it overrides the method for that type, such as `_integer` or `_text`.
+    And what stands around the values: `_prepare` passes that to `_lay_out_row`, and `_head` and `_tail` return what
+    comes before and after all rows. A format also sets these attributes:
 
-    _nul                     how a NUL appears in the format's output. If it is found there, each text of the page is
-                             cut at its first NUL, as sqlite3 does. With "", this class cuts nothing
-    keeps_nul                texts are not cut at a NUL if `lossless` is set
+    _cuts_at_nul             a text ends at its first NUL, as in sqlite3
+    keeps_nul                but not if `lossless` is set
     is_reusable              `columns` can begin another result after `finish`
     _sanitizes               control characters in cells must be made visible for a terminal
     _has_blob_literals       a terminal shows a blob as x'00ff'
-    _blob_shown              how many bytes of such a blob are shown; None for all
+    _shortens_blobs          and only the beginning of a long one
     _first, _between, _last  the text before the first row, between two rows, and after the last one
-    _row                     the text of a row with %s for each cell, unless the format has its own `_page`
-    _null                    the text for NULL; None for the one in the settings
 
     `settings.lossless` asks for output from which the data can be read back exactly, as for an export.
     """
 
-    _nul = "\0"
+    _cuts_at_nul = True
     keeps_nul = False
     is_reusable = False
     _sanitizes = True
     _has_blob_literals = True
-    _blob_shown: int | None = 32
-    _first = _between = _last = ""
-    _row: str
-    _null: str | None = None
+    _shortens_blobs = True
+    _first = ""
+    _between = ""
+    _last = ""
 
     def __init__(self, settings: Settings, write: Write) -> None:
         self._settings = settings
         self._write = write
         self._names: tuple[str, ...] = ()
         self._started = False
-        self._convert: dict[type, Texts] = {
-            int: self._integers,
-            float: self._reals,
-            str: self._texts,
-            MarkedText: self._marked_texts,
-            bytes: self._blobs,
-            type(None): self._nulls,
-        }
+        self._row_start = ""
+        self._after_cells: list[str] = []
+        # What the settings mean for each value.
+        self._is_lossless = settings.lossless
+        self._must_cut = self._cuts_at_nul and not (settings.lossless and self.keeps_nul)
+        self._must_sanitize = self._sanitizes and settings.for_terminal
+        has_blob_form = bool(settings.blobs or settings.quote)
+        self._shows_literals = self._must_sanitize and self._has_blob_literals and not has_blob_form
+        self._blob_form = settings.blobs or ("exact" if self._must_sanitize or settings.lossless else "")
+        self._null_text = settings.nullvalue
+        self._shows_null = settings.for_terminal and settings.nullvalue == "NULL"
 
     @property
     def is_seamless(self) -> bool:
@@ -80,7 +80,7 @@ class Renderer:
         self._started = False
         if self._names and tuple(names) == self._names:  # the last result had the same columns, so it is prepared
             return
-        if self._settings.for_terminal and self._sanitizes:
+        if self._must_sanitize:
             names = [sanitize(name) for name in names]
         self._names = tuple([name.partition("\0")[0] for name in names])
         self._prepare()
@@ -89,11 +89,7 @@ class Renderer:
         """Add rows, each with one value per column."""
         if not page:
             return
-        page = self._safe(page)
         text = self._page(page)
-        # A NUL is rare, so one search in the finished text is cheaper than one in each cell.
-        if self._nul and self._nul in text and not (self._settings.lossless and self.keeps_nul):
-            text = self._page(without_nul(page))
         if self._started:
             self._write(self._between + text)
         else:
@@ -102,89 +98,104 @@ class Renderer:
 
     def finish(self) -> None:
         """The result is complete."""
-        if not self._started and self._settings.lossless and (head := self._head()):
+        if not self._started and self._is_lossless and (head := self._head()):
             self._started = True
             self._write(head)
         if self._started and (tail := self._tail()):
             self._write(tail)
 
-    def _safe(self, page: Page) -> Page:
-        """Return the rows with their control characters made visible, if the output goes to a terminal.
-
-        Blobs become literals such as x'00ff' there, unless the format or the settings have another notation for them.
-        """
-        settings = self._settings
-        if not (settings.for_terminal and self._sanitizes):
-            return page
-        return safe_rows(page, self._has_blob_literals and not (settings.blobs or settings.quote), self._blob_shown)
+    # What stands around the values.
 
     def _prepare(self) -> None:
         """Called when the column names are known."""
+
+    def _lay_out_row(self, start: str, gaps: list[str], end: str) -> None:
+        """Set the texts before the first cell of a row, between each two cells, and after the last one."""
+        self._row_start = start
+        self._after_cells = [*gaps, end]
 
     def _head(self) -> str:
         return self._first
 
     def _page(self, page: Page) -> str:
         """The text of some rows."""
-        return self._between.join(map(self._row.__mod__, zip(*self._cells(page), strict=True)))
+        pieces: list[str] = []
+        start, later_start = self._row_start, self._between + self._row_start
+        for row in page:
+            assert len(row) == len(self._after_cells)
+            if start:
+                pieces.append(start)
+            for place, after in enumerate(self._after_cells):
+                pieces.append(self._cell(row[place]))
+                pieces.append(after)
+            start = later_start
+        return "".join(pieces)
 
     def _tail(self) -> str:
         return self._last
 
-    # Values as texts.
+    # The values.
 
-    def _cells(self, page: Page) -> list[Sequence[str]]:
-        """Convert the values of a page to texts. Returns a list of columns, not of rows."""
-        if len(page) == 1:  # a single row gains nothing from being sorted into columns
-            convert = self._convert
-            return [convert[type(cell)]((cell,)) for cell in page[0]]
-        return [self._column(column) for column in zip(*page, strict=True)]
+    def _cells(self, page: Page) -> list[tuple[str, ...]]:
+        """The rows with each value as text."""
+        return [tuple([self._cell(value) for value in row]) for row in page]
 
-    def _column(self, column: Sequence[Value]) -> Sequence[str]:
-        kinds = set(map(type, column))
-        if len(kinds) == 1:
-            return self._convert[kinds.pop()](column)
-        # Convert the values of each type together, and then put the texts back into the order of the rows.
-        converted = {kind: iter(self._convert[kind]([cell for cell in column if type(cell) is kind])) for kind in kinds}
-        return [next(converted[type(value)]) for value in column]
+    def _cell(self, value: object) -> str:
+        """A value as text. Only `lossless` output has marked texts."""
+        if isinstance(value, int):
+            return self._integer(value)
+        if isinstance(value, str):
+            if self._is_lossless and type(value) is MarkedText:
+                return self._marked_text(value)
+            return self._text(self._shown(value))
+        if isinstance(value, float):
+            return self._real(value)
+        if value is None:
+            return self._null()
+        if isinstance(value, bytes):
+            return self._text(self._literal(value)) if self._shows_literals else self._blob(value)
+        return self._nested(value)
 
-    def _integers(self, column: Sequence[int]) -> Sequence[str]:
-        return list(map(repr, column))
+    def _shown(self, text: str) -> str:
+        """The text with its control characters made visible for a terminal, or else up to where it is cut."""
+        if self._must_sanitize:
+            return text if text.isprintable() else sanitize(text.replace("\r\n", "\n"), keep="\n\t")
+        if self._must_cut and "\0" in text:
+            return text.partition("\0")[0]
+        return text
 
-    def _reals(self, column: Sequence[float]) -> Sequence[str]:
-        return reals(column)
+    def _literal(self, blob: bytes) -> str:
+        if self._shortens_blobs and len(blob) > _SHOWN_BLOB_BYTES:
+            return f"x'{blob[:_SHOWN_BLOB_BYTES].hex()}…' ({len(blob)} bytes)"
+        return f"x'{blob.hex()}'"
 
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        # On a terminal, the text NULL must not look like the value.
-        if self._settings.for_terminal and self._settings.nullvalue == "NULL" and "NULL" in column:
-            return ["'NULL'" if text == "NULL" else text for text in column]
-        return column
+    def _integer(self, number: int) -> str:
+        return str(number)
 
-    def _marked_texts(self, column: Sequence[str]) -> Sequence[str]:
-        """Texts that an import must not take for blobs or numbers. None of their characters needs an escape."""
-        return self._texts(column)
+    def _real(self, number: float) -> str:
+        return real_text(number)
 
-    def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
-        return self._texts(self._blobs_as_texts(column))
+    def _text(self, text: str) -> str:
+        """On a terminal, the text NULL must not look like the value."""
+        return "'NULL'" if self._shows_null and text == "NULL" else text
 
-    def _blobs_as_texts(self, column: Sequence[bytes]) -> Sequence[str]:
-        """Blobs as texts, in the notation of `settings.blobs`.
+    def _marked_text(self, text: str) -> str:
+        """A text that an import must not take for a blob or a number. None of its characters needs an escape."""
+        return self._text(text)
+
+    def _blob(self, blob: bytes) -> str:
+        """A blob in the notation of `settings.blobs`.
 
         For a terminal and for lossless output, the default is the notation "exact": a backslash, an x, and hex digits.
         """
-        settings = self._settings
-        needs_sanitizing = settings.for_terminal and self._sanitizes
-        form = settings.blobs
-        if not form and (needs_sanitizing or settings.lossless):
-            form = "exact"
-        texts = [blob_text(blob, form) for blob in column]
-        if needs_sanitizing:
-            return [sanitize(text, keep="\n\t") for text in texts]
-        return texts
+        text = blob_text(blob, self._blob_form)
+        return self._text(sanitize(text, keep="\n\t") if self._must_sanitize else text)
 
-    def _nulls(self, column: Sequence[None]) -> Sequence[str]:
-        null = self._settings.nullvalue if self._null is None else self._null
-        return [null] * len(column)
+    def _null(self) -> str:
+        return self._null_text
+
+    def _nested(self, value: object) -> str:
+        raise TypeError(f"this format cannot write a {type(value).__name__}")
 
 
 def open_renderer(settings: Settings, write: Write) -> Renderer:
@@ -201,5 +212,5 @@ def _renderer_of(mode: str) -> Callable[[Settings, Write], Renderer]:
         module, name = "sheet", "Sheet"
     else:
         module, name = "tabulated", "Tabulated"
-    renderer: Callable[[Settings, Write], Renderer] = getattr(import_module(f"{__package__}.{module}"), name)
+    renderer: Callable[[Settings, Write], Renderer] = getattr(import_module(f"dqshell.render.{module}"), name)
     return renderer

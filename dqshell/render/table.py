@@ -29,7 +29,7 @@ from ..system import clock
 from .cell_lines import lines
 from .format_settings import Settings
 from .renderer import Page, Renderer, Write
-from .value_text import are_numbers, is_narrow, markdown_cells
+from .value_text import are_numbers, is_narrow, markdown_cell
 
 type Row = Sequence[str]
 
@@ -54,13 +54,16 @@ class ColumnRenderer(Renderer):
     `ends` says for each line whether it is the last one of its row.
     """
 
-    _nul = ""  # `lines` already ends a cell at its first NUL, so the base class need not look for one
-    _blob_shown: int | None = None  # how many bytes of a blob are shown; None for all
-    _start, _separator, _end = "", "  ", "\n"
+    _cuts_at_nul = False  # `lines` ends a cell at its first NUL
+    _shortens_blobs = False
+    _start = ""
+    _separator = "  "
+    _end = "\n"
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
         self._width = settings.cell_width  # a function that measures a text; `_widths` are those of the columns
+        self._has_literals = settings.quote
         self._since: float | None = None  # time of the sample's first row
         self._sample: IO[bytes] = BytesIO()
         self._is_sampling = True
@@ -73,7 +76,7 @@ class ColumnRenderer(Renderer):
             self._kinds = self._kinds or [set() for _ in self._names]
             for kinds, column in zip(self._kinds, zip(*page, strict=True), strict=True):
                 kinds.update(map(type, column))
-        rows: Sequence[Row] = list(zip(*self._cells(self._safe(page)), strict=True))
+        rows: Sequence[Row] = self._cells(page)
         if rows and self._is_sampling:
             if self._since is None:
                 self._since = clock.monotonic()
@@ -238,28 +241,26 @@ class ColumnRenderer(Renderer):
 
     # A column of literals, for .mode --quote.
 
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        if self._settings.quote:
-            return [text_literal(cell.partition("\0")[0]) for cell in column]
-        return super()._texts(column)
+    def _text(self, text: str) -> str:
+        return text_literal(text.partition("\0")[0]) if self._has_literals else super()._text(text)
 
-    def _blobs(self, column: Sequence[bytes]) -> Sequence[str]:
-        if self._settings.quote:
-            return [f"x'{blob.hex()}'" for blob in column]
-        return super()._blobs(column)
+    def _blob(self, blob: bytes) -> str:
+        return f"x'{blob.hex()}'" if self._has_literals else super()._blob(blob)
 
-    def _nulls(self, column: Sequence[None]) -> Sequence[str]:
-        if self._settings.quote:
-            return ["NULL"] * len(column)
-        return super()._nulls(column)
+    def _null(self) -> str:
+        return "NULL" if self._has_literals else super()._null()
 
 
 class TableRenderer(ColumnRenderer):
     """table: a frame of ASCII characters."""
 
-    _start, _separator, _end = "| ", " | ", " |\n"
+    _start = "| "
+    _separator = " | "
+    _end = " |\n"
     # The signs of each horizontal line: at its beginning, along the cells, between them, and at its end.
-    _top = _middle = _bottom = "+-++"
+    _top = "+-++"
+    _middle = "+-++"
+    _bottom = "+-++"
 
     def _head(self) -> str:
         names = self._separator.join(map(self._centre, self._heading, self._widths, strict=False))
@@ -286,23 +287,29 @@ class TableRenderer(ColumnRenderer):
 class BoxRenderer(TableRenderer):
     """box: a frame of Unicode characters."""
 
-    _start, _separator, _end = "│ ", " │ ", " │\n"
-    _top, _middle, _bottom = "┌─┬┐", "├─┼┤", "└─┴┘"
+    _start = "│ "
+    _separator = " │ "
+    _end = " │\n"
+    _top = "┌─┬┐"
+    _middle = "├─┼┤"
+    _bottom = "└─┴┘"
 
 
 class MarkdownRenderer(TableRenderer):
     """markdown: a GitHub Markdown table, in which each row takes exactly one line."""
 
     _has_blob_literals = False
-    _top, _middle, _bottom = "", "|-||", ""
+    _top = ""
+    _middle = "|-||"
+    _bottom = ""
 
     def _prepare(self) -> None:
         super()._prepare()
         self._wraps = [0] * len(self._names)
-        self._heading = list(markdown_cells(self._names))
+        self._heading = [markdown_cell(name) for name in self._names]
 
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        return markdown_cells(super()._texts(column))
+    def _text(self, text: str) -> str:
+        return markdown_cell(super()._text(text))
 
-    def _nulls(self, column: Sequence[None]) -> Sequence[str]:
-        return markdown_cells(super()._nulls(column))
+    def _null(self) -> str:
+        return markdown_cell(super()._null())

@@ -4,14 +4,14 @@ tabulate takes the whole result at once, and much memory for it, so larger resul
 """
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
-lazy import tabulate
+import tabulate
 
 from ..errors import InterfaceError
 from .format_settings import Settings
 from .renderer import Page, Renderer, Write
-from .value_text import are_numbers, markdown_cell, without_nul
+from .value_text import are_numbers, markdown_cell
 
 MAX_RESULT_ROWS = 10_000
 MAX_RESULT_CHARACTERS = 4_000_000
@@ -20,12 +20,13 @@ MAX_RESULT_CHARACTERS = 4_000_000
 class Tabulated(Renderer):
     """Collects the whole result. Columns of numbers are right-aligned; texts are never treated as numbers."""
 
-    _blob_shown = None
+    _shortens_blobs = False
 
     def __init__(self, settings: Settings, write: Write) -> None:
         super().__init__(settings, write)
         self._rows: list[tuple[str, ...]] = []
         self._kinds: list[set[type]] = []  # types of the values, by column
+        self._escaped: Callable[[str], str] = _ESCAPES.get(settings.mode, str)
         self._room = MAX_RESULT_CHARACTERS  # the number of characters that may still be added
 
     def rows(self, page: Page) -> None:
@@ -35,7 +36,7 @@ class Tabulated(Renderer):
         self._kinds = self._kinds or [set() for _ in self._names]
         for kinds, column in zip(self._kinds, zip(*page, strict=True), strict=True):
             kinds.update(map(type, column))
-        rows = list(zip(*self._cells(without_nul(self._safe(page))), strict=True))
+        rows = self._cells(page)
         self._rows += rows
         self._room -= sum(map(len, map("".join, rows)))
         if len(self._rows) > MAX_RESULT_ROWS or self._room < 0:
@@ -52,7 +53,7 @@ class Tabulated(Renderer):
         alignments = ["right" if are_numbers(kinds) else "left" for kinds in self._kinds]
         text = tabulate.tabulate(
             self._rows,
-            headers=self._escaped(self._names),
+            headers=list(map(self._escaped, self._names)),
             tablefmt=self._settings.mode,
             disable_numparse=True,
             colalign=alignments,
@@ -62,14 +63,11 @@ class Tabulated(Renderer):
             text = re.sub(r"(?m)^ (?=[\[*])", " {}", text)
         self._write(text + "\n")
 
-    def _escaped(self, texts: Sequence[str]) -> Sequence[str]:
-        return list(map(_ESCAPES.get(self._settings.mode, str), texts))
+    def _text(self, text: str) -> str:
+        return self._escaped(super()._text(text))
 
-    def _texts(self, column: Sequence[str]) -> Sequence[str]:
-        return self._escaped(super()._texts(column))
-
-    def _nulls(self, column: Sequence[None]) -> Sequence[str]:
-        return self._escaped(super()._nulls(column))
+    def _null(self) -> str:
+        return self._escaped(super()._null())
 
 
 # The cell of a table in a markup language is escaped, so that its text is shown as it is.

@@ -1,13 +1,12 @@
-r"""Convert values to text, and make it safe for a terminal.
+r"""Make a text safe for a terminal or for Markdown, and measure how wide it is.
 
-All formats share these conversions. A database may contain anything, including escape sequences that would clear the
-screen or hide a row. `sanitize` therefore replaces such characters with visible ones: ESC becomes the four characters
-\x1b. Bytes that are not UTF-8 arrive here as lone surrogates (PEP 383), and are shown in the same way.
+A database may contain anything, including escape sequences that would clear the screen or hide a row. `sanitize`
+therefore replaces such characters with visible ones: ESC becomes the four characters \x1b. Bytes that are not UTF-8
+arrive here as lone surrogates (PEP 383), and are shown in the same way.
 """
 
 import re
-from binascii import b2a_base64
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 
 lazy from wcwidth import wcswidth, wcwidth
 
@@ -22,56 +21,10 @@ class MarkedText(str):
     __slots__ = ()
 
 
-def real_text(x: float) -> str:
-    """A REAL as text, with as many digits as it takes to read the same number back: `0.1`, `3.0`, `1.0e+300`.
-
-    This is also valid in JSON, where 1e999 is infinity. SQLite may need more digits: see literals.py.
-    """
-    text = repr(x)
-    if "n" in text:  # "nan", "inf" or "-inf"
-        return "null" if text == "nan" else text.replace("inf", "1e999")
-    if "e" in text and "." not in text:
-        return text.replace("e", ".0e")
-    return text
-
-
-def reals(column: Sequence[float]) -> list[str]:
-    """Return `real_text` of each number. It differs from `repr` only for exponents, inf and nan, which are rare."""
-    texts = list(map(repr, column))
-    together = "".join(texts)
-    if "e" in together or "n" in together:
-        return list(map(real_text, column))
-    return texts
-
-
 def are_numbers(kinds: set[type]) -> bool:
     """Whether a column with values of these types has numbers, and otherwise only NULL."""
     present = kinds - {type(None)}
     return bool(present) and present <= {int, float}
-
-
-def blob_literal(blob: bytes) -> str:
-    return "X'" + blob.hex() + "'"
-
-
-def blob_text(blob: bytes, form: str = "") -> str:
-    r"""A blob as text in one of the forms of `.mode --blobs`: hex, base64 or text; "exact" is \x and hex digits.
-
-    By default, its bytes are shown as text. If they are not UTF-8, contain a NUL, or begin like the exact form, the
-    exact form is used. So two different blobs never get the same text.
-    """
-    if form == "text":
-        return blob.decode("utf-8", "surrogateescape")
-    if form == "hex":
-        return blob.hex()
-    if form == "base64":
-        return b2a_base64(blob, newline=False).decode()
-    if not form and 0 not in blob and not blob.startswith(b"\\x"):
-        try:
-            return blob.decode()
-        except UnicodeDecodeError:
-            pass
-    return "\\x" + blob.hex()  # as in PostgreSQL
 
 
 def is_utf_8(text: str) -> bool:
@@ -83,30 +36,9 @@ def is_utf_8(text: str) -> bool:
     return True
 
 
-def without_nul(page: Iterable[Sequence[Value]]) -> list[tuple[Value, ...]]:
-    """The rows with every text cut at its first NUL, as programs that print C strings do."""
-    return [tuple([cell.partition("\0")[0] if isinstance(cell, str) else cell for cell in row]) for row in page]
-
-
-def escaped(column: Sequence[str], escapes: Iterable[tuple[str, str]]) -> Sequence[str]:
-    """Replace characters by their escapes, in this order."""
-    together = "".join(column)
-    for char, escape in escapes:
-        if char in together:
-            column = [cell.replace(char, escape) for cell in column]
-    return column
-
-
 def markdown_cell(text: str) -> str:
     """Escape a text for a cell of a Markdown table, so that it is shown as it is, and does not end the cell."""
     return re.sub(_MARKDOWN, _escape_for_markdown, text)
-
-
-def markdown_cells(column: Sequence[str]) -> Sequence[str]:
-    """Return `markdown_cell` of each text. Few need an escape, so all are searched together first."""
-    if re.search(_MARKDOWN, " ".join(column)):
-        return list(map(markdown_cell, column))
-    return column
 
 
 # The pattern begins with all characters that may need an escape, because `re` then skips the others quickly. It goes
@@ -176,24 +108,6 @@ def json_escape(char: str) -> str:
     """A character as JSON escapes it: one beyond U+FFFF as a pair of surrogates."""
     units = char.encode("utf-16-be", "surrogatepass").hex(" ", 2).split()
     return "".join(f"\\u{unit}" for unit in units)
-
-
-def safe_rows(page: Iterable[Sequence[Value]], replace_blobs: bool, shown: int | None) -> list[tuple[Value, ...]]:
-    """The rows with sanitized texts, which keep their line breaks and tabs.
-
-    With `replace_blobs`, each blob becomes a text such as x'00ff', of at most `shown` bytes, or of all if that is None.
-    """
-
-    def safe(cell: Value) -> Value:
-        if type(cell) is str:
-            return cell if cell.isprintable() else sanitize(cell.replace("\r\n", "\n"), keep="\n\t")
-        if not replace_blobs or type(cell) is not bytes:
-            return cell
-        if shown is not None and len(cell) > shown:
-            return f"x'{cell[:shown].hex()}…' ({len(cell)} bytes)"
-        return f"x'{cell.hex()}'"
-
-    return [tuple(map(safe, row)) for row in page]
 
 
 def is_narrow(text: str) -> bool:

@@ -26,12 +26,13 @@ from ..errors.classes import Cancelled, interrupted
 from ..errors.facts import CUT_SHORT, Effect
 from ..output.console import Console, SeenEnough
 from ..output.recent import MAX_KEPT_STATEMENTS, RecentStatement, RecentStatements
-from ..render.renderer import Page, Renderer
+from ..render.renderer import Renderer
 from ..sqltext.placeholders import parameter_names
 from ..sqltext.statement import Statement, parsed
 from ..system import clock
 from ..system.environment import OutputFailed
 from ..system.interrupts import note
+from ..wire.rows import Page
 from ..wire.values import Value
 from .pipeline import Pipeline
 from .position import InputPosition

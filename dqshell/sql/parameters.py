@@ -17,7 +17,7 @@ from math import isinf
 
 from ..driver import Session
 from ..errors.classes import InterfaceError, NoValue, ProgrammingError
-from ..render.value_text import real_text
+from ..render.conversions import real_text
 from ..sqltext.constants import is_subquery
 from ..sqltext.counter_calls import evaluates_expressions
 from ..sqltext.masking import VALUE_COLUMN

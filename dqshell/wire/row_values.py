@@ -1,17 +1,18 @@
 """Decode the headers and values of rows, whose format rows.py describes.
 
-A long result spends much of its time here. So a package may include this module compiled by mypyc, which Python then
-imports in place of this file (see packages/hatch_build.py). A clone always runs this file.
+A long result spends much of its time here, so this is one of the modules that a package compiles.
 """
 
 import sys
 from typing import Any
 
 from ..errors.classes import RemoteProtocolError
-from .values import BLOB, BOOLEAN, FLOAT, INTEGER, ISO8601, NULL, TEXT, UNIXTIME, Value, decode_blob
+from .values import BLOB, BOOLEAN, FLOAT, INTEGER, ISO8601, NULL, TEXT, UNIXTIME, Value, decode_blob, decode_text
 
 _CONVERTED = {UNIXTIME: INTEGER, ISO8601: TEXT, BOOLEAN: INTEGER}  # dqlite's own types, and how each is sent
 _MAX_CACHED_HEADERS = 1000
+# Compiled code searches and cuts a str much faster than bytes. So a body is copied into one, unless it is very long.
+_MAX_COPIED_BYTES = 1 << 16
 
 
 class Headers:
@@ -54,35 +55,32 @@ def decode_rows(body: bytes, start: int, stop: int, end: int, headers: Headers) 
 def _decode(body: bytes, start: int, stop: int, end: int, headers: Headers) -> tuple[list[tuple[Value, ...]], int]:
     """The loop of `decode_rows`. To save time, it leaves the bounds of numbers to the views, which raise IndexError."""
     integers, reals = _as_numbers(body, end)
-    integer, real, text, blob, null = INTEGER, FLOAT, TEXT, BLOB, NULL  # mypyc would look up each global every time
+    chars = body.decode("latin-1") if len(body) <= _MAX_COPIED_BYTES else ""
     known, header_words = headers.known, headers.words
     rows: list[tuple[Value, ...]] = []
+    row: list[Value] = [None] * headers.count
     word, stop_word = start // 8, stop // 8
     while word < stop_word:
         key = integers[word] if header_words == 1 else body[word * 8 : (word + header_words) * 8]
         codes = known.get(key) or headers.learn(key, body[word * 8 : (word + header_words) * 8])
         word += header_words
-        row: list[Value] = []
-        for code in codes:
-            if code == integer:
-                row.append(integers[word])
-            elif code == text:
+        for place, code in enumerate(codes):
+            if code == INTEGER:
+                row[place] = integers[word]
+            elif code == TEXT:
                 at = word * 8
-                nul = body.find(0, at)
-                if nul < 0:
-                    raise RemoteProtocolError("a text has no end")
-                try:
-                    row.append(body[at:nul].decode())  # which is faster without arguments
-                except UnicodeDecodeError:
-                    row.append(body[at:nul].decode("utf-8", "surrogateescape"))
-                word = nul // 8
-            elif code == real:
-                row.append(reals[word])
-            elif code == null:
-                row.append(None)
-            elif code == blob:
-                value, behind = decode_blob(body, word * 8, end)
-                row.append(value)
+                nul = chars.find("\0", at)
+                if nul >= 0 and (text := chars[at:nul]).isascii():
+                    row[place], word = text, nul // 8
+                else:
+                    row[place], behind = decode_text(body, at, end)
+                    word = behind // 8 - 1
+            elif code == FLOAT:
+                row[place] = reals[word]
+            elif code == NULL:
+                row[place] = None
+            elif code == BLOB:
+                row[place], behind = decode_blob(body, word * 8, end)
                 word = behind // 8 - 1
             else:
                 raise RemoteProtocolError(f"a value of the unknown type {code}")

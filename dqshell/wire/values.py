@@ -17,6 +17,7 @@ The values of rows have the same encoding. row_values.py decodes those in a loop
 from collections.abc import Iterable, Sequence
 from struct import Struct
 from struct import error as struct_error
+from typing import Final
 
 from ..errors.classes import LocalProtocolError, RemoteProtocolError
 
@@ -25,8 +26,14 @@ type Value = int | float | str | bytes | None
 type Params = Sequence[Value] | Encoded
 
 # Type codes (SQLite's own, and three of dqlite's: src/protocol.h).
-INTEGER, FLOAT, TEXT, BLOB, NULL = range(1, 6)
-UNIXTIME, ISO8601, BOOLEAN = 9, 10, 11
+INTEGER: Final = 1
+FLOAT: Final = 2
+TEXT: Final = 3
+BLOB: Final = 4
+NULL: Final = 5
+UNIXTIME: Final = 9
+ISO8601: Final = 10
+BOOLEAN: Final = 11
 _TEXTS = (TEXT, ISO8601)
 _INTEGERS = (INTEGER, UNIXTIME, BOOLEAN)
 
@@ -37,10 +44,10 @@ Servers do not notice an overflow. For more parameters, see `ManyParams`.
 """
 
 _HAS_NUL = "the text has a NUL character, which dqlite cannot receive in text"
-_NULL = bytes(8)
-_PADDING = [bytes(8 - excess) for excess in range(8)]  # the NUL and the padding of a text, by its length modulo 8
-_encode_float = Struct("<d").pack
-_encode_integer = Struct("<q").pack
+_NULL: Final = bytes(8)
+_PADDING: Final = [bytes(8 - excess) for excess in range(8)]  # a text's NUL and padding, by its length modulo 8
+_encode_float: Final = Struct("<d").pack
+_encode_integer: Final = Struct("<q").pack
 _decode_float = Struct("<d").unpack_from
 _decode_integer = Struct("<q").unpack_from
 
@@ -60,12 +67,20 @@ def _encode_unicode(value: str) -> bytes:
         raise LocalProtocolError("the text has a lone surrogate, which is not a character") from None
 
 
+def text_of(data: bytes) -> str:
+    """The text with these bytes."""
+    try:
+        return data.decode()  # which is faster without arguments
+    except UnicodeDecodeError:
+        return data.decode("utf-8", "surrogateescape")
+
+
 def decode_text(body: bytes, offset: int, end: int) -> tuple[str, int]:
     """The text at `offset`, and the offset after its padding. Raises RemoteProtocolError if it has no NUL."""
     nul = body.find(0, offset, end)
     if nul < 0:
         raise RemoteProtocolError("a text has no end")
-    return body[offset:nul].decode("utf-8", "surrogateescape"), (nul + 8) & -8  # & -8 rounds down to a whole word
+    return text_of(body[offset:nul]), (nul + 8) & -8  # & -8 rounds down to a whole word
 
 
 def encode_blob(value: bytes) -> bytes:
@@ -102,17 +117,14 @@ def encode_params(params: Params) -> bytes:
     return _encode_params(params, 1)
 
 
-def _encode_params(params: Sequence[Value], count_size: int) -> bytes:
+def _encode_params(params: Sequence[object], count_size: int) -> bytes:
     """`count_size` is the number of bytes in which the parameters are counted: 1 in schema 0, and 4 in schema 1."""
     codes: list[int] = []
     cells: list[bytes] = []
     try:
         for value in params:
-            if isinstance(value, str):  # as in encode_text, without the time for a call
-                data = value.encode() if value.isascii() else _encode_unicode(value)
-                if "\0" in value:
-                    raise LocalProtocolError(_HAS_NUL)
-                cells.append(data + _PADDING[len(data) & 7])
+            if isinstance(value, str):
+                cells.append(encode_text(value))
                 codes.append(TEXT)
             elif value is None:
                 cells.append(_NULL)
@@ -176,12 +188,9 @@ def _decode_values(body: bytes, offset: int, end: int, codes: Iterable[int]) -> 
     """
     values: list[Value] = []
     for code in codes:
-        if code in _TEXTS:  # as in decode_text, without the time for a call
-            nul = body.find(0, offset, end)
-            if nul < 0:
-                raise RemoteProtocolError("a text has no end")
-            values.append(body[offset:nul].decode("utf-8", "surrogateescape"))
-            offset = (nul + 8) & -8
+        if code in _TEXTS:
+            text, offset = decode_text(body, offset, end)
+            values.append(text)
             continue
         behind = offset + 8
         if behind > end:

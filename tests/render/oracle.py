@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from dqshell.render.conversions import real_text
 from dqshell.render.format_settings import MODE_NAMES, Settings
 from dqshell.render.renderer import Page, open_renderer
-from dqshell.render.value_text import real_text
 
 MODES = sorted(set(MODE_NAMES) - {"qbox", "tabs"})  # those with a class or a form of their own
 

@@ -12,7 +12,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from dqshell.render import table
-from dqshell.render.value_text import Value, blob_text
+from dqshell.render.conversions import blob_text
+from dqshell.render.value_text import Value
 from tests.render.oracle import Case, needs_sqlite3, settings_of, theirs
 
 type Row = tuple[Value, ...]

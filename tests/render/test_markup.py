@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tabulate import tabulate_formats
 
-from dqshell.render.formulas import marked, marked_for_programs, marked_for_spreadsheets, unmarked
+from dqshell.render.formulas import marked, unmarked
 from dqshell.render.value_text import Value
 from tests.render.oracle import render
 
@@ -120,7 +120,6 @@ def test_numbers_telephone_numbers_and_other_texts_get_no_mark(text: str) -> Non
 @given(text=st.text("'\"=+-@ \t1a"))
 def test_every_text_comes_back_from_its_mark(text: str) -> None:
     assert unmarked(marked(text)) == text
-    assert marked_for_spreadsheets(["a", text]) == ["a", marked(text)]
-    [piped] = marked_for_programs([text])
+    piped = render("list", ["a"], [(text,)], formulas="pipe").removesuffix("\n")
     assert (unmarked(piped), piped == text) == (text, unmarked(text) == text)
     assert marked(text).lstrip('" \t')[:1] not in ("=", "@")

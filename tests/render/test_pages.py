@@ -1,4 +1,4 @@
-"""Renderers decide many things for a whole column of a page. The text must not depend on the rows beside a value."""
+"""The text of a result does not depend on how its rows are divided into pages."""
 
 import csv
 import io
@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from dqshell.render.value_text import Value, markdown_cell, markdown_cells
+from dqshell.render.value_text import Value
 from tests.render.oracle import MODES, render
 from tests.wire.strategies import I64, TEXT, VALUE
 
@@ -59,11 +59,6 @@ def test_awkward_values_look_the_same_together_as_alone(mode: str) -> None:
 def test_any_rows_look_the_same_together_as_alone(mode: str, page: list[Row], options: dict[str, Any]) -> None:
     names = "abcd"[: len(page[0])]
     assert render(mode, names, page, **options) == render(mode, names, *[[row] for row in page], **options)
-
-
-@given(st.lists(st.text("aw_\\<&;:/.# \r\n", max_size=4)))
-def test_a_markdown_cell_does_not_depend_on_its_neighbours(column: list[str]) -> None:
-    assert list(markdown_cells(column)) == [markdown_cell(text) for text in column]
 
 
 WORDS = st.text(st.characters(codec="utf-8", exclude_characters="\0") | st.sampled_from("\"', ;\r\n\\Né"))

@@ -10,8 +10,8 @@ from math import inf, isfinite, nan, nextafter
 
 import pytest
 
+from dqshell.render.conversions import blob_literal, blob_text, real_text
 from dqshell.render.literals import _KEYWORDS, identifier
-from dqshell.render.value_text import blob_literal, blob_text, real_text, reals
 from dqshell.sqltext.quoting import text_literal
 
 
@@ -40,12 +40,19 @@ def doubles() -> list[float]:
 def test_reals_are_read_back_as_they_were() -> None:
     numbers = [*doubles(), inf, -inf, -0.0]
     with sqlite3.connect(":memory:") as database:
-        for number, text, other in zip(numbers, map(real_text, numbers), reals(numbers), strict=True):
-            assert text == other
+        for number, text in zip(numbers, map(real_text, numbers), strict=True):
             assert float(text) == json.loads(text) == number
             if 1e-200 < abs(number) < 1e100:  # beyond, SQLite 3.40 may be off by the last bit
                 assert database.execute(f"SELECT {text}").fetchone() == (number,)
     database.close()
+
+
+def test_reals_with_few_decimals_have_the_digits_of_repr() -> None:
+    chance = random.Random(4)
+    short = [chance.randrange(1, 10 ** chance.randrange(1, 17)) / 1000 for _ in range(5_000)]
+    for number in (*short, 0.001, 0.0005, 999_999_999_999.999, 1e12):
+        for near in (number, nextafter(number, 0), nextafter(number, inf)):
+            assert real_text(near) == repr(near)
 
 
 @pytest.mark.parametrize(
@@ -67,7 +74,6 @@ def test_reals_are_read_back_as_they_were() -> None:
 )
 def test_reals_as_text(number: float, text: str) -> None:
     assert real_text(number) == text
-    assert reals([1.5, number, -2.25]) == ["1.5", text, "-2.25"]
 
 
 def test_literals() -> None:

@@ -163,10 +163,10 @@ def _check_sandbox(call: Call) -> CheckResult:
 
 
 def _check_compiled(call: Call) -> CheckResult:
-    """Whether the module that decodes long results is compiled (see packages/hatch_build.py)."""
+    """Whether the modules that decode and write results are compiled (see packages/hatch_build.py)."""
     if row_values.__file__.endswith(".so"):
         return CheckResult(OK, "compiled")
-    return CheckResult(OK, "slower than they could be: the compiled module is not installed")
+    return CheckResult(OK, "slower than they could be: the compiled modules are not installed")
 
 
 def _check_state_directory(call: Call) -> CheckResult:

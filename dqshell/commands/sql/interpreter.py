@@ -31,9 +31,10 @@ from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import Statement
 from ...system.environment import OutputFailed
 from ...system.interrupts import forget, times_interrupted
+from ...wire.rows import Page
 from ...wire.values import Value
 from ..framework.call import Quit
-from .kubernetes_guard import KubernetesGuard, Page, labels
+from .kubernetes_guard import KubernetesGuard, labels
 from .resuming import ResumeTracker
 lazy from ...sql.batches import CombinedStatements
 lazy from ...sql.parameters import Parameters

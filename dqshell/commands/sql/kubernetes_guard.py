@@ -22,12 +22,11 @@ from ...sqltext.quoting import fold, folded_name
 from ...sqltext.statement import BEGIN, Statement
 from ...sqltext.statement_target import DEFINING_VERBS
 from ...sqltext.tokens import tokens
+from ...wire.rows import Page
 from ...wire.values import Value
 from ..framework.catalog import ToolFunction
 lazy from ...applications import kine_dangers
 lazy from ...applications.kine_dangers import LOCKS, REWRITES, Danger, is_kine
-
-type Page = Sequence[tuple[Value, ...]]
 
 _USUAL_DATABASE = "k8s"
 _MODES_FOR_PEOPLE = ("auto", "table", "box", "column", "line", "list")

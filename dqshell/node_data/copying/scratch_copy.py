@@ -8,7 +8,6 @@ know the difference:
         result = copy.run("SELECT * FROM books")
 """
 
-import marshal
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -27,10 +26,10 @@ from ...system.progress import ReportProgress
 from ...wire.rows import Page
 from ..sqlite_files.page_file import PageFile, scratch_database
 from ..sqlite_files.unknown_schema import THIS_SQLITE, skip_unknown
+from .copy_rows import as_a_server_sends_it, next_page
 from .dump import CopyOptions, fetch
 
 _RESULT_PAGE_BYTES = 1 << 16
-_RESULT_PAGE_ROWS = 1000
 
 
 class UnreadableCopy(Error):
@@ -86,17 +85,12 @@ def _merge(wal: ByteSource, main: PageFile) -> None:
     main.put(WITH_JOURNAL, JOURNAL_MODE_OFFSET)  # because the WAL is merged
 
 
-def _as_a_server_sends_it(text: bytes) -> str:
-    """Decode a text only up to its first NUL, because that is where a text ends in dqlite's protocol."""
-    return text.partition(b"\0")[0].decode("utf-8", "surrogateescape")
-
-
 class CopyReader:
     """Answers queries with the same values as a session would. Raises UnreadableCopy."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        connection.text_factory = _as_a_server_sends_it
+        connection.text_factory = as_a_server_sends_it
 
     def run(self, sql: str, params: Any = ()) -> Result:
         with _reading():
@@ -108,18 +102,10 @@ class CopyReader:
 
 
 def _pages(cursor: sqlite3.Cursor) -> Iterator[Page]:
-    page: Page = []
-    size = 0
     with _reading():
-        for row in cursor:
-            page.append(row)
-            size += len(marshal.dumps(row, 2))  # the quickest way to measure any values; later versions are slower
-            if size >= _RESULT_PAGE_BYTES or len(page) == _RESULT_PAGE_ROWS:
-                raise_if_interrupted()
-                yield page
-                page, size = [], 0
-    if page:
-        yield page
+        while page := next_page(cursor, _RESULT_PAGE_BYTES):
+            raise_if_interrupted()
+            yield page
 
 
 @contextmanager

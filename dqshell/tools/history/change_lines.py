@@ -23,8 +23,9 @@ from typing import Any
 from ...applications import Application
 from ...node_data.replay.reach import shown_time
 from ...render.cell_lines import end_of_piece
+from ...render.conversions import blob_literal, real_text
 from ...render.json_text import json_of
-from ...render.value_text import blob_literal, cell_width, real_text, sanitize
+from ...render.value_text import cell_width, sanitize
 from ...sqltext.quoting import text_literal
 from ...system.interrupts import raise_if_interrupted
 from ...wording import listed, plural

@@ -56,14 +56,6 @@ class _Rows(NamedTuple):
     replaces: bool = False  # they take the place of rows with the same rowids
 
 
-class _Replace(Insert):
-    """Writes REPLACE in place of INSERT."""
-
-    def _prepare(self) -> None:
-        super()._prepare()
-        self._start = self._start.replace("INSERT", "REPLACE", 1)
-
-
 type _Part = str | _Rows  # a text to write as it is, or rows to read
 
 _COMMIT = "COMMIT;\n"
@@ -315,7 +307,8 @@ class SqlDump:
         settings.lossless = True
         if rows.has_rowid:
             settings.headers = True  # each INSERT names its columns, because it could not set the rowid otherwise
-        renderer = (_Replace if rows.replaces else Insert)(settings, write)
+        renderer = Insert(settings, write)
+        renderer.verb = "REPLACE" if rows.replaces else "INSERT"
         renderer.keeps_line_breaks = "newlines" in self._options
         result = whole.run()
         try:

@@ -13,12 +13,12 @@ the rule of tsv applies to these. The types that each column has are noted on th
 """
 
 import re
-from collections.abc import Callable, Collection, Sequence
-from typing import Any
+from collections.abc import Collection
 
 from ...render.format_settings import Settings
-from ...render.renderer import Page
 from ...render.value_text import MarkedText, is_utf_8
+from ...wire.rows import Page, Row
+from ...wire.values import Value
 
 IMPORTED_MODES = ("csv", "tsv", "json", "jsonl", "xlsx")
 
@@ -26,7 +26,6 @@ _BLOB = r"\\x[0-9a-fA-F]*+"
 _LOOKALIKE = rf"(?:{_BLOB}|[-+]?+(?:[0-9]++\.?+[0-9]*+|\.[0-9]++)(?:[eE][-+]?[0-9]+)?+)"
 is_like_a_blob = re.compile(_BLOB).fullmatch
 is_lookalike = re.compile(_LOOKALIKE).fullmatch  # of a blob or a number
-_has_lookalike = re.compile(rf"\n{_LOOKALIKE}\n").search
 
 
 class ExportedColumns:
@@ -40,30 +39,26 @@ class ExportedColumns:
         self.types: list[set[type]] = [set() for _ in range(width)]
         self.not_utf_8: set[int] = set()
         self._marks = settings.mode in IMPORTED_MODES and not settings.for_terminal
-        self._marks_numbers = range(width) if settings.mode == "csv" else mixed
+        self._marks_numbers = [settings.mode == "csv" or place in mixed for place in range(width)]
 
     def marked(self, page: Page) -> Page:
         """The rows, with a MarkedText for each text that needs a mark."""
-        columns: list[Sequence[Any]] = list(zip(*page, strict=True))
-        has_marks = False
-        for place, column in enumerate(columns):
-            types = set(map(type, column))
-            self.types[place] |= types
-            if str not in types:
+        return [self._marked_row(row) for row in page]
+
+    def _marked_row(self, row: Row) -> Row:
+        cells: list[Value] | None = None  # a copy of the row, once it needs a mark
+        for place, value in enumerate(row):
+            self.types[place].add(type(value))
+            if not isinstance(value, str):
                 continue
-            texts = column if len(types) == 1 else [cell for cell in column if type(cell) is str]
-            lines = "\n" + "\n".join(texts) + "\n"
-            if not (lines.isascii() or is_utf_8(lines)):
+            if not (value.isascii() or is_utf_8(value)):
                 self.not_utf_8.add(place)
-            marks_numbers = place in self._marks_numbers
-            if self._marks and (_has_lookalike(lines) if marks_numbers else "\\" in lines and "\n\\x" in lines):
-                needs_mark = is_lookalike if marks_numbers else is_like_a_blob
-                columns[place] = _with_marks(column, needs_mark, len(types) == 1 and marks_numbers)
-                has_marks = True
-        return list(zip(*columns, strict=True)) if has_marks else page
+            elif self._marks and self._needs_mark(value, place):
+                cells = cells or list(row)
+                cells[place] = MarkedText(value)
+        return tuple(cells) if cells else row
 
-
-def _with_marks(column: Sequence[Any], needs_mark: Callable[[str], object], may_be_codes: bool) -> list[Any]:
-    if may_be_codes and all(column) and (digits := "".join(column)).isascii() and digits.isdigit():  # a common case
-        return list(map(MarkedText, column))
-    return [MarkedText(cell) if type(cell) is str and needs_mark(cell) else cell for cell in column]
+    def _needs_mark(self, text: str, place: int) -> bool:
+        if text[:1].isalpha():  # as in most texts; this is much quicker than the patterns
+            return False
+        return bool(is_lookalike(text) if self._marks_numbers[place] else is_like_a_blob(text))

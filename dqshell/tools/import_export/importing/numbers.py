@@ -17,7 +17,8 @@ from collections.abc import Sequence
 from decimal import Decimal
 from math import isfinite
 
-from ....render.value_text import MIN_ROUNDED_INTEGER, real_text
+from ....render.conversions import real_text
+from ....render.value_text import MIN_ROUNDED_INTEGER
 
 _EXACT_DIGITS = 15  # a float keeps any number of so many digits
 _EXPONENT = r"(?:[eE][-+]?[0-9]+)?"

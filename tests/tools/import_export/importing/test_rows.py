@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from dqshell.driver.bulk.batch import most_rows
 from dqshell.driver.quirks.typed_values import Fitted
 from dqshell.errors import DataError
-from dqshell.render.value_text import real_text
+from dqshell.render.conversions import real_text
 from dqshell.tools.import_export.importing.delimited_records import CSV, DelimitedRecords
 from dqshell.tools.import_export.importing.import_plan import FileForm
 from dqshell.tools.import_export.importing.numbers import COMMA, PLAIN, POINT, Style
