@@ -1,17 +1,16 @@
-"""A million rows to csv: dqshell with and without its compiled module, beside go-dqlite's shell.
+"""A million rows to csv: dqshell with and without its compiled modules, beside go-dqlite's shell.
 
 Run it by `./dev bench csv [ROWS]`. Whole processes, in turn, their output into a pipe that is read as fast as can be;
 ratios are taken run by run. The Go shell's only format is its own, and comes when all rows are there.
 """
 
 import shutil
-import statistics
 import subprocess
 import sys
 
 from tests.bench import big
 
-RUNS = 7
+RUNS = 5
 
 # A program inherits the size of its parent. So a Python that is much smaller than this one starts it, and measures it.
 MEMORY = """
@@ -23,25 +22,23 @@ sys.exit(bool(status))
 """
 
 
-def measure(rows: int, shape: str, compiled: list[str]) -> None:
+def measure(rows: int, shape: str, source: list[str]) -> None:
     with big.big_table(rows, shape) as address:
         program, *arguments = big.dqshell(address, "-f", "csv", big.SELECT)
         commands = {
             "Go shell": big.go_shell(address, big.SELECT),
-            "compiled": [*compiled, *arguments],
-            "source": [program, *arguments],
+            "compiled": [program, *arguments],
+            "source": [*source, *arguments],
         }
         runs = big.in_turn(RUNS, commands)
         for name, command in commands.items():
             memory = float(subprocess.check_output([sys.executable, "-S", "-c", MEMORY, *command]))
             print(f"memory of {shape}, {name}: {memory:.1f} MiB")
-    theirs = [run.wall for run in runs["Go shell"]]
-    for name, taken in runs.items():
-        ours = [run.wall for run in taken]
-        cpu = statistics.median(run.cpu for run in taken)
-        print(
-            f"{shape}, {name}: {statistics.median(ours):.2f} s, {cpu:.2f} s of CPU, ratio {big.ratio(ours, theirs):.2f}"
-        )
+    theirs = runs.pop("Go shell")
+    for name, ours in runs.items():
+        print(f"{shape}, {name}, {big.cpu_compared(ours, theirs, 'the Go shell')}")
+        elapsed = big.compared([run.wall for run in ours], [run.wall for run in theirs], "the Go shell")
+        print(f"{shape}, {name}, elapsed {elapsed}")
 
 
 def main() -> None:
@@ -49,9 +46,9 @@ def main() -> None:
         sys.exit("go-dqlite's shell is missing: apt-get install go-dqlite")
     rows = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
     print(f"{rows:,} rows, {RUNS} runs in turn, medians")
-    with big.compiled_program() as compiled:
-        for shape in ("narrow", "wide"):
-            measure(rows, shape, compiled)
+    with big.source_program() as source:
+        for shape in ("narrow", "wide", "mixed"):
+            measure(rows, shape, source)
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ from dqshell.driver import Session
 from dqshell.sandbox.local import Sandbox
 from tests.bench import big
 
-ROWS, RUNS = 1_000_000, 11
+ROWS, RUNS = 1_000_000, 7
 
 PYTHON = """
 import csv, sqlite3, sys

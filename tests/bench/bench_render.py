@@ -1,6 +1,6 @@
 """The CPU time of each format and of `.dump`, beside the sqlite3 program on a file with the same rows.
 
-Run it by `./dev bench render [ROWS]`. It compares whole processes, in turn. dqshell has its compiled module.
+Run it by `./dev bench render [ROWS]`. It compares whole processes, in turn.
 """
 
 import shutil
@@ -16,9 +16,9 @@ MODES = ("ascii", "box", "column", "csv", "html", "insert", "json", "line", "lis
 NEAREST = {"jsonl": "json", "tsv": "tabs", "vertical": "line"}
 
 
-def measure(rows: int, shape: str, program: list[str]) -> None:
+def measure(rows: int, shape: str) -> None:
     with big.big_table(rows, shape) as address, tempfile.TemporaryDirectory() as folder:
-        dqshell = [*program, "-q", "-s", address]
+        dqshell = [big.PROGRAM, "-q", "-s", address]
         sqlite3 = ["sqlite3", "-batch", "-init", "/dev/null", f"{folder}/copy.db"]
         big.Run([*dqshell, "backup", big.DATABASE, f"{folder}/copy.db"])
         tasks = {
@@ -41,9 +41,8 @@ def main() -> None:
     if shutil.which("sqlite3") is None:
         sys.exit("the sqlite3 program is missing: apt-get install sqlite3")
     rows = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
-    with big.compiled_program() as program:
-        for shape in ("narrow", "wide"):
-            measure(rows, shape, program)
+    for shape in ("narrow", "wide"):
+        measure(rows, shape)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """A real server with a large table, and whole programs measured on it."""
 
 import os
-import runpy
+import shutil
 import statistics
 import subprocess
 import sys
@@ -63,17 +63,12 @@ def big_table(rows: int, shape: str = "mixed") -> Iterator[str]:
 
 
 @contextmanager
-def compiled_program() -> Iterator[list[str]]:
-    """The command that runs dqshell as a package has it, with the compiled module. PROGRAM runs the source alone."""
+def source_program() -> Iterator[list[str]]:
+    """The command that runs dqshell without its compiled modules, which `./dev bench` gives to PROGRAM."""
     with tempfile.TemporaryDirectory() as folder:
-        apart(_compile, folder)
+        source = Path(__file__).parents[2] / "dqshell"
+        shutil.copytree(source, f"{folder}/dqshell", ignore=shutil.ignore_patterns("*.so"))
         yield ["env", f"PYTHONPATH={folder}", PROGRAM]
-
-
-def _compile(folder: str) -> None:
-    root = Path(__file__).parents[2]
-    runpy.run_path(str(root / "packages/hatch_build.py"))["compile_copy"](root, Path(folder))
-    subprocess.run([sys.executable, "-m", "compileall", "-q", f"{folder}/dqshell"], check=True)
 
 
 class Run:
