@@ -33,6 +33,7 @@ MANUAL = sorted((ROOT / "docs").rglob("*.md"))
 _GUIDES = ("tutorial", "scripts", "operations", "recovery", "history", "archive", "monitoring")
 PAGES = ["README.md", *(f"docs/guides/{guide}.md" for guide in _GUIDES), "docs/reference/formats.md"]
 COLUMNS = {"README.md": 80, "docs/guides/tutorial.md": 100}  # as a newcomer has it; the other pages do not break lines
+MOST_LINES_OF_AN_ENTRY = 60  # of the changelog: about one screen
 PORTS = ("9001", "9002", "9003", "9004")
 PROMPT = re.compile(r"(?P<prompt>[$>] |\w+@\S+> | *\.\.\.> |.*\[y/N\] )(?P<typed>.*)")
 
@@ -206,8 +207,10 @@ def test_the_python_of_the_readme_runs(cluster: Sandbox, database: str) -> None:
 
 def headings(page: Path) -> set[str]:
     """What a link can name behind its #."""
-    titles = re.findall(r"^#+ (.*)$", page.read_text("utf-8"), re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles}
+    text = page.read_text("utf-8")
+    titles = re.findall(r"^#+ (.*)$", text, re.MULTILINE)
+    rows = re.findall(r'<a id="(.*?)"></a>', text)
+    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles} | set(rows)
 
 
 @pytest.mark.parametrize(
@@ -219,6 +222,23 @@ def test_links_between_the_pages_lead_somewhere(page: Path) -> None:
         target = page.parent / file if file else page
         assert target.is_file(), link
         assert not heading or heading in headings(target), link
+
+
+def test_the_pages_and_sections_that_the_man_pages_name_exist() -> None:
+    text = "".join(page.read_text("utf-8") for page in ROOT.glob("man/*.in")).replace("\\-", "-")
+    named = re.findall(r'(?:"([^"]+)" (?:in|of)\s)?\\fI(docs/\S+)\\fP', text)
+    assert any(title for title, _ in named)
+    for title, file in named:
+        anchors = headings(ROOT / file)
+        assert not title or title.lower().replace(" ", "-") in anchors, (file, title)
+
+
+def test_each_entry_of_the_changelog_is_short_and_leads_to_its_upgrade_steps() -> None:
+    _, *entries = (ROOT / "CHANGELOG.md").read_text("utf-8").split("\n## ")
+    assert [entry.split()[0] for entry in entries if len(entry.splitlines()) > MOST_LINES_OF_AN_ENTRY] == []
+    linked = re.findall(r"\[the upgrade steps\]\(docs/guides/upgrading\.md#(\d+)\)", "".join(entries))
+    versions = re.findall(r"(?m)^## (.*)$", (ROOT / "docs/guides/upgrading.md").read_text("utf-8"))
+    assert linked == [version.replace(".", "") for version in versions]
 
 
 def test_the_tests_that_the_manual_names_exist() -> None:

@@ -207,7 +207,7 @@ def advised_nodes(nodes: Sequence[SandboxNode], said: str) -> list[SandboxNode]:
 
 
 def _is_listed_limit(report: Report) -> bool:
-    """Whether no client could have protected the leader, so that docs/internals/servers.md says to restart it."""
+    """Whether no client could have protected the leader, so that docs/reference/flaws.md says to restart it."""
     if report.was_late:
         return False
     if report.plan.ending == "sigkill":

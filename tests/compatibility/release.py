@@ -35,7 +35,7 @@ class Change(NamedTuple):
     reason: str
 
 
-# The examples that a deliberate break has changed. `after` follows the step in the changelog's "Upgrading", so the
+# The examples that a deliberate break has changed. `after` follows the step in docs/guides/upgrading.md, so the
 # replay also shows that this step works. For example:
 #
 #     Change("docs/guides/data.md", "import library books.csv", "import library books.csv --yes", "It asks first."),

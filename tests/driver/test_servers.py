@@ -104,14 +104,8 @@ def test_no_test_depends_on_the_number_of_kinds() -> None:
     assert [path for path in (ROOT / "tests").rglob("*.py") if unpacking.search(path.read_text("utf-8"))] == []
 
 
-def test_the_manual_has_the_same_releases() -> None:
-    overview, _, _ = (ROOT / "docs/internals/servers.md").read_text("utf-8").partition("\n## ")
-    rows = [line.split(" | ") for line in overview.splitlines()]
-    cells = [(row[0].strip("| "), row[1].strip("| ")) for row in rows if len(row) > 1]
-    assert {
-        application: release.split()[0] for application, release in cells if application in APPLICATIONS
-    } == APPLICATIONS
-    told = [releases for releases, _ in cells if releases[-1:].isdigit() or releases.endswith(" on")]
-    spans = {str(difference) for difference in FLAWS.values()}
-    assert len(told) > 5
-    assert set(told) - set(APPLICATIONS) <= spans
+def test_the_manual_has_the_same_applications() -> None:
+    """tests/flaws/test_page.py checks the releases of the flaws on that page."""
+    page = (ROOT / "docs/reference/flaws.md").read_text("utf-8")
+    section = page.split("\n## Find your release\n")[1].split("\n## ")[0]
+    assert dict(re.findall(r"(?m)^\| (.*) \| ([\d.]+)", section)) == APPLICATIONS

@@ -107,7 +107,7 @@ class RealWorld:
         time.sleep(0.5)
 
     def fail_over(self) -> None:
-        """The old leader is restarted: some releases must not lead again after this (docs/internals/servers.md)."""
+        """The old leader is restarted: some releases must not lead again after this (docs/reference/flaws.md)."""
         old = leader_of(self._cluster)
         transfer(self._cluster, old, old % 3 + 1)
         self._cluster.kill(old)

@@ -1,8 +1,8 @@
 """List the flaws and differences of dqlite's releases, and identify the release that a node runs.
 
-docs/internals/servers.md shows users the part that they notice, and has the steps for a new release. The tests show
-each crash: a failed assertion or a segmentation fault ends the whole node, and the same statement then ends the next
-leader, too.
+docs/reference/flaws.md shows users the part that they notice, and docs/internals/servers.md has the steps for a new
+release. The tests show each crash: a failed assertion or a segmentation fault ends the whole node, and the same
+statement then ends the next leader, too.
 
 The protocol has no version. But `identify` asks harmless questions whose answers have changed over time, and so narrows
 the release down to one of KINDS:
