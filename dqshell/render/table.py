@@ -20,12 +20,12 @@ In the code, a rule is the horizontal line between two rows, and a negative widt
 import marshal
 import re
 from collections.abc import Sequence
-from io import BytesIO
+from io import BufferedRandom, BytesIO
 from typing import IO
-lazy from tempfile import TemporaryFile
 
 from ..sqltext.quoting import text_literal
 from ..system import clock
+from ..system.atomic_file import scratch_file
 from .cell_lines import lines
 from .format_settings import Settings
 from .renderer import Page, Renderer, Write
@@ -111,7 +111,7 @@ class ColumnRenderer(Renderer):
 
     def _add_to_sample(self, rows: Sequence[Row]) -> None:
         if self._settings.exact_widths and not self._sample.tell():
-            self._sample = TemporaryFile()  # noqa: SIM115  # it disappears with this object
+            self._sample = BufferedRandom(scratch_file())  # type: ignore[arg-type]  # it disappears with this object
         data = marshal.dumps(self._measure(rows))  # type: ignore[arg-type]  # lists of tuples
         marshal.dump(data, self._sample)  # a second time, as one bytes object, which is faster to read from a file
 
