@@ -35,7 +35,84 @@ def test_a_run_samples_and_sums_up(tmp_path, monkeypatch):
     assert "1 failed, 2 passed, 3 skipped, 5 deselected" in shown
     assert "    2  no IPv6\n" in shown
     noted = (tmp_path / "summary").read_text().splitlines()
-    assert noted == ["skipped (2): no IPv6", "NOT RUN (1): lxd is not installed (./dev peers)"]
+    assert noted == [
+        "FAILED\ttest_it.py::test_fault\tassert False",
+        "skipped (2): no IPv6",
+        "NOT RUN (1): lxd is not installed (./dev peers)",
+    ]
+
+
+FAILING_SUITE = """
+import os, pytest
+
+@pytest.fixture
+def untidy():
+    yield
+    raise OSError("left\\tbehind\\nand more")
+
+def test_fault(): raise ValueError("first line\\nsecond line")
+def test_teardown(untidy): pass
+def test_setup(unknown): pass
+def test_crash(): os._exit(1)
+"""
+
+LATE_SUITE = """
+import pathlib
+
+def test_late_once():
+    is_first = not pathlib.Path("tried").exists()
+    pathlib.Path("tried").touch()
+    assert not is_first
+
+def test_always_late(): raise TimeoutError("late")
+"""
+
+
+def summary_of(tmp_path, suite, command, parts="newest"):
+    """The lines of .ci/run's summary, if each part runs this command on this suite."""
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "test_it.py").write_text(suite)
+    (tmp_path / "dev").write_text(
+        f'#!/bin/sh\n[ "$2" != --launcher ] || exit 0\n'
+        f'pytest() {{ "{sys.executable}" -m pytest -p tests.summary -p xdist "$@"; }}\n{command}\n'
+    )
+    (tmp_path / "dev").chmod(0o755)
+    variables = surroundings(PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+    words = [tmp_path / ".ci/run", *parts.split()]
+    done = subprocess.run(words, env=variables, capture_output=True, text=True, check=False)
+    return done.stdout.rpartition("\nSummary\n")[2].splitlines()
+
+
+def test_ci_ends_with_each_failed_test_and_its_reason(tmp_path):
+    (tmp_path / "test_import.py").write_text("import nothing_at_all")
+    lines = summary_of(tmp_path, FAILING_SUITE, "pytest -n 1")
+    assert lines[-6].endswith(": .ci/run newest")
+    assert sorted(lines[-5:]) == [
+        "ERROR in newest: test_import.py - ModuleNotFoundError: No module named 'nothing_at_all'",
+        "ERROR in newest: test_it.py::test_setup - fixture 'unknown' not found",
+        "ERROR in newest: test_it.py::test_teardown - OSError: left behind",
+        "FAILED in newest: test_it.py::test_crash - worker 'gw0' crashed while running 'test_it.py::test_crash'",
+        "FAILED in newest: test_it.py::test_fault - ValueError: first line",
+    ]
+
+
+def test_a_second_try_clears_only_the_test_that_passes_it_and_only_in_its_part(tmp_path):
+    command = 'rm -f tried; pytest || { [ "$2" = forky ] && pytest --last-failed; }'
+    lines = summary_of(tmp_path, LATE_SUITE, command, parts="trixie newest")
+    assert "FLAKY: test_it.py::test_late_once" in lines
+    assert [line.partition(" - ")[0] for line in lines[-4:]] == [
+        "FAILED. To repeat the parts that have failed: .ci/run trixie newest",
+        "FAILED in trixie: test_it.py::test_late_once",
+        "FAILED in trixie: test_it.py::test_always_late",
+        "FAILED in newest: test_it.py::test_always_late",
+    ]
+
+
+def test_many_failed_tests_fit_into_the_last_20_lines(tmp_path):
+    suite = "import pytest\n@pytest.mark.parametrize('case', range(40))\ndef test_it(case): assert False"
+    lines = summary_of(tmp_path, suite, "pytest")
+    assert lines[-17].endswith(": .ci/run newest")
+    assert (lines[-16], lines[-1]) == ("FAILED in newest: test_it.py::test_it[0] - assert False", "and 25 more")
 
 
 @pytest.mark.parametrize(
