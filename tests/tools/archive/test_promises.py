@@ -172,11 +172,17 @@ def test_history_names_a_damaged_file_and_goes_on_after_the_next_snapshot(
 
 def test_merged_files_have_the_same_history(node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("dqshell.tools.archive.store._SEGMENTS_PER_MERGE", 3)
-    for _ in range(3):
-        grow(node, to)
+    begin = round(time()) - HOUR
+    copies = {12: begin, 22: begin + 600, 32: begin + 1200}  # the time of each, by its last entry
+    for when in copies.values():
+        grow(node, to, when)
     assert list(to.glob(f"{1:016}-{12:016}*")) + list(to.glob(f"{1:016}-{22:016}*"))
     ours, theirs = (
-        [{**one, "time": 0} for one in json.loads(within("history", "--directory", str(path), "-f", "json").stdout)]
-        for path in (to, node.path)
+        json.loads(within("history", "--directory", str(path), "-f", "json").stdout) for path in (to, node.path)
     )
-    assert ours == theirs
+    # The node's files were all written anew before the last copy, so only the archive knows the earlier times.
+    no_times = dict.fromkeys(["time", "earliest", "latest"])
+    assert [one | no_times for one in ours] == [one | no_times for one in theirs]
+    for one in ours:
+        copied = min(when for last, when in copies.items() if last >= one["entry"])
+        assert datetime.fromisoformat(one["latest"]).timestamp() == copied, one
