@@ -213,9 +213,10 @@ class PackedFolder(Folder):
         return list(times)[position - 1] if position else 0
 
     def entry_after(self, time: float) -> int:
-        """The first entry whose noted time is this one or later; END_INDEX if there is none."""
+        """The last entry whose noted time is this one, or else the first with a later time, or else END_INDEX."""
         times = self.times(self.segments())
-        position = bisect_left(list(times.values()), time)
+        noted = list(times.values())
+        position = max(bisect_left(noted, time), bisect_right(noted, time) - 1)
         return list(times)[position] if position < len(times) else END_INDEX
 
     def times(self, segments: Iterable[ClosedSegment]) -> dict[int, float]:

@@ -96,6 +96,20 @@ def test_one_wrong_clock_spoils_no_other_time(node: RecordedNode, to: Path, wron
     assert rows_at(to, 5) == node.states[5]
 
 
+def test_a_time_that_several_copies_share_means_the_last_of_them(
+    node: RecordedNode, to: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("dqshell.tools.archive.store._LARGE_SEGMENT_BYTES", 1)  # nothing is merged
+    begin = round(time()) - HOUR
+    for later in 0, 600, 600, 600, 600, 1200:
+        grow(node, to, begin + later, keeps=15)
+    moment = f"@{begin + 600}"
+    done = within("--directory", str(to), "--at", moment, "library", "SELECT 1")
+    assert (done.code, done.stderr) == (0, Facts("entry 52"))
+    changes = json.loads(within("history", "--directory", str(to), "--until", moment, "-f", "json").stdout)
+    assert changes[-1]["entry"] == 52
+
+
 def test_a_wrong_clock_does_not_hide_that_entries_were_removed(node: RecordedNode, to: Path) -> None:
     node.fill(20)
     node.write_unconfirmed()
