@@ -26,6 +26,8 @@ from tests.snapshots import launcher as with_snapshots
 from tests.tools.archive.recorded_node import log_at
 
 LAG = 20.0  # seconds; a node that was down receives entries later than others
+TICK = 0.05  # seconds; the kernel dates a file by a coarse clock, which is some milliseconds behind that of `time`
+FIRST_ENTRY = 8  # from this one on, the tables exist
 ROWS = "SELECT id, n, data FROM books ORDER BY id"
 
 
@@ -142,15 +144,15 @@ def campaign(directory: Path, transactions: int, seed: int, threshold: int, trai
     assert not any("the node has removed" in said for said in archiver.said)
     files = PackedFolder(str(to))
     (run,) = files.runs()
-    numbers = {compare(to, str(chance.randint(8, run[-1].last)), client) for _ in range(50)}
-    marks = [mark.time for segment in run for mark in files.marks(segment.file)]
-    for _ in range(50):
-        moment = chance.uniform(max(client.times[0], marks[0]), client.times[-1])
+    numbers = {compare(to, str(chance.randint(FIRST_ENTRY, run[-1].last)), client) for _ in range(50)}
+    marks = [mark.time for segment in run for mark in files.marks(segment.file) if mark.entry >= FIRST_ENTRY]
+    marks = sorted(mark for mark in marks if mark >= marks[0])  # they come from three nodes, and may be out of order
+    moments = [round(chance.uniform(marks[0], marks[-1]), 3) for _ in range(40)]
+    for moment in moments + chance.choices(marks, k=10):  # at a mark, the state is the newest that it may be
         number = compare(to, f"@{moment:.3f}", client)
-        begin = marks[max(bisect_right(marks, moment) - 1, 0)]
-        end = marks[min(bisect_left(marks, moment), len(marks) - 1)]
-        earliest, latest = bisect_right(client.times, begin - LAG) - 2, bisect_left(client.times, end) + 1
-        assert earliest <= number <= latest, (moment, begin, end, earliest, number, latest)
+        begin = marks[bisect_right(marks, moment) - 1]
+        earliest, latest = bisect_right(client.times, begin - LAG) - 2, bisect_left(client.times, moment + TICK)
+        assert earliest <= number <= latest, (moment, begin, earliest, number, latest)
         numbers.add(number)
     assert compare(to, str(run[-1].last), client) == transactions - 1
     return {"runs": archiver.runs, "killed": archiver.killed, "moments": len(numbers), "entries": run[-1].last}
