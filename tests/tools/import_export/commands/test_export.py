@@ -208,11 +208,13 @@ def test_a_reader_that_has_enough_ends_it_as_a_signal_would(servers: str, databa
     ],
 )
 def test_a_failure_leaves_the_file_as_it_was(
-    words: list[str], code: int, message: str, servers: str, database: str, tmp_path: Path
+    words: list[str], code: int, message: str, servers: str, database: str, tmp_path: Path, tmp_path_factory
 ) -> None:
     path = tmp_path / "t.csv"
     path.write_text("before")
-    done = within("-s", servers, "export", database, *words, "-o", str(path))
+    # The message depends on whether dqshell remembers the database, which `servers` has caused on some releases.
+    state = str(tmp_path_factory.mktemp("state"))
+    done = within("-s", servers, "export", database, *words, "-o", str(path), XDG_STATE_HOME=state)
     assert done.code == code, done
     assert done.stderr.startswith(message)
     assert path.read_text() == "before"
