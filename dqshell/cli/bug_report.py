@@ -10,7 +10,6 @@ With --trace-values, all texts are kept. reporter.py passes the exceptions in, a
 of the user's state directory.
 """
 
-import logging
 import os
 import platform
 import tempfile
@@ -24,9 +23,10 @@ from time import gmtime, strftime
 from .. import __version__
 from ..errors import Error
 from ..system import directories
+from ..system.module_log import ModuleLog
 from ..version import commit
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 MAX_KEPT_FILES = 20  # older ones are removed
 

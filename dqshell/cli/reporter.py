@@ -5,19 +5,16 @@ bug report. If it happens in a background thread, the user gets a warning in pla
 
 Every run imports this module, so that work is left to bug_report.py, which is imported on demand.
 
-The log shows the steps of dqshell, from Python's `logging`. The level `debug` is for a step of the ordinary work, and
-`info` for an event that explains a delay or a failure, or that changes the cluster. The trace is a file of the messages
-that are exchanged with the nodes. It shows a server's text only if sqltext/masking.py lists it.
+The log shows the steps of dqshell (see debug_log.py). The trace is a file of the messages that are exchanged with the
+nodes. It shows a server's text only if sqltext/masking.py lists it.
 """
 
 import errno
-import logging
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cached_property
 
-from .. import __version__
 from ..commands.framework.call import Call
 from ..commands.framework.parsing import ORDER
 from ..driver.node.exchange import TRACE_VARIABLE, Exchange
@@ -28,8 +25,7 @@ from ..output.console import Console
 from ..system.interrupts import note
 lazy from ..driver.node.trace import TraceFile
 lazy from .bug_report import BugReports
-
-_MAX_REMEMBERED_MESSAGES = 1000
+lazy from .debug_log import showing_log
 
 
 class Reporter:
@@ -59,7 +55,7 @@ class Reporter:
         values = call.values
         self._with_values = bool(values.get("trace_values"))
         if values[ORDER].count("verbose") > 1:  # -vv; this list has an option's name once for each time it was typed
-            self._switched_on.enter_context(_showing_log(command, self._show_record))
+            self._switched_on.enter_context(showing_log(command, self._show_record))
         option = values.get("trace")
         if path := option or call.environment.variables.get(TRACE_VARIABLE):
             self._switched_on.enter_context(_tracing(path, self._with_values, bool(option), self._warn))
@@ -108,42 +104,6 @@ class Reporter:
     def _show_traceback(self, report: str, is_shown: bool) -> None:
         with self._console() as console:
             console.tell("detail", report, is_shown)
-
-
-class _Handler(logging.Handler):
-    """Passes each record to `show`: its level, its line, and whether the same message has come before."""
-
-    def __init__(self, show: Callable[[str, str, bool], None]) -> None:
-        super().__init__()
-        self.setFormatter(logging.Formatter("%(asctime)s.%(msecs)03d %(name)s: %(message)s", "%H:%M:%S"))
-        self._show = show
-        self._seen: set[str] = set()
-
-    def handle(self, record: logging.LogRecord) -> bool:
-        # This replaces `emit`, which runs under a lock. The main thread may wait for the reader of its results here,
-        # and must not hold up a thread that keeps a node safe meanwhile.
-        line = self.format(record)
-        is_repeated = record.message in self._seen
-        if len(self._seen) >= _MAX_REMEMBERED_MESSAGES:
-            self._seen.clear()
-        self._seen.add(record.message)
-        self._show(record.levelname.lower(), line, is_repeated)
-        return True
-
-
-@contextmanager
-def _showing_log(command: str, show: Callable[[str, str, bool], None]) -> Iterator[None]:
-    """Pass on the records of all our loggers; see `_Handler`."""
-    logger, handler = logging.getLogger("dqshell"), _Handler(show)
-    level = logger.level
-    logger.setLevel(logging.DEBUG)
-    logger.addHandler(handler)
-    try:
-        logger.debug("version %s, command: %s", __version__, command)
-        yield
-    finally:
-        logger.removeHandler(handler)
-        logger.setLevel(level)
 
 
 @contextmanager

@@ -13,17 +13,17 @@ soft heap limit, which all connections of the node share. So after a refusal, an
 agreed number for a moment. The number is far beyond any memory, and so limits nothing, even if it stays.
 """
 
-import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 from secrets import randbits
 
 from ...driver import Network
 from ...errors.classes import AdministrationFailed, DatabaseError, Interrupted
+from ...system.module_log import ModuleLog
 from ...wire.messages import ExecSql
 from .write_locks import WriteLocks
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_SECONDS = 6  # twice the time after which a leader gives up a handover, with dqlite's default timing
 # The view `b` has a row when it is time to end, and a row makes the request fail. Otherwise, reading the view takes

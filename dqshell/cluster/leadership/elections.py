@@ -15,13 +15,13 @@ each transfer, the nodes are probed, and the result goes into an ElectionsResult
 Each of these handovers is optional, so the round ends if one might damage the leader (see old_leader.py).
 """
 
-import logging
 from collections.abc import Sequence
 
 from ...driver import Listener, Network
 from ...errors import Abandoned, Error, Interrupted, NoLeader, Refused, TimedOut
 from ...errors.classes import LeaderElsewhere
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ..planning.approval import ApprovalLapsed
 from ..planning.choice import leader_class, possible_leaders
 from ..planning.plan import Members
@@ -35,7 +35,7 @@ from . import transfer
 from .old_leader import TransferWithheld
 from .transfer_guards import must_not_lead_again
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _REST_SECONDS = 0.25  # between two transfers, so that waiting writers get their turn
 

@@ -15,7 +15,6 @@ The time without a leader, which `transfer` reports as `leaderless_ms`, is unkno
 second to answer, and another node led by then.
 """
 
-import logging
 from contextlib import ExitStack
 from dataclasses import dataclass
 
@@ -26,6 +25,7 @@ from ...errors import Abandoned, Error, OutcomeUnknown, Refused, TimedOut
 from ...errors.classes import AdministrationFailed, Cancelled, LeaderElsewhere, NoAnswer
 from ...shell_command import shell_command
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ..planning.policy import Policy
 from ..status.cluster_probe import once_led
 from ..status.cluster_view import Node, View
@@ -35,7 +35,7 @@ from ..status.target import Target, reusing_connections
 from .old_leader import Protection, protecting, report_silence
 from .transfer_request import send_transfer
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _POLL_SECONDS = 0.002  # seconds between two questions to the same node
 _NODE_ANSWER_SECONDS = 1.0

@@ -10,7 +10,6 @@ A node can also win an election and yet serve no client (see `is_stuck` in trans
 leadership on to another voter. The command `transfer`, the steps of a plan and a round of elections all use `move`.
 """
 
-import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
@@ -27,6 +26,7 @@ from ...errors.classes import (
 )
 from ...errors.facts import Partial
 from ...shell_command import shell_command
+from ...system.module_log import ModuleLog
 from ...wording import listed
 from ..planning.choice import best_leader
 from ..planning.known_databases import databases_to_lock, listed_or_known
@@ -40,7 +40,7 @@ from .handover import TransferPlan, hand_over
 from .old_leader import TransferWithheld
 from .transfer_guards import is_stuck, must_not_lead_again, release_of
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _NAME_ANOTHER = "Name another voter, or name no node to let dqshell choose."
 _MAX_ATTEMPTS = 5

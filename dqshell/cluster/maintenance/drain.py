@@ -10,7 +10,6 @@ Suppose that two operators drain two of three voters at the same moment. Each dr
 looks for those of others. So at least one finds the other, and stops.
 """
 
-import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from time import time
@@ -21,6 +20,7 @@ from ...errors import Error, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import NOTHING_CHANGED
 from ...shell_command import shell_command
+from ...system.module_log import ModuleLog
 from ...wording import ago, listed
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
@@ -31,7 +31,7 @@ from ..planning.plan import AssignStep, Members, Plan
 from ..status.drain_marker import DrainMarker
 from ..status.quorum import Member, QuorumState, without
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_SHUTDOWN_SECONDS = 900.0  # seconds that a machine may take to stop its workloads, after it was told to reboot
 

@@ -15,7 +15,6 @@ them, such as LXD, also keep their own copy of each role, and would not learn of
 members have `keeps_role` set, too. `record.changed` has the ids of the members whose role the drain has changed.
 """
 
-import logging
 from collections.abc import Mapping, Sequence
 
 from ...driver import SPARE, VOTER
@@ -23,6 +22,7 @@ from ...driver.quirks.restart_marker import set_weight
 from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError, Error, Interrupted
 from ...errors.facts import NOTHING_CHANGED
+from ...system.module_log import ModuleLog
 from ..membership.cluster_admin import ClusterAdmin
 from ..planning import drain_records
 from ..planning import plan as plans
@@ -33,7 +33,7 @@ from ..status.quorum import Member
 from ..status.waiting import wait_until_followed
 from .catch_up_check import check_caught_up
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_UNMARKING_ATTEMPTS = 3
 

@@ -11,7 +11,6 @@ The error then carries these three parts. Before each step, the nodes are asked 
 is no longer as the user has approved it (see planning/approval.py). Commands call `carry_out` through ClusterAdmin.
 """
 
-import logging
 from collections.abc import Callable, Sequence
 from copy import copy
 from functools import partial
@@ -21,6 +20,7 @@ from ...errors import Error, Outcome, Refused
 from ...errors.classes import Cancelled, LeaderElsewhere, partly_done
 from ...errors.facts import Partial
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wording import joined, listed
 from ..leadership import transfer
 from ..leadership.old_leader import TransferWithheld
@@ -37,7 +37,7 @@ from ..status.target import Target
 from .member_change import MemberChange
 from .quorum_check import NotProven, check_by_elections, check_by_roll_call
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 def carry_out(

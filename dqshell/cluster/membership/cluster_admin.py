@@ -12,7 +12,6 @@ encodes who has drained it, and when.
 ClusterAdmin asks the user nothing: InteractiveAdmin, in commands/framework/, adds that.
 """
 
-import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from copy import copy
@@ -24,6 +23,7 @@ from ...driver.routing.countdown import Countdown
 from ...driver.routing.kept_connections import borrow
 from ...errors import DatabaseError, Error, NoLeader, Outcome, Refused
 from ...errors.classes import Cancelled
+from ...system.module_log import ModuleLog
 from ...wording import listed
 from ..planning import drain_records
 from ..planning.approval import Approval
@@ -38,7 +38,7 @@ from ..status.target import Target
 from ..status.waiting import wait_for_confirmed_leader
 from .change import carry_out, with_progress
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 class ClusterAdmin:

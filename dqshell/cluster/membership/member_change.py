@@ -8,7 +8,6 @@ the voters list that node as a voter, the step is done. If the next leader does 
 is up. change.py uses this for each step of a plan that adds a member, removes one, or assigns a role.
 """
 
-import logging
 from collections.abc import Callable
 
 from ...driver import VOTER, Connection, Listener
@@ -26,6 +25,7 @@ from ...errors import (
 )
 from ...errors.classes import AdministrationFailed, Cancelled, MembershipChanging, NoAnswer
 from ...shell_command import shell_command
+from ...system.module_log import ModuleLog
 from ...wording import listed
 from ..leadership.transfer_guards import must_not_lead_again
 from ..planning.approval import NotDone
@@ -36,7 +36,7 @@ from ..status.stall import probe_for_cure
 from ..status.target import Target
 from ..status.waiting import roles_of
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _WAIT = (
     "The other change is probably the promotion of a node that has yet to catch up, which can take a minute. Try "

@@ -13,7 +13,6 @@ A database of our own would be cheaper to copy, but it would stay in the log, an
 release, now or after a downgrade (see releases.MIXES_DATABASES and CANNOT_DELETE).
 """
 
-import logging
 from collections.abc import Callable
 from contextlib import closing
 
@@ -35,10 +34,11 @@ from ...errors import (
 )
 from ...shell_command import shell_command
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ..status.stall import probe_for_cure
 from ..status.target import Target
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # The pause between two copies is this many times as long as a copy took, because the node makes copies in memory.
 _PAUSE_TO_COPY_RATIO = 5

@@ -19,7 +19,6 @@ misses lost answers if heartbeats come more than ten times a second. Only electi
 leadership/elections.py).
 """
 
-import logging
 from collections import Counter
 from collections.abc import Collection, Sequence, Sized
 from contextlib import closing, suppress
@@ -36,12 +35,13 @@ from ...errors.classes import AdministrationFailed, Cancelled
 from ...shell_command import shell_command
 from ...system import clock
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ..status.cluster_view import View
 from ..status.leftover import how_to_remove, stays
 from ..status.poller import ClusterPoller
 from ..status.target import Target, reusing_connections
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MIN_MEMBERS = 3
 _SHOW_SECONDS = 2.0  # for the nodes to show a change. It is so short that no other call takes our spare for a leftover

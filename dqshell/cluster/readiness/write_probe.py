@@ -9,8 +9,6 @@ test write needs a quorum like any other, but changes no data:
 `prove_write` is for `health --write`, and describes a failure with advice.
 """
 
-import logging
-
 from ...driver import Listener, Session
 from ...driver.quirks.releases import (
     KEEPS_TRANSACTIONS,
@@ -27,13 +25,14 @@ from ...driver.routing.database_names import which_databases
 from ...errors import Busy, DatabaseError, NoLeader, OutcomeUnknown, Refused
 from ...shell_command import shell_command
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ..planning.known_databases import is_there
 from ..planning.policy import Policy
 from ..status.absences import about_lone_first_node
 from ..status.cluster_view import View
 from ..status.target import Target
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 def prove_write(

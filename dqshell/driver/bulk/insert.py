@@ -24,7 +24,6 @@ Unless the caller has a transaction, each of these methods calls the next:
 A batch that was rolled back is never counted. `_account_for` counts the others, and reports their bad rows.
 """
 
-import logging
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import chain
@@ -33,6 +32,7 @@ from ...errors import Error, IntegrityError, OutcomeUnknown, ProgrammingError, T
 from ...errors.classes import ReadCutOff
 from ...errors.facts import Effect
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ..node.signals import came_after_commit, without_statement
 from ..sessions.retry_rule import Attempts
 from ..sessions.session import Session
@@ -41,7 +41,7 @@ from .merge import Merge, MergeStatement
 from .pack import Pack, size_of
 from .self_references import ParentsFirstBatch, SelfReference
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 # The usual limits of a batch, far below the size at which old servers lose the leadership.

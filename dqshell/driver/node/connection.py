@@ -16,7 +16,6 @@ These attributes of Exchange recur here. `_ahead` has the requests that were sen
 read before the program asked for them. A "schema byte" is the version of a request's format.
 """
 
-import logging
 from abc import ABC
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -39,6 +38,7 @@ from ...errors.classes import (
 from ...errors.facts import Effect
 from ...system import clock
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ...wire import messages
 from ...wire.framing import FilesStart
 from ...wire.rows import Page, RowDecoder, Rows
@@ -50,7 +50,7 @@ from .requests import Requests
 from .silence import Awaited, Inquiry
 from .wide_rows import long_syntax_error, room_for
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _JOINED_PAGE_BYTES = 1 << 15  # larger pages of a result would take more memory, and save no more time
 

@@ -15,7 +15,6 @@ A `reply_timeout` is a function that decides, while the node is silent, how much
 one, the fixed `timeout` applies.
 """
 
-import logging
 import os
 from collections import deque
 from collections.abc import Callable, Collection, Iterator
@@ -29,6 +28,7 @@ from ...errors.facts import Contact
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import raise_if_interrupted
+from ...system.module_log import ModuleLog
 from ...wire.framing import HANDSHAKE, METADATA, FilesStart, Frame, FrameReader, encode_frame
 from ...wire.messages import Describe, encode
 from ...wording import plural
@@ -38,7 +38,7 @@ from .silence import CHECK_INTERVAL_SECONDS, Inquiry, Silence
 from .spool import Spool, is_last
 lazy from .trace import TracedStream, TraceFile, for_library
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 TRACE_VARIABLE = "DQSHELL_TRACE"
 

@@ -4,8 +4,8 @@ The driver prints nothing itself. The shell passes in a subclass that shows the 
 program may pass its own.
 """
 
-import logging
 from collections.abc import Sequence
+lazy import logging
 
 from ...errors import Refused
 from ...wire.messages import ServerInfo

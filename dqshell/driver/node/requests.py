@@ -5,7 +5,6 @@ for SQL. The base class (exchange.py) sends bytes and reads frames. Its attribut
 request has no complete answer, and `_heard` once the node has ever answered.
 """
 
-import logging
 from collections.abc import Generator
 
 from ...errors.classes import (
@@ -18,6 +17,7 @@ from ...errors.classes import (
     RemoteProtocolError,
 )
 from ...errors.server_codes import from_failure
+from ...system.module_log import ModuleLog
 from ...temporary_spare import without_temporary_spare
 from ...wire import messages
 from ...wire.framing import FilesStart, Frame, PeerSpeaksHttp
@@ -26,7 +26,7 @@ from .exchange import Exchange, Patience
 lazy from ...wire.files import FileEnd, FilesDecoder, FileStart
 lazy from ..transport.certificate import Certificate
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 class Requests(Exchange):

@@ -10,7 +10,6 @@ The default, "optimistic", follows sqlite3 wherever that loses nothing. Outside 
     PRAGMA user_version = 2    checks the earlier queries. It commits at once, unless the program has read rows
 """
 
-import logging
 import os
 from collections.abc import Sequence
 from warnings import warn
@@ -20,6 +19,7 @@ from ...sqltext.pragmas import WRITING_PRAGMAS
 from ...sqltext.quoting import fold, quoted
 from ...sqltext.statement import BEGIN, COMMIT, RELEASE, ROLLBACK, SAVEPOINT, Statement
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wire.values import Value
 from ..routing.reply import Result
 from ..sessions.foreign_keys import ignored_pragma, turns_on
@@ -28,7 +28,7 @@ from ..sessions.session import Session
 from ..sessions.transaction import Stage
 from .earlier_queries import SCHEMA_PRAGMAS, EarlierQueries, is_copy
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # The verbs of the statements before which no transaction is begun. "" is the verb of an empty statement.
 _BEGIN_NO_TRANSACTION = frozenset(("", "PRAGMA", "VACUUM", "ATTACH", "DETACH"))

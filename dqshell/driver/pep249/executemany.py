@@ -9,7 +9,6 @@ Outside a transaction, an error can come after some rows were committed. `after_
 the program does not repeat all rows.
 """
 
-import logging
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import chain, islice
@@ -22,6 +21,7 @@ from ...sqltext.counter_calls import counters_called
 from ...sqltext.inserts import ParameterRow, parameter_row
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
+from ...system.module_log import ModuleLog
 from ...wire.values import MAX_PARAMS, Value
 from ...wording import counted
 from ..bulk.batch import most_rows
@@ -36,7 +36,7 @@ lazy from ..bulk.joining import can_join
 
 _SUBQUERY = frozenset(("SELECT", "IN"))  # a joined INSERT would evaluate a subquery only once for all its rows
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_UNJOINED_ROWS = 4  # sending so few rows one by one is faster than finding out whether they can be joined
 

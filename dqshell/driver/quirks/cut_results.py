@@ -19,7 +19,6 @@ So a transfer of the leadership is advised as a way to end the query, but only w
 rows ends only by itself, or by a restart. A node is "deposed" once another node has taken the leadership.
 """
 
-import logging
 import os
 import sys
 from collections.abc import Callable, Sequence
@@ -33,6 +32,7 @@ from ...errors.classes import Cancelled, ConnectionLost, NoAnswer
 from ...sqltext.result_size import ends_at_once, has_small_result, is_recursive, names_any
 from ...system import clock
 from ...system.interrupts import note
+from ...system.module_log import ModuleLog
 from ...system.threads import start_thread
 from ...wire.messages import ServerInfo
 from ...wording import readable_size
@@ -41,7 +41,7 @@ from ..node.limits import SILENCE, Limits
 from ..node.listener import Listener
 from .restart_marker import KEEP_THE_LEADER, RestartMark, how_to_restart, how_to_transfer, is_only_voter, set_mark
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _NOTICE_AFTER_SECONDS = 0.5
 _MARKING_STEP_SECONDS = 1.0

@@ -16,7 +16,6 @@ has committed since the last poll (or "look"). These are the signs of danger:
 All sessions of a process share that connection, but each transaction counts for itself.
 """
 
-import logging
 import os
 from collections.abc import Callable
 from contextlib import suppress
@@ -27,11 +26,12 @@ from weakref import WeakSet
 
 from ...errors import Busy, Error
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...system.threads import start_thread
 from ..node.connection import Connection
 from ..node.limits import SILENCE
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _VERSION_AND_SIZE_QUERY = """SELECT data_version, page_count - freelist_count
     FROM pragma_data_version, pragma_page_count, pragma_freelist_count"""

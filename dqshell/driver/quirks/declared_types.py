@@ -23,7 +23,6 @@ for one page gets short ones, and we put the real names back. `wide` knows which
 wide rows.
 """
 
-import logging
 import re
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -37,6 +36,7 @@ from ...sqltext.result_size import names_any
 from ...sqltext.statement import ROLLBACK_TO, Statement
 from ...sqltext.tokens import tokens
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wire.messages import QuerySql
 from ...wire.rows import Page, Rows, join_rows
 from ...wire.values import Params
@@ -53,7 +53,7 @@ lazy from .expressions import as_expressions, names_of, returning_expressions, r
 lazy from .typed_values import check_default, check_generated
 lazy from .value_triggers import ValueTriggers
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 FIRST_LOOK = (SCHEMA_VERSION, *queries_for("main"))
 """The queries about the schema that each new connection begins with."""

@@ -26,7 +26,6 @@ A reader on a second connection would prevent the flaw. But it also prevents the
 clients together make the node crash (DIES_OF_READERS).
 """
 
-import logging
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -49,6 +48,7 @@ from ...shell_command import shell_command
 from ...sqltext.statement import COMMIT
 from ...sqltext.tokens import terminated
 from ...system.interrupts import COMMIT_GRACE_SECONDS
+from ...system.module_log import ModuleLog
 from ...wire.messages import ExecSql, Result, ServerInfo, voters_in
 from ...wire.values import Params
 from ..node.connection import Connection, Meanwhile, Unsent, roll_back
@@ -58,7 +58,7 @@ from ..node.listener import Listener
 from .releases import KEEPS_LOST_COMMITS, Releases
 from .restart_marker import RestartMark, how_to_mend, is_only_voter, set_mark, split_weight
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 # A commit is large if it changes the pages in use by LARGE_COMMIT_PAGES. In a database of at least that many pages, it

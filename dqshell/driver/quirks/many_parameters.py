@@ -11,7 +11,6 @@ with 7, 8, ... is sent as `WHERE id IN ((7), (8), ...)`. The statement must keep
     the name of a column of the result          the column is given the name that it had
 """
 
-import logging
 from collections.abc import Iterator, Sequence
 from math import copysign, isfinite, isinf, isnan
 
@@ -19,11 +18,12 @@ from ...errors.classes import LocalProtocolError
 from ...sqltext.placeholders import parameters
 from ...sqltext.quoting import quoted, text_literal
 from ...sqltext.tokens import Token, read_tokens
+from ...system.module_log import ModuleLog
 from ...wire.values import Value
 from .result_columns import result_columns
 lazy from ...sqltext.schema import Ask
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 type Edit = tuple[int, int, str]  # replaces the SQL from one offset to another with a text
 

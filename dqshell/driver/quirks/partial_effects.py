@@ -33,7 +33,6 @@ RAISE.
 sessions/settling.py calls `with_remains` to add the answer to the error.
 """
 
-import logging
 from collections.abc import Collection, Iterator
 
 from ...errors import DatabaseError, IntegrityError, ProgrammingError
@@ -41,6 +40,7 @@ from ...errors.facts import Effect
 from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import BEGIN, ROLLBACK, Statement
 from ...sqltext.tokens import outside_parentheses, tokens
+from ...system.module_log import ModuleLog
 from ...wire.rows import Page
 from ...wording import counted
 from ..node.connection import Connection
@@ -48,7 +48,7 @@ from .releases import OUR_NAME_PREFIX
 lazy from ...sqltext.side_effects import RowChange, SideEffects, direct_changes
 lazy from ...sqltext.triggers import Trigger
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _ALL_OBJECTS = (
     f"(SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema WHERE name NOT GLOB '{OUR_NAME_PREFIX}*')"

@@ -9,7 +9,6 @@ Two milder cases are recognized here, too: a statement that is safe after PRAGMA
 PRAGMA that newer servers refuse although it asks for what they do anyway (`holds_anyway`).
 """
 
-import logging
 from itertools import islice
 from typing import NamedTuple
 
@@ -19,9 +18,10 @@ from ...sqltext.quoting import fold, unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.statement_target import tables_read
 from ...sqltext.tokens import tokens
+from ...system.module_log import ModuleLog
 from .releases import CANNOT_SHRINK, CRASHES_ON_FILES, CRASHES_ON_SETTINGS, LOSES_RETURNING, LOSES_SYNCHRONOUS, Releases
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # Merely opening a second database is enough to cause this (see MIXES_DATABASES in releases.py).
 MIXING = (

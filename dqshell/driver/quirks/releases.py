@@ -21,16 +21,16 @@ is true for a whole kind if one release of that kind has the flaw. So when a rel
 set the end of the flaw's range: the guard stays on until a new kind begins with that release.
 """
 
-import logging
 from functools import cache
 
 from ...errors import DatabaseError, NodeUnreachable
+from ...system.module_log import ModuleLog
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
 from ..node.connection import Connection
 from .cut_results import Cleanup
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 OUR_NAME_PREFIX = "dqshell_declared_"
 """The prefix of the temporary triggers that the driver creates itself (see value_triggers.py)."""

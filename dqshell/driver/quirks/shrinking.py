@@ -23,7 +23,6 @@ such limit.
 LXD 6 drops and creates its triggers at each start, after which the schema version cannot rule a VACUUM out.
 """
 
-import logging
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any, NamedTuple, Protocol
@@ -33,12 +32,13 @@ from ...errors.classes import PartlyDone
 from ...errors.facts import Effect
 from ...shell_command import shell_command
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ..node.connection import Connection
 from .releases import CRASHES_ON_DUMP, Releases
 from .write_lock import when_unlocked
 lazy from .declared_types import SchemaQuery
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 CHECKPOINT_PAGES = 1000
 PADDING = "4.2 MB of free pages"

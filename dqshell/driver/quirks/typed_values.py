@@ -9,17 +9,17 @@ and NULL, and the other three also take texts that are no numbers. But files con
     1.5 for DATETIME       raises DataError
 """
 
-import logging
 import re
 
 from ...errors.classes import DataError, EndangersServer, ProgrammingError, how_to_send_anyway
 from ...sqltext.quoting import unquoted
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import read_tokens, tokens
+from ...system.module_log import ModuleLog
 from ...wire.values import Value
 lazy from ...sqltext.schema import Ask
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _BOOLEANS: dict[str, Value] = {
     **dict.fromkeys(("true", "t", "yes", "y", "on"), 1),

@@ -12,20 +12,20 @@ count as gone after its end. They are created again just before the next transac
 remove them.
 """
 
-import logging
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 from ...errors import Busy, DatabaseError, ProgrammingError
 from ...sqltext.quoting import fold, quoted, text_literal
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ..node.connection import Connection, roll_back
 from ..node.exchange import Patience
 from .releases import CRASHES_ON_FILES, OUR_NAME_PREFIX, QUEUES_LATER_WRITES, identify
 from .typed_columns import GuardedTable, TypedColumns
 lazy from ...sqltext.schema import Ask
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_TABLES_WITH_TRIGGERS = 32  # if more tables have triggers, `_thin_out` drops them all
 # If another client has dropped a table, DROP TRIGGER finds our triggers on it only in a reloaded schema.

@@ -15,7 +15,6 @@ The `census` sorts the nodes that answer by their lists of members: into our `ow
 of another cluster. A stranger is never taken as the leader, and the leader that it names is ignored.
 """
 
-import logging
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from math import inf
@@ -23,6 +22,7 @@ from math import inf
 from ...errors import NoLeader, Refused
 from ...errors.short_form import NodeAnswer
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wire.messages import VOTER, Cluster, Leader, Request, Server, role_name
 from ...wording import plural
 from ..node.connection import Connection
@@ -36,7 +36,7 @@ from .remembered_members import remembered_cluster, still_belong
 lazy from .advice.next_steps import failed_search
 lazy from .advice.outage import Outage
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 type ReportSearch = Callable[[float, Sequence[NodeAnswer]], object]
 

@@ -12,7 +12,6 @@ its connection fail, it calls `drop`, and the next `get` makes a new one:
 While a statement waits for its answer, the link can also ask the other nodes whether one of them has taken over.
 """
 
-import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 
@@ -33,6 +32,7 @@ from ...errors.classes import (
 from ...errors.facts import Contact
 from ...sqltext.statement import Statement
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wire.messages import ExecSql, Open, QuerySql, ServerInfo
 from ..node.connection import Connection
 from ..node.crashes import died_in_routine, may_ask_another, suspecting
@@ -60,7 +60,7 @@ from .remembered_members import remember
 from .stale_reads import Vote, Voters
 lazy from .witness import Witness
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_NETWORK_DELAY_SECONDS = 0.5  # the limit of `delay`; a longer wait is not caused by the distance
 _LEADER_CHECK_SECONDS = 1.0  # seconds to find out whom other nodes follow, before a statement or while it is running

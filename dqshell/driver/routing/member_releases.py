@@ -10,11 +10,11 @@ For example, VACUUM is refused if the leader runs 1.18.3, but a follower runs 1.
 again after it. sessions/preparing.py makes that check. A "kind" is the range of releases that a node may run.
 """
 
-import logging
 from collections.abc import Sequence
 
 from ...errors.classes import EndangersServer, how_to_send_anyway
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ...wire.messages import SPARE, ServerInfo
 from ...wording import listed
 from ..node.connection import Connection
@@ -23,7 +23,7 @@ from ..quirks.releases import CANNOT_DELETE, CANNOT_SHRINK, MIXES_DATABASES, Rel
 from .network import Listener, Network
 from .probe import NodeReply, ask_all
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 USE_ONLY_ONE = "Use only one database, unless you know that no node runs an affected release"
 _MAX_NAMED_MEMBERS = 3

@@ -9,7 +9,6 @@ and some seconds later for `SELECT 1` again. If only the small answers arrive, t
 arrive, and this node could not have answered while it was still working on our request, then our answer was lost.
 """
 
-import logging
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -21,13 +20,14 @@ from ...errors.classes import NoAnswer
 from ...sqltext.statement import Statement
 from ...system import clock
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ...wire.messages import Open, QuerySql
 from ..node.connection import Connection
 from ..node.silence import Awaited
 from ..quirks.releases import FORGETS_RESULTS, RUNS_ALONE, Releases, identify
 from ..transport.dial import Dial
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _SMALL_QUERY = QuerySql(0, "SELECT 1")
 _LARGE_QUERY = QuerySql(0, "SELECT zeroblob(3000)")  # two full packets, but one frame, which is safe to leave unread

@@ -10,7 +10,6 @@ connection a `ReplyTimeout` in place of a fixed limit. With the default limits:
 `Result` is what `Session.run` returns.
 """
 
-import logging
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -18,6 +17,7 @@ from typing import NamedTuple
 from ...errors.classes import NoAnswer, TimedOut
 from ...errors.facts import Contact, Effect
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wire.rows import Page
 from ...wire.values import Value
 from ..node.connection import Connection
@@ -25,7 +25,7 @@ from ..quirks.releases import CRASHES_ON_LATE_READERS
 from .link import Link
 from .network import Listener
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 DATA_VERSION = "PRAGMA data_version"
 

@@ -13,12 +13,12 @@ A doubt alone is no failure, because a client may reach only the leader, and a h
 names a *rival* while A still claims to lead, A has been replaced without knowing it. Its rows must not be used.
 """
 
-import logging
 from collections.abc import Sequence
 
 from ...errors import DatabaseError
 from ...system import clock
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ...wire.messages import VOTER, ExecSql, Failure, QuerySql, Server, ServerInfo
 from ...wording import plural
 from ..node.connection import Connection
@@ -28,7 +28,7 @@ from .leader import Search
 from .network import Network
 from .probe import NodeReply, Probe, ask_for_leader
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 VOTER_TIMEOUT = 2.0  # seconds to wait for the voters, unless the user has given a longer timeout
 VOTE_BEFORE_READ_SECONDS = 0.5  # seconds to wait for the voters while a query is held back, plus time to connect

@@ -19,7 +19,6 @@ A "snapshot" here is not that of Raft, but SQLite's: the state of the database t
 """
 
 import atexit
-import logging
 import os
 import sys
 import threading
@@ -34,6 +33,7 @@ from ...errors.classes import Cancelled, reason_of
 from ...system import clock
 from ...system.deadline import Deadline
 from ...system.interrupts import note
+from ...system.module_log import ModuleLog
 from ...system.threads import start_thread
 from ...wire.rows import Page
 from ..quirks.cut_results import finish_discarding, may_never_end
@@ -41,7 +41,7 @@ from ..quirks.releases import DIES_OF_READERS
 lazy from .idle_timeout import IdleTransaction
 lazy from .state import State
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _TICK_SECONDS = 0.05  # seconds between two polls of the sessions
 _HEAD_START_SECONDS = 0.1  # seconds without a wait for rows, after which a program counts as slower than the node

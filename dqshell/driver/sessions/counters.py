@@ -16,7 +16,6 @@ commit (its commit token), a batch that is run again, or a COMMIT in which a vir
 all cases.
 """
 
-import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
 from enum import StrEnum
 from functools import partial
@@ -32,6 +31,7 @@ from ...sqltext.counter_calls import (
     evaluates_expressions,
 )
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ...wire.rows import Page
 from ..node.connection import Connection
 from ..node.exchange import Patience
@@ -42,7 +42,7 @@ from .temporary import TemporaryObjects
 lazy from ...sqltext.schema import MAIN_AND_TEMP, SchemaReader
 lazy from .counter_uses import CounterUses
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _INSERTS = ("INSERT", "REPLACE")
 

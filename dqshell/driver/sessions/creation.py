@@ -19,7 +19,6 @@ On dqlite 1.17.0 to 1.18.1, a second database crashes the nodes (MIXES_DATABASES
 release, every name is looked up, also in the library, and a database is created only if the user agrees.
 """
 
-import logging
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -31,6 +30,7 @@ from ...errors import ProgrammingError, Refused
 from ...errors.classes import NotSent
 from ...sqltext.statement import Statement
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ...wire.messages import ServerInfo
 from ...wire.values import Value
 from ..node.connection import Connection, Unsent
@@ -43,7 +43,7 @@ from .state import State
 lazy from ..routing.database_names import which_databases
 lazy from .stand_in import answer, creates, needs_database, obstacle
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 class Input(Protocol):

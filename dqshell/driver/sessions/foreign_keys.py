@@ -25,7 +25,6 @@ autocommit is the exception. Nothing tells what it will do next, and nothing cou
 TABLE leaves them alone, as in SQLite, unless the program has turned foreign keys on itself.
 """
 
-import logging
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -36,6 +35,7 @@ from ...sqltext.quoting import fold, quoted
 from ...sqltext.statement import ROLLBACK_TO, Statement
 from ...sqltext.statement_target import tables_read
 from ...sqltext.tokens import tokens
+from ...system.module_log import ModuleLog
 from ...wire.values import Params
 from ..node.connection import Connection
 from ..routing.link import Link
@@ -44,7 +44,7 @@ from .transaction import Transaction
 lazy from .cascades import Cascades
 lazy from .dropped_tables import DroppedTable, former_name, new_table, table_in_main
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _PRAGMA_ADVICE = "Run `PRAGMA foreign_keys=OFF` before the transaction begins"
 _MAX_SEARCHED_TOKENS = 20_000  # tokens of a write in which FROM is looked for; a longer one is a list of values

@@ -20,11 +20,10 @@ A snapshot here is SQLite's: the state of the database that a transaction sees. 
 if there is none, and 0 for "never".
 """
 
-import logging
-
 from ...errors import BusySnapshot, DatabaseError
 from ...sqltext.statement import COMMIT, RELEASE, ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ..node.connection import Connection
 from ..quirks.deadly_readers import CrashRisk, OtherWriters, WatchedPlace
 from ..quirks.releases import DIES_OF_READERS
@@ -32,7 +31,7 @@ from ..routing.reply import DATA_VERSION
 from .state import State
 from .transaction import BEGIN_AGAIN, Lock
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 USUAL_IDLE_SECONDS = 30.0
 # Seconds that count as a pause of the program, and the age of a transaction from which other writers are watched. The

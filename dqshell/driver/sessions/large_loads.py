@@ -12,7 +12,6 @@ A load is work that goes on with the next leader by itself: an import, a restore
 `run_transaction`. Only a load that has got the warning is held back, and never a single statement.
 """
 
-import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -20,6 +19,7 @@ from ...errors import DatabaseError, Error, TimedOut
 from ...errors.classes import NotLeader
 from ...errors.facts import ExitCode
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wire.messages import voters_in
 from ...wording import listed
 from ..node.connection import Connection
@@ -29,7 +29,7 @@ from ..routing.countdown import Countdown
 from ..routing.link import Link
 from ..routing.probe import ask_all
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 LARGE_LOAD_BYTES = 16 << 20
 """The bytes from which a load is large. Pages may stay half empty, so this much can already crash a node."""

@@ -12,8 +12,6 @@ changed also depends on the statement, and on the transaction around it:
 Errors that the connection survives, such as those in the SQL, stay as they are.
 """
 
-import logging
-
 from ...errors.classes import (
     Busy,
     BusySnapshot,
@@ -35,11 +33,12 @@ from ...errors.classes import (
 from ...errors.facts import Effect
 from ...sqltext.statement import BEGIN, Statement
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ..node.crashes import may_ask_another
 from ..node.limits import Limits
 from .transaction import RUN_AGAIN, Transaction
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.005, 0.1  # seconds between two attempts
 _LOCKED_PAUSE_SECONDS = 0.01  # short, because among busy writers the lock is free only for moments

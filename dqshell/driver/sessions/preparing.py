@@ -5,11 +5,10 @@ must know of the schema. So a plain `INSERT ...` may be preceded by queries. If 
 as not sent.
 """
 
-import logging
-
 from ...errors.classes import ConnectionLost, DatabaseError, NotSent, ProgrammingError
 from ...errors.facts import Contact
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params
 from ..node.connection import Connection, Unsent
 from ..node.crashes import died_in_routine, may_ask_another, suspected
@@ -26,7 +25,7 @@ from .state import State
 lazy from ..quirks.many_parameters import with_values
 lazy from .stand_in import NO_VERSION
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 class Preparation:

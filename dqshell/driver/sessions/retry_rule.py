@@ -23,7 +23,6 @@ A large load can end a node although each of its statements is harmless. That is
 is only held back until the cluster can afford another failure (see large_loads.py).
 """
 
-import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -33,6 +32,7 @@ from ...errors.classes import ConnectionDropped, NoAnswer, NotSent
 from ...errors.facts import Contact
 from ...sqltext.statement import ROLLBACK, ROLLBACK_TO, Statement
 from ...system import clock
+from ...system.module_log import ModuleLog
 from ...wire.rows import Page
 from ...wire.values import Params, Value
 from ..node.connection import Connection
@@ -43,7 +43,7 @@ from .binding import BulkWork
 lazy from ...sqltext.schema import Query
 lazy from ..bound.work import Work
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 _ANSWER_SECONDS = 1.0  # for a node to show that it answers again

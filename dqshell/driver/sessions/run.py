@@ -20,7 +20,6 @@ that uses the driver, such as KeyboardInterrupt. It keeps its class, and gets th
 a row that a transaction writes, so that we can find out later whether it was applied (see exactly_once/).
 """
 
-import logging
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
@@ -31,6 +30,7 @@ from ...errors.facts import Effect
 from ...sqltext.statement import ROLLBACK
 from ...system import clock
 from ...system.interrupts import raise_if_interrupted
+from ...system.module_log import ModuleLog
 from ...wire.rows import Page, Rows
 from ...wire.values import Params, Value
 from ..node.connection import Connection
@@ -48,7 +48,7 @@ from .settling import Settlement
 from .state import GIVEN_UP, State
 from .wrapped_sending import send_wrapped
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 class Run:

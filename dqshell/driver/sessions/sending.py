@@ -4,7 +4,6 @@ wrapped_sending.py calls `Sender.send` for the statement's request, and `Sender.
 Errors pass through as the connection raises them. What they mean for the statement depends on `Sender.phase`.
 """
 
-import logging
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -14,6 +13,7 @@ from ...sqltext.statement import BEGIN, COMMIT, Statement
 from ...sqltext.tokens import terminated
 from ...system import clock
 from ...system.interrupts import COMMIT_GRACE_SECONDS
+from ...system.module_log import ModuleLog
 from ...wire import messages
 from ...wire.rows import Rows
 from ...wire.values import Params
@@ -26,7 +26,7 @@ from .further_rows import MeasuredDelete
 from .send_plan import Begin, Commit, FirstCheck, Phase, RequestKind, SendPlan, Situation, Wrapping, plan_for
 from .state import State
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # Releases 1.18.2 to 1.18.7 give this error if a query could not begin. That happens to RETURNING, and to EXPLAIN of a
 # write, while another client writes (gateway.c, handle_query_sql_done_cb). Its literal meaning, that a second statement

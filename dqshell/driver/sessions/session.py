@@ -15,7 +15,6 @@ Opening a database creates it. So if it is missing and must not be created yet, 
 (`link.is_bare`): no database is open on it.
 """
 
-import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -26,6 +25,7 @@ from ...errors import Abandoned, DatabaseError, Error, NotApplied, OutcomeUnknow
 from ...errors.classes import interrupted
 from ...sqltext.statement import BEGIN, Statement, parsed
 from ...sqltext.tokens import code_spans
+from ...system.module_log import ModuleLog
 from ...wire.messages import ServerInfo
 from ...wire.rows import Page
 from ...wire.values import Params, Value
@@ -61,7 +61,7 @@ lazy from .exactly_once.journal import Journal
 lazy from .exactly_once.writes import ExactlyOnce
 lazy from .own_queries import OwnQueries
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 class Session:

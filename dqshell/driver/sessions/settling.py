@@ -16,8 +16,6 @@ With exactly_once, each transaction also writes a "token", its number, into a sm
 tells whether it was committed (exactly_once/token.py). `_once` manages the tokens, and is None without the setting.
 """
 
-import logging
-
 from ...errors import (
     Abandoned,
     Busy,
@@ -37,6 +35,7 @@ from ...errors.bugs import unforeseen
 from ...errors.classes import ANSWERS_NOTHING, how_to_find_out, how_to_wait, interrupted
 from ...errors.facts import Effect
 from ...sqltext.statement import ROLLBACK
+from ...system.module_log import ModuleLog
 from ..node.connection import Connection
 from ..quirks import partial_effects
 from ..quirks.lost_locks import needs_restart
@@ -50,7 +49,7 @@ from .sending import Sender
 from .state import State
 from .transaction import RUN_AGAIN
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 _STOPPED_WAITING = "interrupted while waiting for the answer"

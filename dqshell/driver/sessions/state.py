@@ -9,12 +9,12 @@ It also tracks whether reads may be stale. A read is "confirmed" once a majority
 leader. Asking them is called a "vote" here, although it is no election (see routing/stale_reads.py).
 """
 
-import logging
 from functools import partial
 
 from ...errors.classes import Cancelled, DatabaseError, NotLeader, NotSent
 from ...system import clock
 from ...system.interrupts import note, raise_if_interrupted
+from ...system.module_log import ModuleLog
 from ...wire.messages import Cluster, Leader, QuerySql
 from ...wire.rows import Rows
 from ..node.connection import SCHEMA_VERSION, Connection
@@ -33,7 +33,7 @@ from .temporary import TemporaryObjects
 from .transaction import Transaction
 lazy from .exactly_once.writes import ExactlyOnce
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 GIVEN_UP = "the rest of a result was given up"
 

@@ -6,14 +6,13 @@ They exist only on one connection, so a failover ends them. A session checks eac
     DELETE FROM books;                                     -- would empty the permanent table
 """
 
-import logging
-
 from ...errors import DatabaseError, NotApplied
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ..node.connection import Connection
 from ..quirks.releases import OUR_NAME_PREFIX
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _OBJECTS = f"""SELECT
     (SELECT count(*) FROM sqlite_temp_master WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB '{OUR_NAME_PREFIX}*')

@@ -5,12 +5,12 @@ result and the same errors as without that. send_plan.py has the reasons. If one
 after it are not run.
 """
 
-import logging
 from functools import partial
 
 from ...errors import Busy, DatabaseError, Error, IntegrityError, NotSupportedError, ProgrammingError
 from ...sqltext.statement import ROLLBACK, Statement
 from ...system.interrupts import raise_if_interrupted
+from ...system.module_log import ModuleLog
 from ...wire.values import Params
 from ..node.connection import Connection, Unsent
 from ..quirks.partial_effects import may_be_under_fail
@@ -21,7 +21,7 @@ from .send_plan import Begin, Commit, Phase, SendPlan, Wrapping
 from .sending import Sender
 lazy from .exactly_once.writes import ExactlyOnce
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _BEGIN = "BEGIN IMMEDIATE"  # a plain BEGIN would wait for another writer forever
 _END = "\n; COMMIT"

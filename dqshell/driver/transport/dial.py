@@ -5,7 +5,6 @@ An address is `host:port`, `[ipv6]:port` or `unix:/path`. Other transports start
 """
 
 import errno
-import logging
 import os
 import socket
 from collections.abc import Callable
@@ -16,10 +15,11 @@ from typing import Any
 from ...errors.classes import ConfigurationError, InterfaceError, NodeUnreachable, reason_of
 from ...system import clock
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ...system.threads import Inbox
 from .stream import Stream
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # Takes an address and a deadline (time.monotonic), returns a connected stream.
 type Dial = Callable[[str, float], Stream]

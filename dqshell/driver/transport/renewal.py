@@ -10,7 +10,6 @@ A program must still be restarted if the new key has another passphrase, or if i
 of its own, but as text or from Juju's configuration.
 """
 
-import logging
 import os
 import ssl
 from collections.abc import Callable
@@ -18,12 +17,13 @@ from contextlib import suppress
 from dataclasses import replace
 
 from ...errors import ConfigurationError, NodeUnreachable
+from ...system.module_log import ModuleLog
 from .certificate import text_of
 from .dial import Answered, Dial, Tls
 from .stream import Stream
 from .tls import Client
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 type _Passphrase = Callable[[str], str] | None
 

@@ -13,7 +13,6 @@ after the details of the certificates.
 """
 
 import errno
-import logging
 import os
 import re
 import socket
@@ -27,13 +26,14 @@ from ...config.setting_keys import fingerprint_in
 from ...errors.classes import ConfigurationError, NodeUnreachable
 from ...errors.short_form import Mismatch
 from ...system import clock, small_files
+from ...system.module_log import ModuleLog
 from . import certificate
 from .certificate import Certificate, is_pem, sha256, text_of, where_from
 from .dial import HOW_TO_RENEW, Answered, OtherProgram, Rejected, Tls, split_address
 from .stream import Stream
 from .via import Via
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _NAME_YOURS = "Name your certificate and its key with --cert and --key."
 _NO_CERT = f"The node may require a certificate. {_NAME_YOURS}"

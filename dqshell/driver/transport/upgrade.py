@@ -5,7 +5,6 @@ dqliteNetworkDial and HandlerFuncs; microcluster internal/db/dqlite.go). Never u
 which changes the member's view of its cluster. Never send a version above 1: LXD would start to update itself.
 """
 
-import logging
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import NoReturn
@@ -13,11 +12,12 @@ from typing import NoReturn
 from ...errors.classes import NoAnswer, NodeUnreachable, reason_of
 from ...errors.short_form import Mismatch
 from ...system import clock
+from ...system.module_log import ModuleLog
 from .certificate import visible
 from .dial import Answered, OtherProgram, Rejected
 from .stream import Stream
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # microcluster compares Host literally with the member's own address (internal/rest/access/handlers.go).
 _REQUEST = (

@@ -7,7 +7,6 @@ With `--via 10.0.0.1:9001=127.0.0.1:19001`, a connection to the first address is
 tunnel as a server is not enough, because nodes name their leader by its address in the cluster.
 """
 
-import logging
 import socket
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -15,10 +14,11 @@ from itertools import count
 
 from ...errors import ConfigurationError, NodeUnreachable
 from ...shell_command import shell_command
+from ...system.module_log import ModuleLog
 from .dial import Dial, NotConnected, check_address, connect, split_address
 from .stream import Stream
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _FIRST_PORT = 19001  # of the tunnels that are suggested
 _FORM = "Write the member's address, then = and the address of its tunnel, as in 10.0.0.1:9001=127.0.0.1:19001."

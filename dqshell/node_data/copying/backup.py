@@ -12,7 +12,6 @@ manifest. A copy from a damaged log is a sound file, so its manifest says what i
 """
 
 import json
-import logging
 import os
 import sqlite3
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -36,6 +35,7 @@ from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import AtomicFile, MachineError, close, explained
 from ...system.interrupts import raise_if_interrupted
+from ...system.module_log import ModuleLog
 from ...system.progress import ReportProgress, ignore
 from ...wording import listed
 from ..places.packed import END_INDEX, PackedFolder
@@ -52,7 +52,7 @@ lazy from ..places.data_owner import owner_of
 lazy from ..places.data_places import DataPlace
 lazy from ..places.steady_reading import steady_reading
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 type Notice = Callable[[str], object]
 """Tells the user one line about what was not checked."""

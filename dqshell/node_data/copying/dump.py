@@ -22,7 +22,6 @@ A checkpoint moves the changes from the write-ahead log (WAL) into the main file
 Such a leader gets DUMP if that is known to be safe. Otherwise, a backup copies the rows of each table instead.
 """
 
-import logging
 import os
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
@@ -48,13 +47,14 @@ from ...shell_command import shell_command
 from ...system import clock
 from ...system.atomic_file import AtomicFile, cannot, explained
 from ...system.deadline import Deadline
+from ...system.module_log import ModuleLog
 from ...system.progress import FIRST_BYTE_WAIT_SECONDS, ReportProgress, Throttle
 from ...wire.messages import Failure, QuerySql
 from ...wording import readable_size
 from .by_sql import copy_pages, copy_pages_if_idle, copy_rows, sends_pages
 from .followers import Followers, leader_for
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _VOTER_POLL_SECONDS = 0.1
 _SQLITE_BUSY = 5

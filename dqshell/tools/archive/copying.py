@@ -17,7 +17,6 @@ them, and `store.files.bases(run)` are the snapshots from which one can be rebui
 is the older format of the archive's files (see node_data/places/packed_file.py).
 """
 
-import logging
 import os
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
@@ -45,10 +44,11 @@ from ...node_data.replay.segment_outline import read_effect
 from ...node_data.replay.timed_log import elections, open_log
 from ...shell_command import shell_command
 from ...system.atomic_file import explained
+from ...system.module_log import ModuleLog
 from ...system.progress import ByteProgress, ReportProgress, ignore
 from .store import ArchiveStore
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 type _Entries = dict[int, Fingerprint]  # by index
 

@@ -4,16 +4,15 @@ A node keeps only its newest entries. If these cover 10 minutes, then a run ever
 The warning allows for twice the present load, so in this case it comes for any interval above 5 minutes.
 """
 
-import logging
-
 from ...data_directory.damage import entries
 from ...data_directory.folders import Folder
 from ...node_data.replay.reach import reach_of, shown_time
+from ...system.module_log import ModuleLog
 from ...wording import duration
 from .store import ArchiveStore
 from .summary import summarize_archive
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_TRAILING_ENTRIES = 8192  # entries that a node keeps, unless its program sets fewer
 _MIN_ENTRIES_FOR_RATE = 1024  # fewer entries say too little about how fast the log grows

@@ -15,7 +15,6 @@ The session needs commit tokens: a number that each transaction writes into a sm
 that number tells whether it was applied. So each batch is applied exactly once.
 """
 
-import logging
 from collections.abc import Sequence
 from functools import partial
 
@@ -25,11 +24,12 @@ from ...errors.classes import Cancelled
 from ...errors.facts import ExitCode
 from ...node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE, clean_up_command, restore_command
 from ...sqltext.quoting import fold
+from ...system.module_log import ModuleLog
 from .loading import BackupLoader, SharedBatch
 from .row_order import early_indexes, row_order
 from .staging import Staging
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _INTERRUPT_CLEANUP_SECONDS = 2.0  # seconds for the cleanup; the user does not want to wait for a leader
 

@@ -11,7 +11,6 @@ A commit for each table would be slow if a large file has hundreds of small ones
 batches of its own, and the smaller ones are collected in a SharedBatch, and committed together.
 """
 
-import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import batched, chain
@@ -24,6 +23,7 @@ from ...errors import Error, ProgrammingError, Refused
 from ...node_data.sqlite_files.unfinished_restore import restore_command
 from ...sqltext.quoting import quoted
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ...system.progress import Throttle
 from ...wire.values import MAX_PARAMS
 from .contents import FileValues
@@ -33,7 +33,7 @@ from .sqlite_file import FileTable, RowOrder, SqliteFile
 from .staging import Staging
 from .trial import not_made
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _WIDE_ROWS_PER_BATCH = 50  # rows in one batch, if each row has more than MAX_PARAMS values
 

@@ -17,7 +17,6 @@ need them (see batched_restore.py). The table of tokens is never restored or dro
 wrong answers.
 """
 
-import logging
 from collections.abc import Iterator, Sequence
 from functools import partial
 
@@ -29,6 +28,7 @@ from ...driver.sessions.exactly_once.token import TABLE_EXISTS
 from ...errors import DatabaseError, Interrupted, Outcome, OutcomeUnknown, Refused, TransactionLost
 from ...node_data.sqlite_files.unfinished_restore import UNFINISHED_TABLE, is_marker
 from ...sql.loads import ask
+from ...system.module_log import ModuleLog
 from ...system.progress import ReportProgress, ignore
 from ...wording import counted, listed, noun_and_names, plural, readable_size
 from .batched_restore import BatchedRestore
@@ -39,7 +39,7 @@ from .sqlite_file import SqliteFile
 from .staging import drop_leftovers
 from .trial import try_schema
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 MAX_ONE_TRANSACTION_BYTES = 16 << 20
 """The largest size in bytes that is restored in one transaction."""

@@ -7,7 +7,6 @@ the session opens a new one after a failover. So `atomic` checks them after BEGI
 The other modules of a restore send their statements through this wrapper of a Session.
 """
 
-import logging
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -27,10 +26,11 @@ from ...sql.loads import ask
 from ...sqltext.quoting import quoted
 from ...sqltext.schema import SchemaObject, SchemaReader
 from ...sqltext.statement import Statement
+from ...system.module_log import ModuleLog
 from ...system.progress import ReportProgress, ignore
 from ...wire.values import Value
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # The order matters: `atomic` checks only foreign_keys. A connection with that setting has got the later one, too.
 _SETTINGS = ("PRAGMA foreign_keys=OFF", "PRAGMA ignore_check_constraints=ON")

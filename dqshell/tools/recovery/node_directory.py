@@ -5,7 +5,6 @@ about the application. If the directory is a folder of `dqshell archive`, it als
 its certificates, which are in the tar file MEMBER. PLAIN stands for an application that we do not know.
 """
 
-import logging
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -28,10 +27,11 @@ from ...node_data.places.set_aside import copies_before
 from ...node_data.places.spares import why_left_behind
 from ...node_data.sqlite_files.database_copies import DatabaseCopies
 from ...system.atomic_file import explained
+from ...system.module_log import ModuleLog
 from ...system.progress import ReportProgress, ignore
 from .saved_member import SavedFolder, SavedMember, UnusableMember, application_in, read_member
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 @dataclass

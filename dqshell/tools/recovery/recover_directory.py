@@ -20,7 +20,6 @@ Two more markers tell the next run that the process was killed after the exchang
 
 import ctypes
 import errno
-import logging
 import os
 import re
 import shutil
@@ -58,9 +57,10 @@ from ...shell_command import shell_command
 from ...system import small_files
 from ...system.atomic_file import cannot, explained, lock, sync_directory
 from ...system.interrupts import raise_if_interrupted
+from ...system.module_log import ModuleLog
 from .placing import copy_data, folder_for_replaced
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MARKER_FILES = (UNFINISHED, UNREPORTED, UNDOING, COPIED)  # they describe one directory, so a new one gets no copies
 

@@ -11,7 +11,6 @@ A "drill" is the recovery of a copy under new addresses while the real cluster w
 cluster calls the other.
 """
 
-import logging
 import os
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -28,13 +27,14 @@ from ...node_data.places.data_owner import INFO, is_of_this_machine, why_running
 from ...node_data.places.packed import MEMBER, PackedFolder
 from ...node_data.places.set_aside import UNREPORTED, copies_before, suffix_of
 from ...system.atomic_file import explained
+from ...system.module_log import ModuleLog
 from ...wire.messages import SPARE
 from . import recover_directory
 from .new_machine import NewMachine
 from .node_directory import NodeDirectory, running
 from .other_members import MemberAnswers
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 @dataclass

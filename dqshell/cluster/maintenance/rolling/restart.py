@@ -12,7 +12,6 @@ The marker is set again so that nobody relies on the node before it is undrained
 interrupted from restarting the node twice.
 """
 
-import logging
 from collections.abc import Mapping
 from enum import StrEnum
 from subprocess import Popen
@@ -23,12 +22,13 @@ from ....driver.quirks.restart_marker import exact_weight, set_weight
 from ....errors import DatabaseError, Error, Refused, TimedOut
 from ....system import clock
 from ....system.deadline import Deadline
+from ....system.module_log import ModuleLog
 from ...planning.drain_records import DrainRecord
 from ...status.drain_marker import DrainMarker, read_marker
 from .command import may_have_worked, process_identity, running_pid, start_command
 from .restart_record import RunState, Turn, TurnPhase
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _POLL_SECONDS = 0.1  # seconds between two polls of the node
 _FAILURE_GRACE_SECONDS = 10.0  # seconds for which a node may still go down after its command has plainly failed

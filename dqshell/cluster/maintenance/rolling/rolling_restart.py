@@ -14,7 +14,6 @@ the members change during a drain or an undrain, as when the application moves a
 three times.
 """
 
-import logging
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 
@@ -23,6 +22,7 @@ from ....errors.classes import Cancelled
 from ....errors.facts import ExitCode
 from ....system import clock
 from ....system.deadline import Deadline
+from ....system.module_log import ModuleLog
 from ....wording import counted, joined
 from ...membership.cluster_admin import ClusterAdmin, still_present
 from ...planning import drain_records
@@ -45,7 +45,7 @@ from .restart_options import RollingOptions
 from .restart_record import Turn, TurnPhase
 from .resume import resume
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _MAX_REPLANS_PER_NODE = 3
 _MAX_MISSED_PROBES = 3  # the undrain is refused if a node that is back has not answered this many probes

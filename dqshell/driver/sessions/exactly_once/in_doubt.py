@@ -11,7 +11,6 @@ that also keeps a late COMMIT from being applied (see token.py). That is tried a
 The journal is a folder on this machine (see journal.py). A doubt is stored there before the first attempt.
 """
 
-import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 from time import localtime, strftime
@@ -29,6 +28,7 @@ from ....errors.classes import (
 from ....shell_command import shell_command
 from ....system import clock
 from ....system.deadline import Deadline
+from ....system.module_log import ModuleLog
 from ....wire.messages import VOTER, ServerInfo
 from ...node.connection import Connection
 from ...quirks.lost_locks import needs_restart
@@ -42,7 +42,7 @@ from ...routing.reply import ReplyTimeout
 from .token import CommitToken, Fate
 lazy from .journal import Doubt, Journal
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 _LOCK_WAIT_SECONDS = 0.5  # seconds to wait for another writer before an earlier doubt is left for later

@@ -15,7 +15,6 @@ Of a `CommitToken`, `advance` is the SQL that writes it, and `is_free` is a quer
 session's row exists and the number is not taken. `_session` is the random id of that row, not a Session of the driver.
 """
 
-import logging
 import os
 import socket
 from collections.abc import Callable, Iterator, Sequence
@@ -25,6 +24,7 @@ from functools import partial
 from ....errors import Busy, DatabaseError, Error, NotApplied, OutcomeUnknown, ProgrammingError, TimedOut
 from ....errors.classes import Cancelled
 from ....sqltext.statement import ROLLBACK, Statement
+from ....system.module_log import ModuleLog
 from ....wire.values import Value
 from ...node.connection import Connection, Unsent, roll_back
 from ...quirks.write_lock import write_when_unlocked
@@ -36,7 +36,7 @@ from .in_doubt import Doubts
 from .journal import Doubt, Journal
 from .token import ADVANCE_FAILED_CODE, CREATE, TABLE, TABLE_EXISTS, CommitToken, Fate, begin_session, end_session
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 _CLOSING_STATEMENT_SECONDS = 1.0  # seconds for a session's last statement, which delays the user's exit
 

@@ -28,7 +28,6 @@ In a plan, a row whose `before` is None was inserted by the transactions, so the
 None was deleted, and comes back. A *finding* is the SQL for a row of these tables, with the condition for adding it.
 """
 
-import logging
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
@@ -38,6 +37,7 @@ from ....node_data.replay.timed_log import Log, open_rest
 from ....render.literals import expression, identifier
 from ....render.value_text import sanitize
 from ....sqltext.quoting import fold
+from ....system.module_log import ModuleLog
 from .checks import Checks
 from .current_schema import CurrentDatabase, CurrentTable, open_copy
 from .findings import THE_SCHEMA, Check, make_finding, record, verdict, with_reason
@@ -51,7 +51,7 @@ from .undo_plan import TablePlan, UndoPlan, make_plan
 
 IN_DOUBT = "in doubt"  # the manual tells users to look for this comment
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 
 @dataclass(frozen=True)

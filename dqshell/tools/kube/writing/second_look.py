@@ -8,10 +8,10 @@ A step is then either undone, or still in effect. In that case it gets a remark 
 written, as when a controller has created a deleted object anew.
 """
 
-import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+from ....system.module_log import ModuleLog
 from ..kine import Kine
 from ..object_values import dig
 from .declared import CLAIMS, ObjectState
@@ -19,7 +19,7 @@ from .object_references import volume_of
 from .statements import WrittenStep
 from .steps import RETAIN, WriteAction, WriteStep, policy_of
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # k8s-dqlite looks for new rows once a second, and controllers act within another.
 REACTION_WAIT_SECONDS = 3.0

@@ -15,7 +15,6 @@ In _INSERT, each row of `wanted` has a `kind`: create, change, delete, or recrea
 *tombstone* of the same key, which is the row that deletes the old object. `place` numbers the rows from 0.
 """
 
-import logging
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -25,6 +24,7 @@ from ....errors import Error, Interrupted, Outcome
 from ....errors.classes import Cancelled, PartlyDone, interrupted
 from ....errors.facts import Partial
 from ....system import clock
+from ....system.module_log import ModuleLog
 from ....system.progress import ReportProgress
 from ....wire.values import Value
 from ..kine import SessionKine
@@ -34,7 +34,7 @@ from .editing import OWNERS, with_field
 from .object_references import stem_of
 from .steps import Conflict, Group, NewRow, WriteAction, WriteStep
 
-_log = logging.getLogger(__name__)
+_log = ModuleLog(__name__)
 
 # Kubernetes' writes fail after 0.6 s without the lock. Statements grow while they are quick, and shrink when slow.
 _QUICK_STATEMENT_SECONDS, _SLOW_STATEMENT_SECONDS = 0.015, 0.04
